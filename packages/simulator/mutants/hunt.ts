@@ -41,8 +41,8 @@ class WorkingClock {
   #seconds = 0;
 
   /**
-   * Returns the elapsed seconds, not counting time during which the process was suspended. Call this method every LOOK_MS: a much longer
-   * gap between calls is assumed to be a suspension.
+   * Returns the elapsed seconds, not counting time during which the process was suspended. Call this method every
+   * LOOK_MS: a much longer gap between calls is assumed to be a suspension.
    */
   look(): number {
     const nowMs = performance.now();
@@ -95,8 +95,8 @@ export async function simulate(
   }
   const code = await exit;
   clearInterval(watch);
-  // An error about a missing identifier does not count as detecting the mutant. It means that the mutant refers to code that no longer
-  // exists.
+  // An error about a missing identifier does not count as detecting the mutant. It means that the mutant refers to code
+  // that no longer exists.
   if (found !== undefined && BROKEN.test(found.message)) throw new Error(`the mutant does not fit: ${found.message}`);
   if (found === undefined && runs < runsMax && code !== null) {
     throw new Error(`the simulator ended with code ${code} after ${runs} runs:\n${complaint}`);

@@ -45,7 +45,10 @@ const QUICK = { runs: '60', otherRuns: '20', seconds: '30' };
 
 interface Values {
   readonly wanted: readonly Mutant[];
-  /** Limits on the simulation of each mutant. `limits.runsMax` applies to mutants that break safety, and `otherRuns` to all others. */
+  /**
+   * Limits on the simulation of each mutant. `limits.runsMax` applies to mutants that break safety, and `otherRuns` to
+   * all others.
+   */
   readonly limits: Limits;
   readonly otherRuns: number;
   readonly jobs: number;
@@ -148,8 +151,9 @@ async function judge(workshop: Workshop, mutant: Mutant, limits: Limits, recorde
 }
 
 async function replay({ folder }: Workshop, mutant: Mutant, limits: Limits, recorded: Recorded): Promise<Verdict> {
-  if (recorded === 'test')
+  if (recorded === 'test') {
     return { mutant, hunt: undefined, failedTest: mutant.test && (await runTest(folder, mutant.test)) };
+  }
   return {
     mutant,
     hunt: await simulate(folder, { ...limits, firstSeed: recorded, runsMax: 1 }, mutant.recipe),

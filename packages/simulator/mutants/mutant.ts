@@ -1,8 +1,9 @@
 /**
  * A mutant is a known bug, deliberately injected into Quorate's code to see whether the simulator or a test detects it.
  *
- * Mutants change the compiled JavaScript in a private copy (workshop.ts), never the working tree, and no published package contains them.
- * To make sure that each mutant still fits the code, mutants.test.ts checks that its search text occurs exactly once in the file.
+ * Mutants change the compiled JavaScript in a private copy (workshop.ts), never the working tree, and no published
+ * package contains them. To make sure that each mutant still fits the code, mutants.test.ts checks that its search text
+ * occurs exactly once in the file.
  */
 export interface Edit {
   /** Path of a compiled file, relative to the repository root. */
@@ -19,7 +20,10 @@ export interface Mutant {
   /** A short, unique name for the mutant. */
   readonly name: string;
   readonly planted: string;
-  /** `safety`: responses are wrong or data is lost. `liveness`: the cluster makes no progress. `crash`: a member stops with an error. */
+  /**
+   * `safety`: responses are wrong or data is lost. `liveness`: the cluster makes no progress. `crash`: a member stops
+   * with an error.
+   */
   readonly kind: 'safety' | 'liveness' | 'crash';
   readonly edits: readonly Edit[];
   /** The recipe whose simulation detects the mutant. Default: the runs without recipes. */
@@ -27,8 +31,8 @@ export interface Mutant {
   /** Path of a compiled test file that detects the mutant. */
   readonly test?: string;
   /**
-   * The reason why the simulator cannot detect the mutant. If a reason is given, the simulator is skipped and only the file in `test` is
-   * run.
+   * The reason why the simulator cannot detect the mutant. If a reason is given, the simulator is skipped and only the
+   * file in `test` is run.
    */
   readonly outOfReach?: string;
 }
@@ -41,7 +45,9 @@ export interface Inexpressible {
 
 /** Creates an edit to a file of one package. The path is relative to the package's `src`, without `.ts`. */
 type Editor = (path: string, find: string, replace: string) => Edit;
-/** Returns the path of a compiled test of one package. The name is relative to the package's `test`, without `.test.ts`. */
+/**
+ * Returns the path of a compiled test of one package. The name is relative to the package's `test`, without `.test.ts`.
+ */
 type TestPath = (name: string) => string;
 
 function editorOf(folder: string): Editor {

@@ -162,9 +162,9 @@ export const replication: readonly Mutant[] = [
       "follower: the leader's commit index is taken over for entries that the message does not vouch for; and leaders find the place where logs agree by beginning anew",
     kind: 'safety',
     edits: [
-      // This edit only exposes the mutant's bug, a wrong commit index on the follower. It changes how the leader searches for the last
-      // entry that matches a follower's log. The normal search hides the bug, because the first accepted append then replaces all
-      // conflicting entries.
+      // This edit only exposes the mutant's bug, a wrong commit index on the follower. It changes how the leader
+      // searches for the last entry that matches a follower's log. The normal search hides the bug, because the first
+      // accepted append then replaces all conflicting entries.
       inRaft(
         'leader',
         'const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;',

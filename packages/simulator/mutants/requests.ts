@@ -111,8 +111,9 @@ export const requests: readonly Mutant[] = [
       'store: a loaded snapshot has the revision of the newest version that is left; and compaction drops the delete at the very revision that is still readable',
     kind: 'safety',
     edits: [
-      // This edit only exposes the mutant's bug, which derives a snapshot's revision from the newest surviving change. The edit lets
-      // compaction drop the latest delete. Normal compaction always keeps the latest change, which hides the bug.
+      // This edit only exposes the mutant's bug, which derives a snapshot's revision from the newest surviving change.
+      // The edit lets compaction drop the latest delete. Normal compaction always keeps the latest change, which hides
+      // the bug.
       inStore(
         'history/compaction',
         'versions.modRevision(head) < compactRevision',

@@ -11,8 +11,8 @@ export const snapshots: readonly Mutant[] = [
       'follower: a snapshot replaces the log also where the log holds it and goes on after it; and a new leader sends one to whomever it does not know',
     kind: 'safety',
     edits: [
-      // The bug shows only if a follower receives a snapshot of entries that are already in its log. A correct leader does not normally
-      // send such a snapshot, so the first edit makes the leader send unnecessary snapshots.
+      // The bug shows only if a follower receives a snapshot of entries that are already in its log. A correct leader
+      // does not normally send such a snapshot, so the first edit makes the leader send unnecessary snapshots.
       inRaft(
         'replication',
         'if (previousTerm === undefined) {',

@@ -186,8 +186,8 @@ export const storage: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inWal('log', 'this.#syncUnsynced((error) => {', '((next) => next(undefined))((error) => {'),
-      // This mutant's bug shows only if the log ends in unsynced data, which normally happens only at shutdown. To expose the bug, this
-      // second edit makes the member append commit indexes without syncing them.
+      // This mutant's bug shows only if the log ends in unsynced data, which normally happens only at shutdown. To
+      // expose the bug, this second edit makes the member append commit indexes without syncing them.
       inCore(
         'persistence',
         'this.#lazyHardState = ready.hardState ?? this.#lazyHardState;',

@@ -48,8 +48,9 @@ export function writeTable(file: string, table: string): void {
   const text = readFileSync(file, 'utf8');
   const [before, rest = ''] = text.split(`${BEGIN}\n`);
   const [, after] = rest.split(END);
-  if (before === undefined || after === undefined)
+  if (before === undefined || after === undefined) {
     throw new Error(`${file} has no place for the table: ${BEGIN} ... ${END}`);
+  }
   writeFileSync(file, `${before}${BEGIN}\n\n${table}\n\n${END}${after}`);
 }
 
@@ -99,8 +100,9 @@ function whereOf({ edits }: Mutant): string {
 function detectedBy({ mutant, hunt, failedTest }: Verdict): string {
   if (hunt?.found !== undefined) return `${hunt.found.rule} (seed ${hunt.found.seed})`;
   const test = failedTest === undefined ? undefined : `test: ${failedTest.replaceAll('|', '\\|')}`;
-  if (test !== undefined)
+  if (test !== undefined) {
     return mutant.outOfReach === undefined ? test : `${test}; the simulator: ${mutant.outOfReach}`;
+  }
   return '**not detected**';
 }
 

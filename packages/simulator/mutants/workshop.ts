@@ -1,5 +1,6 @@
 /**
- * Copies the compiled packages to a temporary directory, and applies one mutant at a time to that copy. The working tree does not change.
+ * Copies the compiled packages to a temporary directory, and applies one mutant at a time to that copy. The working
+ * tree does not change.
  *
  *     <temporary>/packages/raft, replica, simulator ...     compiled, with their tests
  *     <temporary>/node_modules/@quorate/*                   links to these
@@ -25,7 +26,10 @@ export const ROOT: string = path.resolve(path.dirname(fileURLToPath(import.meta.
 
 /** The files and directories of a package that its tests need. */
 const PARTS = ['package.json', 'dist/src', 'dist/test', 'test'] as const;
-/** Returns the mutated text of each file that the mutant edits. Throws if an edit does not match the compiled code under `root`. */
+/**
+ * Returns the mutated text of each file that the mutant edits. Throws if an edit does not match the compiled code under
+ * `root`.
+ */
 export function changedFiles(root: string, { name, edits }: Mutant): ReadonlyMap<string, string> {
   const texts = new Map<string, string>();
   for (const { file, find, replace } of edits) {

@@ -1,4 +1,6 @@
-/** Declares the globals available on every JavaScript platform. The simulator must not use platform-specific globals. */
+/**
+ * Declares the globals available on every JavaScript platform. The simulator must not use platform-specific globals.
+ */
 
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>;

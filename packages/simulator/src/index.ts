@@ -1,4 +1,7 @@
-/** @quorate/simulator: deterministic, seeded simulation of a cluster or your own state machine, with virtual time and fault injection. */
+/**
+ * @quorate/simulator: deterministic, seeded simulation of a cluster or your own state machine, with virtual time and
+ * fault injection.
+ */
 export type { ReplicaLimits } from '@quorate/core';
 export {
   checkRevisions,

@@ -1,4 +1,6 @@
-/** Tests that no unauthorized operation is executed while users, roles and permissions change and faults are injected. */
+/**
+ * Tests that no unauthorized operation is executed while users, roles and permissions change and faults are injected.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runWithUsers } from './runs/swarm/auth-run.js';
@@ -20,5 +22,6 @@ test('[P1] members carry out and answer exactly what had a permission at its pla
   }
 });
 
-// This test does not check how many commands were permitted or refused, because a random scenario may complete very few commands.
+// This test does not check how many commands were permitted or refused, because a random scenario may complete very few
+// commands.
 test(`fresh seed ${FRESH_SEED} breaks no rule about permissions`, () => void countsOf(FRESH_SEED));

@@ -1,4 +1,7 @@
-/** Tests bootstrapping a cluster from all of its members at once, including the case where a member later loses its disk. */
+/**
+ * Tests bootstrapping a cluster from all of its members at once, including the case where a member later loses its
+ * disk.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type RunResult, run } from '../src/index.js';

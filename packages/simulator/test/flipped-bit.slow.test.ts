@@ -1,6 +1,7 @@
 /**
- * A bit flips in one member's memory while clients write [V2]. The run's own checks then demand a linearizable history and equal members at
- * the end. The bit lies in data that no client reads, because a member serves its wrong data until a check finds it.
+ * A bit flips in one member's memory while clients write [V2]. The run's own checks then demand a linearizable history
+ * and equal members at the end. The bit lies in data that no client reads, because a member serves its wrong data until
+ * a check finds it.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -18,7 +19,9 @@ const PLANTED: readonly Command['operation'][] = [
   { kind: 'auth', change: 'add-user', user: 'planted', passwordHash: 'b' },
 ];
 
-/** The store returns its own objects, and views of its own memory. A lease is packed, so it is replaced outside the log. */
+/**
+ * The store returns its own objects, and views of its own memory. A lease is packed, so it is replaced outside the log.
+ */
 const FLIPS: Readonly<Record<string, (store: Store) => unknown>> = {
   value: (store) => store.get('planted')?.value.fill('v'.charCodeAt(0) ^ 1, 0, 1),
   lease: (store) => {
@@ -46,8 +49,9 @@ function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boole
         story.push('flipped');
       } else {
         for (const operation of PLANTED) {
-          if (story.length === 0)
+          if (story.length === 0) {
             leader.execute(encodeCommand(world.platform, { operation, limits: undefined }), () => {});
+          }
         }
         story[0] = 'planted';
       }

@@ -43,8 +43,8 @@ test('a response that tells only whether there was a key is held to that', () =>
   assert.deepEqual(violations(WRITTEN, line({ kind: 'delete', existed: true, ...at })), []);
   assert.equal(violations(WRITTEN, line({ kind: 'delete', existed: false, ...at })).length, 1);
   assert.equal(violations(line({ kind: 'put', value: 'a', existed: true, ...at })).length, 1);
-  // The next put has an unknown outcome, and no read sees its value. The history is still valid: the delete reports that the key existed,
-  // which shows that the put took effect.
+  // The next put has an unknown outcome, and no read sees its value. The history is still valid: the delete reports
+  // that the key existed, which shows that the put took effect.
   const unknown = line({ kind: 'put', value: 'u', outcome: 'unknown', invokedMs: 1 });
   assert.deepEqual(violations(unknown, line({ kind: 'delete', existed: true, ...at })), []);
 });

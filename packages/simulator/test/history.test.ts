@@ -1,4 +1,7 @@
-/** Tests the linearizability checker on known good and bad histories, and against a brute-force search on random histories. */
+/**
+ * Tests the linearizability checker on known good and bad histories, and against a brute-force search on random
+ * histories.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -114,8 +117,8 @@ test('a response with an older revision than one that was known before is stale'
 });
 
 /**
- * Checks linearizability by trying every order. If an operation's outcome is unknown, the search tries both including and omitting it.
- * Only practical for short histories.
+ * Checks linearizability by trying every order. If an operation's outcome is unknown, the search tries both including
+ * and omitting it. Only practical for short histories.
  */
 function isLinearizableNaively(history: readonly Operation[], value: string | null = null): boolean {
   const pending = history.filter(({ outcome }) => outcome !== 'rejected');

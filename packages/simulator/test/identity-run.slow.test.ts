@@ -9,8 +9,9 @@ test('[M9] at most one cluster is ready, whatever joins, leaves, is wiped or res
   const split = new Set<string>();
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const { failure, episode, histories } = runIdentities(seed);
-    if (failure !== undefined)
+    if (failure !== undefined) {
       assert.fail(`seed ${seed}:\n${runIdentities(seed, 60).lines.join('\n')}\n${failure.stack}`);
+    }
     if (histories > 1) split.add(episode);
   }
   assert.deepEqual([...split].toSorted(), ['force', 'restore-each', 'restore-twice', 'wipe']);

@@ -1,4 +1,7 @@
-/** Tests the simulation of user-defined state machines: the manual's example passes, injected bugs are caught, and runs are repeatable. */
+/**
+ * Tests the simulation of user-defined state machines: the manual's example passes, injected bugs are caught, and runs
+ * are repeatable.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -77,8 +80,8 @@ function checkCounter(calls: readonly Call[], { count }: Counter): void {
   const unknown = calls.filter(({ outcome }) => outcome === 'unknown');
   assert.ok(count >= ok.length && count <= ok.length + unknown.length, `${count}: ${ok.length}, ${unknown.length}`);
   for (const call of calls) assert.equal(call.response !== undefined, call.outcome === 'ok');
-  // Each response holds the number of commands executed so far. A call that starts after another call has ended must therefore get a higher
-  // number.
+  // Each response holds the number of commands executed so far. A call that starts after another call has ended must
+  // therefore get a higher number.
   const byEnd = ok.toSorted((a, b) => a.endedMs - b.endedMs);
   for (const [i, call] of byEnd.entries()) {
     const later = byEnd.slice(i).filter(({ invokedMs }) => invokedMs > call.endedMs);

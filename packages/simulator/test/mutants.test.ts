@@ -1,6 +1,6 @@
 /**
- * Checks that every mutant (a patch that injects a bug) still applies to the code. Also checks that every known bug has a mutant, or a
- * stated reason for having none.
+ * Checks that every mutant (a patch that injects a bug) still applies to the code. Also checks that every known bug has
+ * a mutant, or a stated reason for having none.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';

@@ -1,6 +1,6 @@
 /**
- * Finds a second Node.js version, to test that a seed produces the same run on both. Uses `QUORATE_OTHER_NODE` if it is set. Otherwise
- * installs this platform's Node.js package from npm, once, under node_modules/.cache.
+ * Finds a second Node.js version, to test that a seed produces the same run on both. Uses `QUORATE_OTHER_NODE` if it is
+ * set. Otherwise installs this platform's Node.js package from npm, once, under node_modules/.cache.
  */
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
@@ -12,8 +12,8 @@ import { installerEnvironment } from '@quorate/testkit';
 const MODULES = fileURLToPath(new URL('../../../../node_modules', import.meta.url));
 const INSTALL_MS_MAX = 300_000;
 /**
- * Node.js major versions to compare against: a recent one, and the oldest that is supported. The test uses the first entry that differs
- * from the running version.
+ * Node.js major versions to compare against: a recent one, and the oldest that is supported. The test uses the first
+ * entry that differs from the running version.
  */
 const MAJORS = [24, 20];
 

@@ -1,4 +1,6 @@
-/** Tests the checker for reads of a member's local state. Such reads may be stale, but must never return a wrong value. */
+/**
+ * Tests the checker for reads of a member's local state. Such reads may be stale, but must never return a wrong value.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';

@@ -1,6 +1,6 @@
 /**
- * Tests that the checkers detect bugs injected into a member's disk or network, or into a client's history. Mutation tests cover bugs in
- * the product's own code.
+ * Tests that the checkers detect bugs injected into a member's disk or network, or into a client's history. Mutation
+ * tests cover bugs in the product's own code.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -77,7 +77,8 @@ test('a network that changes frames is found', () => {
       input: (input, _to, random) => ({
         ...input,
         frame: (from, channel, frame) => {
-          // Corrupt the last byte of an append frame, but only if that byte is padding inside a value. The frame then stays well-formed.
+          // Corrupt the last byte of an append frame, but only if that byte is padding inside a value. The frame then
+          // stays well-formed.
           const last = frame.length - 1;
           if (channel === 'append' && frame[last] === PADDING && random.chance(0.2)) frame[last] = PADDING + 1;
           input.frame(from, channel, frame);
@@ -109,8 +110,9 @@ test('a write that is acknowledged and was refused is found', () => {
   const { failure } = detect(
     {
       operation: (operation, random) => {
-        if (operation.outcome === 'rejected' && operation.kind === 'put' && random.chance(0.5))
+        if (operation.outcome === 'rejected' && operation.kind === 'put' && random.chance(0.5)) {
           operation.outcome = 'ok';
+        }
       },
     },
     STORMY,
@@ -122,8 +124,9 @@ test('a refusal of a write that took place is found', () => {
   const { failure } = detect(
     {
       operation: (operation, random) => {
-        if (operation.outcome === 'ok' && operation.kind === 'put' && random.chance(0.1))
+        if (operation.outcome === 'ok' && operation.kind === 'put' && random.chance(0.1)) {
           operation.outcome = 'rejected';
+        }
       },
     },
     STORMY,

@@ -13,8 +13,8 @@ for (const name of RECIPE_NAMES) {
 }
 
 /**
- * A seed that is known to make the deliberately unfenced lock fail. The test also tries later seeds, in case a change to the simulator
- * makes this seed pass.
+ * A seed that is known to make the deliberately unfenced lock fail. The test also tries later seeds, in case a change
+ * to the simulator makes this seed pass.
  */
 const FIRST_UNFENCED_SEED = 10;
 

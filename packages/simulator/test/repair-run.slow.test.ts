@@ -1,4 +1,7 @@
-/** Tests that an operator's work beside one damaged member never makes a repair replace a sound state. QUORATE_REPAIR_SEEDS runs more seeds. */
+/**
+ * Tests that an operator's work beside one damaged member never makes a repair replace a sound state.
+ * QUORATE_REPAIR_SEEDS runs more seeds.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type RepairRunResult, runRepairs } from './runs/swarm/repair-run.js';
@@ -10,8 +13,9 @@ test('[V5] with one damaged member, no repair replaces a sound state', (t) => {
   const totals: Record<keyof RepairRunResult['counts'], number> = { damagedCopies: 0, repairs: 0, disarms: 0 };
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { failure, counts } = runRepairs(seed);
-    if (failure !== undefined)
+    if (failure !== undefined) {
       assert.fail(`seed ${seed}: ${failure.message}\n${runRepairs(seed, TIMELINE_LINES).lines.join('\n')}`);
+    }
     for (const name of ['damagedCopies', 'repairs', 'disarms'] as const) totals[name] += counts[name];
   }
   t.diagnostic(`${SEEDS} seeds: ${JSON.stringify(totals)}`);

@@ -1,6 +1,6 @@
 /**
- * Checks that the simulator's clock and random source pass the same contract tests as the real ones. The virtual disk and network are
- * tested elsewhere, next to their real counterparts.
+ * Checks that the simulator's clock and random source pass the same contract tests as the real ones. The virtual disk
+ * and network are tested elsewhere, next to their real counterparts.
  */
 import { clockContract, randomContract } from '@quorate/testkit';
 import { SkewedClock } from '../src/world/devices/skewed-clock.js';

@@ -1,6 +1,6 @@
 /**
- * Runs the same seeds every time, so that a new failure points to a code change rather than a new seed. Also checks that a seed always
- * produces the same run: in the same process, in another process, and on another Node.js version.
+ * Runs the same seeds every time, so that a new failure points to a code change rather than a new seed. Also checks
+ * that a seed always produces the same run: in the same process, in another process, and on another Node.js version.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -1,4 +1,7 @@
-/** Tests progress on slow disks and narrow links. TEST_SEED chooses the first seed, and TEST_RUNS the number of seeds of each kind. */
+/**
+ * Tests progress on slow disks and narrow links. TEST_SEED chooses the first seed, and TEST_RUNS the number of seeds of
+ * each kind.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runSlow, SLOW_KINDS, type SlowKind } from './runs/swarm/slow-run.js';

@@ -1,6 +1,6 @@
 /**
- * A bucket in virtual time. During fault injection it delays requests, fails them, loses their responses, and is sometimes down or full for
- * a while. In some runs it refuses every overwrite, even after faults stop.
+ * A bucket in virtual time. During fault injection it delays requests, fails them, loses their responses, and is
+ * sometimes down or full for a while. In some runs it refuses every overwrite, even after faults stop.
  */
 import { BucketError, MemoryBucket } from '@quorate/backup';
 import type { Stream } from '../world/random.js';
@@ -89,8 +89,9 @@ export class FaultyBucket {
     const { isInjectingFaults, schedule } = this.#world;
     if (!isInjectingFaults) return false;
     const usedBytes = (): number => [...this.files.values()].reduce((sum, { length }) => sum + length, 0);
-    if (schedule.nowMs >= this.#quota.untilMs && this.#random.chance(this.#noSpaceChance))
+    if (schedule.nowMs >= this.#quota.untilMs && this.#random.chance(this.#noSpaceChance)) {
       this.#quota = { bytes: usedBytes(), untilMs: schedule.nowMs + this.#periodMs * this.#random.between(10, 80) };
+    }
     return schedule.nowMs < this.#quota.untilMs && usedBytes() >= this.#quota.bytes;
   }
 

@@ -1,5 +1,6 @@
 /**
- * Rebuilds states from a bucket as a restore does, and compares what comes out with the reference model. The rule `backup` is broken if:
+ * Rebuilds states from a bucket as a restore does, and compares what comes out with the reference model. The rule
+ * `backup` is broken if:
  *
  * - the keys at any restored revision, or the leases and the time after any entry, differ from the model's;
  * - replaying the log from one full backup does not give the hash of the next;
@@ -93,7 +94,10 @@ function hashOf(state: StateMachine): string {
   return hash.digest('hex');
 }
 
-/** The reference model's keys, advanced revision by revision. They are built from its events, because the model compacts its history. */
+/**
+ * The reference model's keys, advanced revision by revision. They are built from its events, because the model compacts
+ * its history.
+ */
 class ModelKeys {
   comparedRevisions = 0;
   readonly #oracle: Oracle;

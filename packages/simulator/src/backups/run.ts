@@ -1,6 +1,7 @@
 /**
- * Runs clusters whose members back up to a faulty bucket, with the real uploader. The scenario has the usual faults, and StoreClients. At
- * random moments during fault injection, and once after it, the bucket is restored as if all members had been lost (restores.ts).
+ * Runs clusters whose members back up to a faulty bucket, with the real uploader. The scenario has the usual faults,
+ * and StoreClients. At random moments during fault injection, and once after it, the bucket is restored as if all
+ * members had been lost (restores.ts).
  */
 import { Archive, BackupKey, ContinuousBackup, MemoryBucket, type UploadLimits } from '@quorate/backup';
 import type { EventLoop } from '@quorate/io';

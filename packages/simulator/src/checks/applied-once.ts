@@ -1,10 +1,11 @@
 /**
- * Checks the rule `applied once`: of all the log entries of one write, only the first that the store accepts has an effect, and each later
- * one gets the first one's response or a refusal.
+ * Checks the rule `applied once`: of all the log entries of one write, only the first that the store accepts has an
+ * effect, and each later one gets the first one's response or a refusal.
  *
- * The check knows which write a request id belongs to from the client, and never forgets a write. A store may refuse a request id for
- * reasons that the model does not follow, such as the size of its sessions. So a shadow, a real state machine that never restarts, applies
- * the log too. The model takes nothing from the shadow but its refusals, and every member must agree with the model (oracle.ts).
+ * The check knows which write a request id belongs to from the client, and never forgets a write. A store may refuse a
+ * request id for reasons that the model does not follow, such as the size of its sessions. So a shadow, a real state
+ * machine that never restarts, applies the log too. The model takes nothing from the shadow but its refusals, and every
+ * member must agree with the model (oracle.ts).
  */
 
 import { StateMachine } from '@quorate/core';
@@ -65,7 +66,10 @@ export class AppliedOnceChecker {
     this.#writes.set(requestIdKey(requestId), request);
   }
 
-  /** Call this for each entry, in log order. Configuration entries are applied without their data, which the shadow does not need. */
+  /**
+   * Call this for each entry, in log order. Configuration entries are applied without their data, which the shadow does
+   * not need.
+   */
   applyToShadow(entry: Entry): void {
     const { sessions } = this.#shadow.store.deduplicator;
     const before = sessions.count;

@@ -1,6 +1,6 @@
 /**
- * Checks cluster-wide invariants, after every step of any member. It reads the members' consensus cores and keeps its own
- * record of durable state and committed entries, which survives the crash of a member.
+ * Checks cluster-wide invariants, after every step of any member. It reads the members' consensus cores and keeps its
+ * own record of durable state and committed entries, which survives the crash of a member.
  *
  *   election safety        at most one leader in a term
  *   leader completeness    a leader has every entry that an earlier term committed
@@ -35,7 +35,10 @@ import { require, violated } from './violation.js';
 interface CommittedEntry {
   readonly term: number;
   readonly checksum: number;
-  /** The term of the member that first applied the entry, at the time it did so. The entry was committed in this term or earlier. */
+  /**
+   * The term of the member that first applied the entry, at the time it did so. The entry was committed in this term or
+   * earlier.
+   */
   readonly knownInTerm: number;
 }
 
@@ -62,13 +65,13 @@ interface TrackedMember {
 }
 
 /**
- * Budget for checkState(), in log entries read per simulation step on average. Each call reads every entry in memory, so a longer log is
- * checked less often. Example: a log of 800 entries is checked about every 100 steps.
+ * Budget for checkState(), in log entries read per simulation step on average. Each call reads every entry in memory,
+ * so a longer log is checked less often. Example: a log of 800 entries is checked about every 100 steps.
  */
 const FULL_CHECK_ENTRIES = 8;
 /**
- * Number of leading bytes of a command that go into its fingerprint, along with its length and checksum. Fingerprints are used to detect
- * duplicate commands.
+ * Number of leading bytes of a command that go into its fingerprint, along with its length and checksum. Fingerprints
+ * are used to detect duplicate commands.
  */
 const FINGERPRINT_BYTES = 40;
 
@@ -87,7 +90,10 @@ export class ClusterRules {
   readonly memberRules: MemberRules;
   /** Set by a test that has damaged a member's memory. */
   statesMayDiffer = false;
-  /** Called once per committed entry, when it is first applied by any member. Calls are usually, but not always, in log order. */
+  /**
+   * Called once per committed entry, when it is first applied by any member. Calls are usually, but not always, in log
+   * order.
+   */
   onCommitted: (entry: Entry) => void = () => {};
   /** Called after each step that has advanced a member's state. */
   onStateAdvanced: (id: MemberId, state: StateMachine) => void = () => {};
@@ -110,7 +116,9 @@ export class ClusterRules {
     return this.#lastConfig;
   }
 
-  /** Called when a member starts. Checks that it has recovered everything that its previous process considered durable. */
+  /**
+   * Called when a member starts. Checks that it has recovered everything that its previous process considered durable.
+   */
   checkRecovery(id: MemberId, found: RecoveredState): void {
     const durable = this.#durableStates.get(id);
     const { hardState, entries, compacted, applied } = found.initial;
@@ -129,7 +137,8 @@ export class ClusterRules {
     for (const entry of entries) {
       if (entry.index > applied.index) break;
       this.#compare(id, entry);
-      // Record the entry as committed. The checker may have missed it if the member crashed in the step that applied the entry.
+      // Record the entry as committed. The checker may have missed it if the member crashed in the step that applied
+      // the entry.
       this.#recordCommitted(entry, hardState.term);
     }
   }
@@ -158,10 +167,11 @@ export class ClusterRules {
   }
 
   /**
-   * Called when a member's process ends. `isMidStep` is true if the member crashed in the middle of a simulation step. Its disk may then
-   * hold more than the checker has recorded.
+   * Called when a member's process ends. `isMidStep` is true if the member crashed in the middle of a simulation step.
+   * Its disk may then hold more than the checker has recorded.
    *
-   * Entries that the member applied during that step count as committed, because clients and watchers may already have seen them.
+   * Entries that the member applied during that step count as committed, because clients and watchers may already have
+   * seen them.
    */
   forget(id: MemberId, isMidStep: boolean): void {
     const tracked = this.#tracked.get(id);
@@ -200,8 +210,8 @@ export class ClusterRules {
   }
 
   /**
-   * Checks the messages that a member is about to send without waiting for a disk write. Any term, vote or log entry that such a message
-   * promises must already be durable.
+   * Checks the messages that a member is about to send without waiting for a disk write. Any term, vote or log entry
+   * that such a message promises must already be durable.
    */
   #checkDurableBeforeSend(id: MemberId, { core }: Raft): void {
     const { messages } = core;
@@ -267,9 +277,9 @@ export class ClusterRules {
   }
 
   /**
-   * Checks that no put or transaction commits twice. Each of these commands carries a unique value, so a repeat is a bug. Deletes and
-   * compactions are not checked, because clients may send identical ones. A command with a request id may commit twice: see
-   * applied-once.ts.
+   * Checks that no put or transaction commits twice. Each of these commands carries a unique value, so a repeat is a
+   * bug. Deletes and compactions are not checked, because clients may send identical ones. A command with a request id
+   * may commit twice: see applied-once.ts.
    */
   #checkWriteUnique({ index, type, data }: Entry, checksum: number): void {
     if (type === 'config' || !containsCommand(data)) return;
@@ -283,10 +293,12 @@ export class ClusterRules {
   #checkPosition(id: MemberId, { state, snapshots }: Replica): void {
     this.onStateAdvanced(id, state);
     const { position, store, directory } = state;
-    if (directory.check?.result === 'different' && !this.statesMayDiffer)
+    if (directory.check?.result === 'different' && !this.statesMayDiffer) {
       violated('equal hashes', JSON.stringify(directory.check));
-    if (snapshots.hasFormerState && !this.statesMayDiffer)
+    }
+    if (snapshots.hasFormerState && !this.statesMayDiffer) {
       violated('equal hashes', `a snapshot contradicts member ${id}`);
+    }
     const { index, term } = position;
     const committed = this.#committed[index];
     const known = this.#revisions.get(index) ?? store.revision;
@@ -309,8 +321,8 @@ export class ClusterRules {
   }
 
   /**
-   * Checks a leader's new commit index. The entry there must be from the leader's own term (Raft paper 5.4.2), and a majority must have it
-   * on disk.
+   * Checks a leader's new commit index. The entry there must be from the leader's own term (Raft paper 5.4.2), and a
+   * majority must have it on disk.
    */
   #checkCommit(id: MemberId, tracked: TrackedMember, raft: Raft): void {
     if (raft.role !== 'leader' || raft.commit <= tracked.commitSeen) return;
@@ -349,7 +361,8 @@ export class ClusterRules {
     if (durable === undefined || durable.lastIndex < index) return false;
     const raft = this.#tracked.get(member)?.replica.raft;
     const own = raft?.entryTerm(index);
-    // A term is undefined if the entry was compacted. Only committed entries are compacted, and all logs agree on a committed entry.
+    // A term is undefined if the entry was compacted. Only committed entries are compacted, and all logs agree on a
+    // committed entry.
     return own === undefined || term === undefined || own === term;
   }
 }
@@ -368,8 +381,8 @@ function recordDurableState(durable: DurableState, raft: Raft): void {
   durable.term = hardStatePersisted.term;
   durable.vote = hardStatePersisted.vote;
   const lastTerm = raft.entryTerm(log.persistedIndex);
-  // Right after a snapshot is installed, the log may not be persisted yet. In that case use the snapshot's position as the last durable
-  // entry, because the snapshot file is already on disk.
+  // Right after a snapshot is installed, the log may not be persisted yet. In that case use the snapshot's position as
+  // the last durable entry, because the snapshot file is already on disk.
   durable.lastIndex = lastTerm === undefined ? log.compactedIndex : log.persistedIndex;
   durable.lastTerm = lastTerm ?? log.compactedTerm;
 }

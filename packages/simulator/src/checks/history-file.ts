@@ -56,8 +56,9 @@ export function judgeHistory(operations: readonly Operation[]): JudgedHistory {
   const violations: string[] = [];
   for (const [key, history] of byKey) {
     const verdict = checkKey(history);
-    if (verdict.kind === 'undecided')
+    if (verdict.kind === 'undecided') {
       violations.push(`the history of ${key} has too many possible orders to be judged`);
+    }
     if (verdict.kind === 'violation') violations.push(`no order explains ${describeOperation(verdict.at)}`);
   }
   const answered = operations.filter(({ outcome, revision }) => outcome === 'ok' && revision > 0);

@@ -1,6 +1,6 @@
 /**
- * Records client operations and checks that they are linearizable. linearizability.ts searches for a valid order per key; this file checks
- * revisions across all keys.
+ * Records client operations and checks that they are linearizable. linearizability.ts searches for a valid order per
+ * key; this file checks revisions across all keys.
  */
 export type OperationKind = 'get' | 'put' | 'delete' | 'swap';
 export type OperationOutcome = 'ok' | 'rejected' | 'unknown';
@@ -17,11 +17,13 @@ export interface Operation {
   endedMs: number;
   outcome: OperationOutcome | 'pending';
   /**
-   * The key's value before the operation, as reported in the response. Undefined if the response omits it. A put, a delete or a successful
-   * swap may omit the value.
+   * The key's value before the operation, as reported in the response. Undefined if the response omits it. A put, a
+   * delete or a successful swap may omit the value.
    */
   found: string | null | undefined;
-  /** True if the key existed before a put or delete. Set only if the response does not include the key's previous value. */
+  /**
+   * True if the key existed before a put or delete. Set only if the response does not include the key's previous value.
+   */
   readonly existed?: boolean | undefined;
   /** Whether the compare-and-swap succeeded. */
   swapped: boolean;
@@ -32,8 +34,8 @@ export interface Operation {
 }
 
 /**
- * Checks that revisions respect real time: if operation A ends before B begins, A's revision must not exceed B's. Checking all keys
- * together finds more violations than checking each key separately.
+ * Checks that revisions respect real time: if operation A ends before B begins, A's revision must not exceed B's.
+ * Checking all keys together finds more violations than checking each key separately.
  */
 export function checkRevisions(
   history: readonly Operation[],

@@ -1,14 +1,14 @@
 /**
- * Checks the timing of leases against the simulation's clock. A member's clock may run faster or slower than that clock, by at most
- * `clockSkew`. The rules, by name:
+ * Checks the timing of leases against the simulation's clock. A member's clock may run faster or slower than that
+ * clock, by at most `clockSkew`. The rules, by name:
  *
  *   lease too early   a lease does not expire until one TTL after its last renewal was requested
  *   cluster time      the timestamps of commands A and B differ by at most the time from A's request to B's commit
  *   key time          the same holds from a put with a TTL on, if the outages that leaders report are added (outage-tracker.ts)
  *   lease standstill  when a paused leader resumes, it must not expire a lease whose renewal arrived in time during the pause [B71]
  *
- * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/clients/lease-expiry.ts checks that every lease
- * eventually expires.
+ * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/clients/lease-expiry.ts
+ * checks that every lease eventually expires.
  */
 import type { Command, LeaseId } from '@quorate/store';
 import { describe, type RecordedRequest } from './requests.js';
@@ -24,7 +24,9 @@ export interface LeaseRulesOptions {
   readonly clockSkew: number;
   readonly tickMs: number;
   readonly heartbeatTicks: number;
-  /** Milliseconds by which the wall clocks of all machines have jumped together. A leader may report them as an outage. */
+  /**
+   * Milliseconds by which the wall clocks of all machines have jumped together. A leader may report them as an outage.
+   */
   readonly wallClockJumpMs?: () => number;
 }
 
@@ -51,11 +53,11 @@ export class LeaseRules {
   /** Leases that have expired. */
   readonly #expired = new Map<LeaseId, Renewal>();
   /**
-   * The smallest lead of any command so far, in milliseconds. A command's lead is its timestamp minus the time on the fastest possible
-   * clock. Here that clock is read at the moment when the command was requested.
+   * The smallest lead of any command so far, in milliseconds. A command's lead is its timestamp minus the time on the
+   * fastest possible clock. Here that clock is read at the moment when the command was requested.
    *
-   * When a later command is applied, its lead at that moment must not exceed this value. A larger lead means that timestamps advance too
-   * fast.
+   * When a later command is applied, its lead at that moment must not exceed this value. A larger lead means that
+   * timestamps advance too fast.
    */
   #minLeadMs = Number.POSITIVE_INFINITY;
   /** Sum of the outages that leaders have reported, in milliseconds. */
@@ -81,7 +83,8 @@ export class LeaseRules {
     }
     if ('timeMs' in operation) this.#checkTimestamp(applied, operation.timeMs);
     else if (timeMs !== undefined) this.#checkTimestamp(applied, timeMs);
-    // A member extrapolates wall-clock time with its monotonic clock, so the rule holds only if the clocks run at the right rate.
+    // A member extrapolates wall-clock time with its monotonic clock, so the rule holds only if the clocks run at the
+    // right rate.
     if (this.#options.clockSkew === 0) this.#checkKeyTime(applied);
   }
 
@@ -125,7 +128,8 @@ export class LeaseRules {
   }
 
   /**
-   * Checks that the timestamps in commands advance no faster than the fastest member clock. See inequality (1) in core's cluster-time.ts.
+   * Checks that the timestamps in commands advance no faster than the fastest member clock. See inequality (1) in
+   * core's cluster-time.ts.
    */
   #checkTimestamp({ request, nowMs, command }: ModelledCommand, stampMs: number): void {
     const leadMs = stampMs - nowMs * this.#rateMax;

@@ -1,26 +1,33 @@
 /**
- * Checks linearizability (Herlihy and Wing, 1990): searches for an order of operations that explains all responses, with each operation
- * taking effect at one instant between its start and end. Keys are independent, so each key is checked separately.
+ * Checks linearizability (Herlihy and Wing, 1990): searches for an order of operations that explains all responses,
+ * with each operation taking effect at one instant between its start and end. Keys are independent, so each key is
+ * checked separately.
  *
- * The algorithm is Lowe's just-in-time variant (2017) of Wing and Gong (1993), with memoisation. It scans the history chronologically and
- * tracks all possible search states, called configurations. A configuration consists of the key's value and the pending operations that
- * have already taken effect. When an operation ends, it must have taken effect in every configuration. Where the operation has not taken
- * effect yet, the search tries to apply it, possibly after other pending operations. A configuration in which that is impossible is
- * dropped. If no configuration remains, the history is not linearizable.
+ * The algorithm is Lowe's just-in-time variant (2017) of Wing and Gong (1993), with memoisation. It scans the history
+ * chronologically and tracks all possible search states, called configurations. A configuration consists of the key's
+ * value and the pending operations that have already taken effect. When an operation ends, it must have taken effect in
+ * every configuration. Where the operation has not taken effect yet, the search tries to apply it, possibly after other
+ * pending operations. A configuration in which that is impossible is dropped. If no configuration remains, the history
+ * is not linearizable.
  *
  * Three rules keep the number of configurations small, however many operations are pending:
  *
- * - A read or a failed swap is applied as soon as it matches the key's value. It changes nothing, so no valid order is lost.
- * - A write with an unknown outcome may never have taken effect, so it matters only if some operation observed its value. The search
- *   applies the write only directly before such an operation, and discards the write once all such operations have ended.
- * - Suppose configurations A and B are equal, except that B has applied additional writes of unknown outcome. Then B is redundant and is
- *   dropped, because A can still apply those writes.
+ * - A read or a failed swap is applied as soon as it matches the key's value. It changes nothing, so no valid order is
+ *   lost.
+ * - A write with an unknown outcome may never have taken effect, so it matters only if some operation observed its
+ *   value. The search applies the write only directly before such an operation, and discards the write once all such
+ *   operations have ended.
+ * - Suppose configurations A and B are equal, except that B has applied additional writes of unknown outcome. Then B is
+ *   redundant and is dropped, because A can still apply those writes.
  *
  * Rejected operations have no effect and are ignored. Observing the value of a rejected write is therefore a violation.
  */
 import type { Operation } from './history.js';
 
-/** Maximum number of search states to explore per completed operation. If the search needs more, its verdict is `undecided`. */
+/**
+ * Maximum number of search states to explore per completed operation. If the search needs more, its verdict is
+ * `undecided`.
+ */
 const CONFIGURATIONS_MAX = 100_000;
 const HASH_PRIME = 0x01000193;
 
@@ -34,8 +41,8 @@ const ABSENT = 0;
 /** A special value for the field SearchStep.valueAfter, meaning that the operation does not change the key. */
 const UNCHANGED = -1;
 /**
- * A sentinel that matches no value of the key. If an operation's response contradicts itself, the operation gets this sentinel as its
- * required value. The linearizability check then fails.
+ * A sentinel that matches no value of the key. If an operation's response contradicts itself, the operation gets this
+ * sentinel as its required value. The linearizability check then fails.
  */
 const IMPOSSIBLE_VALUE = -2;
 
@@ -44,25 +51,26 @@ interface SearchStep {
   readonly operation: Operation;
   readonly isKnown: boolean;
   /**
-   * The value that the key must have before the operation. Undefined if no particular value is required; `excludedValue` may then still
-   * rule out one value.
+   * The value that the key must have before the operation. Undefined if no particular value is required;
+   * `excludedValue` may then still rule out one value.
    */
   readonly requiredValue: number | undefined;
   readonly excludedValue: number | undefined;
   /** The value after the operation. */
   readonly valueAfter: number;
   /**
-   * A label for writes of unknown outcome that can substitute for each other: the search tries only one write per label. Undefined for all
-   * other operations.
+   * A label for writes of unknown outcome that can substitute for each other: the search tries only one write per
+   * label. Undefined for all other operations.
    *
-   * All deletes share one label. Writes whose values no operation saw share a label if their `requiredValue` is the same.
+   * All deletes share one label. Writes whose values no operation saw share a label if their `requiredValue` is the
+   * same.
    */
   readonly equivalenceLabel: string | undefined;
 }
 
 /**
- * A search state, also called a configuration: the key's value, and the pending operations that have already taken effect. Those operations
- * are kept in two sorted lists, one for known and one for unknown outcomes.
+ * A search state, also called a configuration: the key's value, and the pending operations that have already taken
+ * effect. Those operations are kept in two sorted lists, one for known and one for unknown outcomes.
  */
 interface Configuration {
   readonly value: number;
@@ -80,10 +88,11 @@ interface SearchEvent {
   readonly atMs: number;
   /**
    * Sort order for events that happen at the same time:
-   * - 0: an operation starts. Starts sort before ends, so an operation that starts just as another ends counts as concurrent with it.
+   * - 0: an operation starts. Starts sort before ends, so an operation that starts just as another ends counts as
+   *   concurrent with it.
    * - 1: an operation ends.
-   * - 2: the search discards a write of unknown outcome. This sorts last, so that operations ending at the same time can still see the
-   *   write.
+   * - 2: the search discards a write of unknown outcome. This sorts last, so that operations ending at the same time
+   *   can still see the write.
    */
   readonly order: 0 | 1 | 2;
   readonly position: number;
@@ -140,8 +149,8 @@ class Search {
   }
 
   /**
-   * Handles the end of an operation. Returns the search states in which the operation has taken effect. Returns undefined if there are too
-   * many states to explore.
+   * Handles the end of an operation. Returns the search states in which the operation has taken effect. Returns
+   * undefined if there are too many states to explore.
    */
   #finish(ending: number): readonly Configuration[] | undefined {
     const seen = new PrunedStateSet();
@@ -160,7 +169,10 @@ class Search {
     return survivors.all();
   }
 
-  /** Removes a write of unknown outcome from all search states. Called once all operations that could have seen its value have ended. */
+  /**
+   * Removes a write of unknown outcome from all search states. Called once all operations that could have seen its
+   * value have ended.
+   */
   #forget(position: number): void {
     if (!this.#configurations.some(({ unknown }) => unknown.includes(position))) return;
     const left = new PrunedStateSet();
@@ -176,8 +188,9 @@ class Search {
     let advanced = known;
     for (const position of this.#pendingKnown) {
       const step = this.#step(position);
-      if (changesNothing(step) && acceptsValue(step, value) && !advanced.includes(position))
+      if (changesNothing(step) && acceptsValue(step, value) && !advanced.includes(position)) {
         advanced = insertSorted(advanced, position);
+      }
     }
     return advanced === known ? configuration : { ...configuration, known: advanced };
   }
@@ -185,8 +198,8 @@ class Search {
   /**
    * Advances the search by one pending operation of known outcome, and returns all search states that can result.
    *
-   * An operation's response may require the key to have a different value than it has now. The search then first applies writes of unknown
-   * outcome that produce the required value.
+   * An operation's response may require the key to have a different value than it has now. The search then first
+   * applies writes of unknown outcome that produce the required value.
    */
   #continuations(current: Configuration): readonly Configuration[] {
     const next: Configuration[] = [];
@@ -203,8 +216,8 @@ class Search {
   }
 
   /**
-   * Finds the ways in which writes of unknown outcome can give the key a value that satisfies `wanted`. Returns the resulting search
-   * states.
+   * Finds the ways in which writes of unknown outcome can give the key a value that satisfies `wanted`. Returns the
+   * resulting search states.
    */
   #applyUnknownWrites(
     from: Configuration,
@@ -220,8 +233,8 @@ class Search {
         tried.add(step.equivalenceLabel);
       }
       const unknown = insertSorted(from.unknown, position);
-      // This write may itself be a compare-and-swap whose expected value must come from another write of unknown outcome. Recurse to find
-      // that other write. Each write is used at most once.
+      // This write may itself be a compare-and-swap whose expected value must come from another write of unknown
+      // outcome. Recurse to find that other write. Each write is used at most once.
       const before = acceptsValue(step, from.value)
         ? [{ ...from, unknown }]
         : this.#applyUnknownWrites({ ...from, unknown }, step);
@@ -231,9 +244,15 @@ class Search {
   }
 }
 
-/** A set of search states that keeps only the useful ones. A state is dropped if another state makes it redundant (see subsumes()). */
+/**
+ * A set of search states that keeps only the useful ones. A state is dropped if another state makes it redundant (see
+ * subsumes()).
+ */
 class PrunedStateSet {
-  /** The search states, grouped by hash. The hash covers the key's value and the applied operations whose outcome is known. */
+  /**
+   * The search states, grouped by hash. The hash covers the key's value and the applied operations whose outcome is
+   * known.
+   */
   readonly #byHash = new Map<number, Configuration[]>();
   added = 0;
 
@@ -337,8 +356,9 @@ function knownStep(operation: Operation, numberOf: (value: string | null) => num
     case 'delete':
       valueAfter = kind === 'put' ? numberOf(value) : ABSENT;
       if (existed === true) excludedValue = ABSENT;
-      else if (existed === false)
+      else if (existed === false) {
         requiredValue = requiredValue === undefined || requiredValue === ABSENT ? ABSENT : IMPOSSIBLE_VALUE;
+      }
       break;
     case 'swap':
       if (swapped) {
@@ -351,8 +371,8 @@ function knownStep(operation: Operation, numberOf: (value: string | null) => num
 }
 
 /**
- * Returns a function that tells how long the search must keep a write of unknown outcome. The write is needed until the end of the last
- * operation that may have seen its value.
+ * Returns a function that tells how long the search must keep a write of unknown outcome. The write is needed until the
+ * end of the last operation that may have seen its value.
  */
 function neededUntil(steps: readonly SearchStep[]): (step: SearchStep) => number {
   let anyMs = Number.NEGATIVE_INFINITY;
@@ -363,8 +383,9 @@ function neededUntil(steps: readonly SearchStep[]): (step: SearchStep) => number
     if (requiredValue !== undefined) byValue.set(requiredValue, Math.max(operation.endedMs, untilMs(requiredValue)));
     else if (excludedValue !== undefined) anyMs = Math.max(anyMs, operation.endedMs);
   }
-  // Suppose a compare-and-swap from A to B has an unknown outcome. If an operation sees B, the explanation may be a write of A followed by
-  // that swap. The search must therefore keep writes of A for as long as any operation may see B.
+  // Suppose a compare-and-swap from A to B has an unknown outcome. If an operation sees B, the explanation may be a
+  // write of A followed by that swap. The search must therefore keep writes of A for as long as any operation may see
+  // B.
   const swaps = steps.filter(({ isKnown, requiredValue }) => !isKnown && requiredValue !== undefined);
   for (let isNew = true; isNew; ) {
     isNew = false;

@@ -1,6 +1,6 @@
 /**
- * Checks each member's view against the cluster's actual state. The simulation sees all logs, so it detects an error as soon as it occurs,
- * even if no client ever notices. The rules, by name:
+ * Checks each member's view against the cluster's actual state. The simulation sees all logs, so it detects an error as
+ * soon as it occurs, even if no client ever notices. The rules, by name:
  *
  *   committed index     a member's commit index covers only entries that some leader has committed with a quorum
  *   committed entry     a member never drops a committed entry
@@ -42,7 +42,8 @@ export interface ObservedMember {
   persistedId: number;
   snapshot: number;
   /**
-   * The member's outgoing messages that are waiting for a disk write. `queueLength` is the number of these messages that have been checked.
+   * The member's outgoing messages that are waiting for a disk write. `queueLength` is the number of these messages
+   * that have been checked.
    */
   queue: readonly Message[];
   queueLength: number;
@@ -61,8 +62,8 @@ export class MemberRules {
   readonly #commitsAtStart = new Map<MemberId, number>();
   readonly #writes = new Map<string, number>();
   /**
-   * For each member, the index of a log entry that removes or demotes a leader, and that the member has confirmed as committed. After a
-   * restart, the member's commit index must be at least this index.
+   * For each member, the index of a log entry that removes or demotes a leader, and that the member has confirmed as
+   * committed. After a restart, the member's commit index must be at least this index.
    */
   readonly #confirmedLeaderRemovals = new Map<MemberId, number>();
   /** Called when a leader has committed entries. */
@@ -91,8 +92,8 @@ export class MemberRules {
     const confirmedIndex = this.#confirmedLeaderRemovals.get(id) ?? 0;
     require(raft.commit >= confirmedIndex, 'farewell', () =>
       `member ${id} has said that it knows ${confirmedIndex} to be committed, and starts with ${raft.commit}`);
-    // Accept the first commit index without checking for a quorum. The member that creates the cluster is its only member, so the first
-    // entry needs no acknowledgements.
+    // Accept the first commit index without checking for a quorum. The member that creates the cluster is its only
+    // member, so the first entry needs no acknowledgements.
     if (this.#highestCommit === 0) this.#recordCommits(raft, 0);
     this.#checkCommit(id, raft);
     checkConfig(id, replica);
@@ -132,8 +133,9 @@ export class MemberRules {
     if (isLeader) this.#checkMatches(id, observed, raft);
     else if (raft.lastIndex < observed.lastIndex) this.#checkTruncation(id, raft);
     const { removalAcks: farewellKnown } = raft.core;
-    if (farewellKnown.size > 0)
+    if (farewellKnown.size > 0) {
       for (const member of farewellKnown) this.#confirmedLeaderRemovals.set(member, raft.core.configCommit);
+    }
     this.#checkVotes(id, observed, raft);
     const { lastPersistedId } = raft.core;
     if (raft.persistedIndex > observed.persisted && lastPersistedId <= observed.persistedId) {
@@ -161,7 +163,9 @@ export class MemberRules {
     }
   }
 
-  /** Checks that a read is not stale: the member must have applied everything that was committed when the read began. */
+  /**
+   * Checks that a read is not stale: the member must have applied everything that was committed when the read began.
+   */
   checkRead(id: MemberId, begun: number, applied: number): void {
     require(applied >= begun, 'fresh read', () =>
       `member ${id} answers a read at ${applied}; when it began, ${begun} was committed`);
@@ -217,8 +221,8 @@ export class MemberRules {
   }
 
   /**
-   * Checks that the member has not dropped a committed entry. Comparing one index is enough: two logs that match at an index also match at
-   * all earlier indexes.
+   * Checks that the member has not dropped a committed entry. Comparing one index is enough: two logs that match at an
+   * index also match at all earlier indexes.
    */
   #checkCommittedEntriesKept(id: MemberId, observed: ObservedMember, raft: Raft): void {
     const { matchedCommitIndex: agreed } = observed;
@@ -233,10 +237,11 @@ export class MemberRules {
   }
 
   /**
-   * Checks that each follower has on disk the entries that the leader counts as replicated (the follower's match index).
+   * Checks that each follower has on disk the entries that the leader counts as replicated (the follower's match
+   * index).
    *
-   * A follower in a later term than the leader is skipped, because it may be overwriting entries that it acknowledged. After a crash, its
-   * disk can hold either the old or the new entries.
+   * A follower in a later term than the leader is skipped, because it may be overwriting entries that it acknowledged.
+   * After a crash, its disk can hold either the old or the new entries.
    */
   #checkMatches(id: MemberId, { matches }: ObservedMember, raft: Raft): void {
     const { peers, progress } = raft.core;
@@ -258,7 +263,9 @@ export class MemberRules {
     );
   }
 
-  /** Called when a follower's log has shrunk. Checks that the leader does not count the removed entries as replicated. */
+  /**
+   * Called when a follower's log has shrunk. Checks that the leader does not count the removed entries as replicated.
+   */
   #checkTruncation(id: MemberId, raft: Raft): void {
     const leader = this.#observed.get(raft.leader)?.replica.raft;
     if (leader === undefined || leader.role !== 'leader' || leader.term !== raft.term) return;
@@ -284,8 +291,8 @@ export class MemberRules {
   }
 
   /**
-   * Checks a granted vote: the candidate's log must be at least as up to date as the voter's (Raft paper 5.4.1). Assumes that the
-   * candidate's log does not change during its campaign.
+   * Checks a granted vote: the candidate's log must be at least as up to date as the voter's (Raft paper 5.4.1).
+   * Assumes that the candidate's log does not change during its campaign.
    */
   #checkVote(id: MemberId, { core }: Raft, { type, to, term }: VoteResponseMessage): void {
     const candidate = this.#observed.get(to)?.replica.raft;
@@ -311,8 +318,8 @@ export class MemberRules {
 }
 
 /**
- * Checks that the Raft core and the state machine have the same cluster configuration. Skips the check while a received snapshot is waiting
- * to be installed.
+ * Checks that the Raft core and the state machine have the same cluster configuration. Skips the check while a received
+ * snapshot is waiting to be installed.
  */
 function checkConfig(id: MemberId, { raft, state }: Replica): void {
   const { config } = state.position;

@@ -1,12 +1,13 @@
 /**
- * Checks the store against a reference model (StoreModel of @quorate/store). The model applies the committed log, which yields the expected
- * client responses, watch events and member states. The checks are:
+ * Checks the store against a reference model (StoreModel of @quorate/store). The model applies the committed log, which
+ * yields the expected client responses, watch events and member states. The checks are:
  *
  * - Each response must match the model's response to the same entry.
  * - Each member's revision, compaction, time and leases must match the model's at the same log index.
  * - A request that ended before another began must come first in the log.
  *
- * Lease timing is checked separately, in leases.ts. In runs with sessions, applied-once.ts says which entries the model runs.
+ * Lease timing is checked separately, in leases.ts. In runs with sessions, applied-once.ts says which entries the model
+ * runs.
  */
 
 import { containsCommand, decodeVersionEntry, type StateMachine } from '@quorate/core';
@@ -165,8 +166,8 @@ export class Oracle {
   // ---- event history ---------------------------------------------------------------------------------------------
 
   /**
-   * Returns the events in a key range between two revisions, in order. Each event includes the key's previous version (`previous`), even
-   * if the store has compacted that version.
+   * Returns the events in a key range between two revisions, in order. Each event includes the key's previous version
+   * (`previous`), even if the store has compacted that version.
    */
   history(range: KeyRange, from: number, to: number): ModelEvent[] {
     const found: ModelEvent[] = [];
@@ -191,8 +192,8 @@ export class Oracle {
   // ---- reads -----------------------------------------------------------------------------------------------------
 
   /**
-   * Checks a read against the reference model. The model may lag behind a member during a simulation step, so call this only after the step
-   * that served the read has ended.
+   * Checks a read against the reference model. The model may lag behind a member during a simulation step, so call this
+   * only after the step that served the read has ended.
    */
   checkRead(read: RangeRead): void {
     this.#reads.push(read);

@@ -36,8 +36,8 @@ export class PastReads {
   }
 
   /**
-   * Records a client's read of a key from a member's current state. `before` is the last revision that the client saw from this member
-   * since the member last started.
+   * Records a client's read of a key from a member's current state. `before` is the last revision that the client saw
+   * from this member since the member last started.
    */
   recordCurrentRead(who: string, key: string, store: Store, before: number): void {
     const { revision } = store;
@@ -46,8 +46,8 @@ export class PastReads {
   }
 
   /**
-   * Records a member's response to a read at a given revision (`at`). The fourth argument holds the member's current and compacted
-   * revisions.
+   * Records a member's response to a read at a given revision (`at`). The fourth argument holds the member's current
+   * and compacted revisions.
    */
   recordHistoricalRead(
     who: string,

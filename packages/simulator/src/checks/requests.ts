@@ -1,12 +1,12 @@
 /**
- * Records the requests of the simulated clients (StoreClients) and matches them to log entries. Each command may be run only
- * once.
+ * Records the requests of the simulated clients (StoreClients) and matches them to log entries. Each command may be run
+ * only once.
  *
- * A put, delete, transaction or compaction is matched by a unique request number. Commands have no field for such a number, so it is stored
- * in the command's `keysMax` limit. The number is so large that the limit never applies.
+ * A put, delete, transaction or compaction is matched by a unique request number. Commands have no field for such a
+ * number, so it is stored in the command's `keysMax` limit. The number is so large that the limit never applies.
  *
- * Lease commands have no `keysMax`, so they are matched by order: a command belongs to the oldest unmatched request with the same kind and
- * lease id. Refused requests are skipped. The order is reliable for two reasons:
+ * Lease commands have no `keysMax`, so they are matched by order: a command belongs to the oldest unmatched request
+ * with the same kind and lease id. Refused requests are skipped. The order is reliable for two reasons:
  * - A single client sends all requests for a lease, one at a time.
  * - After an unknown outcome, that client abandons the lease.
  */

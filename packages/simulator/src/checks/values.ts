@@ -1,7 +1,8 @@
 /**
  * Generates the values that clients write: a unique prefix `client.number.`, padded with "x" to the requested length.
  *
- * Values may be long and are compared often, so histories use a short form: `3.17.(500)` means `3.17.` followed by 500 "x" characters.
+ * Values may be long and are compared often, so histories use a short form: `3.17.(500)` means `3.17.` followed by 500
+ * "x" characters.
  */
 
 import { nodePlatform } from '@quorate/io/node';
@@ -25,8 +26,8 @@ export class ValueGenerator {
   readonly #byText = new Map<string, GeneratedValue>();
 
   /**
-   * Creates a unique value, padded with "x" to at least `length` bytes. Example: `3.17.xxxx` for client 3 and number 17. Returns the
-   * value's short form, here `3.17.(4)`.
+   * Creates a unique value, padded with "x" to at least `length` bytes. Example: `3.17.xxxx` for client 3 and
+   * number 17. Returns the value's short form, here `3.17.(4)`.
    */
   make(client: number, number: number, length: number): string {
     const beginning = `${client}.${number}.`;
@@ -38,7 +39,10 @@ export class ValueGenerator {
     return text;
   }
 
-  /** Returns the bytes of the full value for an abbreviation from make(). Any other text is encoded as is. Do not modify the result. */
+  /**
+   * Returns the bytes of the full value for an abbreviation from make(). Any other text is encoded as is. Do not modify
+   * the result.
+   */
   bytesOf(text: string): Uint8Array {
     const known = this.#byText.get(text);
     if (known === undefined) return bytesOf(text, text.length);
@@ -46,7 +50,10 @@ export class ValueGenerator {
     return known.bytes;
   }
 
-  /** Returns the abbreviated form of a value that a client wrote. Any other value, such as a corrupt one, is returned as its full text. */
+  /**
+   * Returns the abbreviated form of a value that a client wrote. Any other value, such as a corrupt one, is returned as
+   * its full text.
+   */
   textOf(value: Uint8Array): string {
     const known = this.#byPrefix.get(packPrefix(value));
     const bytes = known?.bytes;

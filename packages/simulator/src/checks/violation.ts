@@ -1,8 +1,9 @@
 /**
- * Thrown when a check fails. `rule` names the check and must stay stable, because regressions are identified by that name.
+ * Thrown when a check fails. `rule` names the check and must stay stable, because regressions are identified by that
+ * name.
  *
- * Most rules are explained at the top of the file that checks them: start with cluster-rules.ts and member-rules.ts. The table lists the other
- * rules, each with what has gone wrong:
+ * Most rules are explained at the top of the file that checks them: start with cluster-rules.ts and member-rules.ts.
+ * The table lists the other rules, each with what has gone wrong:
  *
  *   undecided           the linearizability search had too many possible orders
  *   stale revision      a response shows an older revision than the response to an earlier, completed operation
@@ -39,7 +40,10 @@ export function require(condition: boolean, rule: string, detail: () => string):
   if (!condition) violated(rule, detail());
 }
 
-/** Throws a Violation. Hot paths call this function instead of require(), which makes the caller allocate a closure for the message. */
+/**
+ * Throws a Violation. Hot paths call this function instead of require(), which makes the caller allocate a closure for
+ * the message.
+ */
 export function violated(rule: string, detail: string): never {
   throw new Violation(rule, detail);
 }

@@ -1,6 +1,7 @@
 /**
- * Checks the events that one watcher receives, across reconnects. It must get every matching change since its start revision exactly once,
- * in order, with the changes of a revision in one batch. A member that reports progress must have sent all events up to that revision.
+ * Checks the events that one watcher receives, across reconnects. It must get every matching change since its start
+ * revision exactly once, in order, with the changes of a revision in one batch. A member that reports progress must
+ * have sent all events up to that revision.
  */
 
 import type { StoreEvent, WatchOptions } from '@quorate/store';
@@ -45,7 +46,8 @@ export class WatchChecker {
   }
 
   /**
-   * Stores events for check() to verify later. They cannot be verified yet, because the reference model may lag during a member's step.
+   * Stores events for check() to verify later. They cannot be verified yet, because the reference model may lag during
+   * a member's step.
    */
   recordEvents(via: string, events: readonly StoreEvent[], revision: number, compactRevision: number): void {
     const shown = events.map((event) => ({ revision: event.keyValue.modRevision, text: showEvent(event) }));
@@ -58,7 +60,10 @@ export class WatchChecker {
     for (const batch of this.#uncheckedBatches.splice(0)) this.#check(batch);
   }
 
-  /** Checks a progress notification: the watcher must have received all events up to `revision`. Call it between simulation steps. */
+  /**
+   * Checks a progress notification: the watcher must have received all events up to `revision`. Call it between
+   * simulation steps.
+   */
   checkProgress(via: string, revision: number): void {
     this.check();
     if (revision <= this.#receivedRevision) return;
@@ -70,7 +75,10 @@ export class WatchChecker {
     this.#checkedRevision = revision;
   }
 
-  /** Checks that a "compacted" error is justified: the next revision that the watcher needs must really have been compacted. */
+  /**
+   * Checks that a "compacted" error is justified: the next revision that the watcher needs must really have been
+   * compacted.
+   */
   checkCompacted(via: string, compactRevision: number): void {
     require(this.next < compactRevision, RULE, () => {
       return `${this.#name} needs ${this.next} next, and is told by ${via} that it is compacted at ${compactRevision}`;

@@ -1,6 +1,6 @@
 /**
- * The simulator's command line, also used by `quorate simulate`. Runs seeds in sequence and reports the results. This is the only part of
- * the simulator that reads real time.
+ * The simulator's command line, also used by `quorate simulate`. Runs seeds in sequence and reports the results. This
+ * is the only part of the simulator that reads real time.
  */
 
 import { readFileSync } from 'node:fs';
@@ -77,7 +77,10 @@ const OPTIONS = {
 type Workload = RecipeName | 'backups';
 
 const MINUTE_MS = 60_000;
-/** Minimum milliseconds between progress lines. In long runs, the interval grows to 1/30 of the elapsed time (PROGRESS_SHARE). */
+/**
+ * Minimum milliseconds between progress lines. In long runs, the interval grows to 1/30 of the elapsed time
+ * (PROGRESS_SHARE).
+ */
 const PROGRESS_MS = 5_000;
 const PROGRESS_SHARE = 1 / 30;
 
@@ -138,8 +141,8 @@ async function simulate(values: ParsedArguments, io: SimulateIo): Promise<number
 }
 
 /**
- * Runs the simulation for one seed. If a recipe (such as a lock or a queue) is given, the clients exercise that recipe. Otherwise only the
- * simulator's built-in clients run.
+ * Runs the simulation for one seed. If a recipe (such as a lock or a queue) is given, the clients exercise that recipe.
+ * Otherwise only the simulator's built-in clients run.
  */
 function runOne(recipe: Workload | undefined, options: RunOptions): RunResult | Promise<RunResult> {
   if (recipe === 'backups') return runBackups(options);
@@ -171,7 +174,10 @@ interface ParsedArguments {
   readonly runs: number;
   readonly minutes: number | undefined;
   readonly without: readonly string[];
-  /** Client recipes to test, such as locks or queues. Each seed uses the next recipe in the list. Empty if no recipes are tested. */
+  /**
+   * Client recipes to test, such as locks or queues. Each seed uses the next recipe in the list. Empty if no recipes
+   * are tested.
+   */
   readonly recipes: readonly Workload[];
   readonly change: Partial<Scenario>;
   readonly lines: number;

@@ -1,6 +1,6 @@
 /**
- * Simulates a group of members that replicate a user's state machine over a virtual network. The Raft cores, disks and safety checks (Raft
- * paper, figure 3) come from the Raft package's test harness.
+ * Simulates a group of members that replicate a user's state machine over a virtual network. The Raft cores, disks and
+ * safety checks (Raft paper, figure 3) come from the Raft package's test harness.
  */
 
 import { REPLICA_LIMITS } from '@quorate/core';
@@ -102,7 +102,10 @@ export class MachineCluster implements HostDependencies {
     return this.isInjectingFaults ? random.between(latencyMinMs, latencyMaxMs + this.extraLatencyMs) : latencyMinMs;
   }
 
-  /** Delivers a message unless it is lost or its receiver is down. For a snapshot, also reports the outcome to the sender. */
+  /**
+   * Delivers a message unless it is lost or its receiver is down. For a snapshot, also reports the outcome to the
+   * sender.
+   */
   #arrive({ message, state }: Envelope, isLost: boolean): void {
     const receiver = this.hosts[message.to - 1];
     const isReachable = !isLost && receiver?.isRunning === true;

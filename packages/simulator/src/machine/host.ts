@@ -1,6 +1,7 @@
 /**
- * Simulates one member, including its crashes and restarts. It drives a Raft core (see the README of @quorate/raft) and applies committed
- * entries to the user's state machine. Completed disk writes survive a crash. The member works in three kinds of step:
+ * Simulates one member, including its crashes and restarts. It drives a Raft core (see the README of @quorate/raft) and
+ * applies committed entries to the user's state machine. Completed disk writes survive a crash. The member works in
+ * three kinds of step:
  *
  *   turn    takes one Ready: sends its messages, starts its write, queues its committed entries
  *   write   completes the oldest disk write and sends the messages that were waiting for it
@@ -25,8 +26,8 @@ interface PendingProposal {
 }
 
 /**
- * The state and services that a MachineHost, one simulated member, needs from the simulated cluster. MachineCluster (group.ts) implements
- * this interface.
+ * The state and services that a MachineHost, one simulated member, needs from the simulated cluster. MachineCluster
+ * (group.ts) implements this interface.
  */
 export interface HostDependencies {
   readonly scenario: MachineScenario;
@@ -133,7 +134,8 @@ export class MachineHost {
   /**
    * Runs a callback in the member's simulated process. The callback waits while the process is paused.
    *
-   * `incarnation` identifies one run of the process, from start to crash. If that run has ended, the callback is dropped.
+   * `incarnation` identifies one run of the process, from start to crash. If that run has ended, the callback is
+   * dropped.
    */
   runInProcess(run: () => void, incarnation: number = this.#incarnation): void {
     if (incarnation !== this.#incarnation || !this.isRunning) return;
@@ -155,8 +157,9 @@ export class MachineHost {
         done({ kind: 'refused', leader: this.member.raft.leader });
         return;
       }
-      // If an earlier proposal is pending at this index, drop it without a response, so that its outcome stays unknown. Reporting it as
-      // refused would be wrong: another member may still have its entry, become leader and commit that entry.
+      // If an earlier proposal is pending at this index, drop it without a response, so that its outcome stays unknown.
+      // Reporting it as refused would be wrong: another member may still have its entry, become leader and commit that
+      // entry.
       this.#pending.set(result.index, { term: result.term, done });
     });
     return true;
@@ -195,7 +198,8 @@ export class MachineHost {
     this.#turnRequested = false;
     const { schedule, cluster, scenario, isInjectingFaults } = this.#deps;
     const ready = cluster.take(this.member.id);
-    // Send the outgoing messages first, because a snapshot message must capture the machine's state before further entries are applied.
+    // Send the outgoing messages first, because a snapshot message must capture the machine's state before further
+    // entries are applied.
     this.#deps.flush(this);
     const received = this.member.writing.at(-1)?.state;
     if (received !== undefined) {
@@ -251,7 +255,10 @@ export class MachineHost {
     log.note('trace', this.name, `snapshot at ${snapshot.metadata.index}`);
   }
 
-  /** Refuses the pending proposal at log index `index`, if there is one. Called when a different entry has taken that index. */
+  /**
+   * Refuses the pending proposal at log index `index`, if there is one. Called when a different entry has taken that
+   * index.
+   */
   #refuse(index: number): void {
     const pending = this.#pending.get(index);
     this.#pending.delete(index);

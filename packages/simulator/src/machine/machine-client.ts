@@ -1,4 +1,7 @@
-/** A client of the user's state machine. It sends the workload's commands to the leader, one at a time, and records the responses. */
+/**
+ * A client of the user's state machine. It sends the workload's commands to the leader, one at a time, and records the
+ * responses.
+ */
 import type { Stream } from '../world/random.js';
 import { type MachineCluster, show } from './group.js';
 import type { MachineHost, ProposalResult } from './host.js';
@@ -84,7 +87,9 @@ export class MachineClient {
     });
   }
 
-  /** Simulates one network hop between client and member: calls `arrive` after a delay, unless the message is dropped. */
+  /**
+   * Simulates one network hop between client and member: calls `arrive` after a delay, unless the message is dropped.
+   */
   #networkHop(arrive: () => void): void {
     const { schedule, scenario, isInjectingFaults } = this.#group;
     if (isInjectingFaults && this.#random.chance(scenario.dropChance)) return;

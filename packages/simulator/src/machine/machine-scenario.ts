@@ -1,6 +1,6 @@
 /**
- * Scenarios for simulating a user's state machine. Each scenario is generated from the seed and has no settings specific to Quorate's
- * store.
+ * Scenarios for simulating a user's state machine. Each scenario is generated from the seed and has no settings
+ * specific to Quorate's store.
  */
 import type { SeededRandom } from '../world/random.js';
 import { drawUnscriptedScenario, type FaultName, type Scenario } from '../world/scenario.js';

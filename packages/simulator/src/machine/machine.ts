@@ -1,16 +1,18 @@
 /**
- * Interfaces for simulating your own state machine: the machine itself, a client workload, and a check of the responses. Commands,
- * responses and snapshots are bytes that the simulator does not interpret.
+ * Interfaces for simulating your own state machine: the machine itself, a client workload, and a check of the
+ * responses. Commands, responses and snapshots are bytes that the simulator does not interpret.
  */
 import type { OperationOutcome } from '../checks/history.js';
 import type { Stream } from '../world/random.js';
 
 /**
- * One replica of your state machine. It must be deterministic: it may not use a clock, randomness or anything else that differs between
- * replicas.
+ * One replica of your state machine. It must be deterministic: it may not use a clock, randomness or anything else that
+ * differs between replicas.
  */
 export interface Machine {
-  /** Executes a committed command and returns the response. It must not throw: report errors in the response instead. */
+  /**
+   * Executes a committed command and returns the response. It must not throw: report errors in the response instead.
+   */
   apply(command: Uint8Array): Uint8Array;
   /** Serializes the whole state. Equal states must produce identical bytes. */
   snapshot(): Uint8Array;
@@ -26,8 +28,8 @@ export interface Call {
   /** Virtual time at which the call ended, in milliseconds. Infinity while the call is pending. */
   endedMs: number;
   /**
-   * The outcome is `ok` if the call got a response, and `rejected` if it was not executed. If the outcome is `unknown`, the call may
-   * execute at any time after its start, or never.
+   * The outcome is `ok` if the call got a response, and `rejected` if it was not executed. If the outcome is `unknown`,
+   * the call may execute at any time after its start, or never.
    */
   outcome: OperationOutcome | 'pending';
   /** Set only if the outcome is `ok`. */
@@ -49,6 +51,9 @@ export interface MachineUnderTest<M extends Machine = Machine> {
   machine(): M;
   /** Returns the client's next command. Reads are commands too. */
   workload(caller: Caller): Uint8Array;
-  /** Verifies a run's calls (ordered by start time) and final state, and throws if they are wrong. The check may modify `machine`. */
+  /**
+   * Verifies a run's calls (ordered by start time) and final state, and throws if they are wrong. The check may modify
+   * `machine`.
+   */
   check?(calls: readonly Call[], machine: M): void;
 }

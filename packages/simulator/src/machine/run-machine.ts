@@ -1,6 +1,7 @@
 /**
- * Runs one simulation of a user's state machine. Members replicate the machine while clients make calls and faults are injected. After
- * faults stop, the members must recover, serve calls and converge within a time limit. Finally, the user's check verifies the calls.
+ * Runs one simulation of a user's state machine. Members replicate the machine while clients make calls and faults are
+ * injected. After faults stop, the members must recover, serve calls and converge within a time limit. Finally, the
+ * user's check verifies the calls.
  *
  * The seed, the scenario and the user's functions fully determine the run.
  */

@@ -15,7 +15,9 @@ export interface SimulateOptions<M extends Machine = Machine> extends MachineUnd
   readonly linesMax?: number;
 }
 
-/** Totals of all simulation runs. `failed` is the first run that failed, reduced to a simpler scenario that still fails. */
+/**
+ * Totals of all simulation runs. `failed` is the first run that failed, reduced to a simpler scenario that still fails.
+ */
 export interface Simulated {
   readonly runs: number;
   readonly virtualMs: number;
@@ -27,7 +29,10 @@ export interface Simulated {
 
 export interface FailedSimulation {
   readonly seed: number;
-  /** Scenario overrides that reproduce the failure. To replay it, pass them to simulate() together with `seed` and `runs: 1`. */
+  /**
+   * Scenario overrides that reproduce the failure. To replay it, pass them to simulate() together with `seed` and
+   * `runs: 1`.
+   */
   readonly change: Partial<MachineScenario>;
   readonly rule: string;
   readonly message: string;
@@ -63,7 +68,8 @@ function explain(options: SimulateOptions, failed: MachineRun): FailedSimulation
     runMachine({ ...options, seed, linesMax: 0, change: next }),
   );
   const { failure, lines } = runMachine({ ...options, seed, change, linesMax: options.linesMax ?? LINES_DEFAULT });
-  // Rerunning the seed may not reproduce the failure, if the user's state machine or workload has its own source of randomness.
+  // Rerunning the seed may not reproduce the failure, if the user's state machine or workload has its own source of
+  // randomness.
   const { rule, message } = failure ?? {
     rule: 'not repeated',
     message: `${failed.failure?.message}; run again, it does not fail: the machine or the workload is not deterministic`,

@@ -1,4 +1,7 @@
-/** Helpers for checking recipes. They count the simultaneous holders of a lock or semaphore, and list the keys left after a run. */
+/**
+ * Helpers for checking recipes. They count the simultaneous holders of a lock or semaphore, and list the keys left
+ * after a run.
+ */
 import { type KeyValue, rangeOf, type Store as StoreState } from '@quorate/store';
 import { require } from '../checks/violation.js';
 
@@ -7,8 +10,8 @@ interface HeldLock {
 }
 
 /**
- * Checks that at most `holdersMax` processes hold a lock or semaphore at once. A process no longer counts as a holder once its abort signal
- * fires.
+ * Checks that at most `holdersMax` processes hold a lock or semaphore at once. A process no longer counts as a holder
+ * once its abort signal fires.
  */
 export class HolderLimitChecker {
   readonly #rule: string;
@@ -21,7 +24,8 @@ export class HolderLimitChecker {
   }
 
   async whileHolding(held: HeldLock, work: () => Promise<void>): Promise<void> {
-    // A process stops counting as a holder when its abort signal fires. A killed process keeps counting until its lease expires.
+    // A process stops counting as a holder when its abort signal fires. A killed process keeps counting until its lease
+    // expires.
     for (const one of this.#held) if (one.signal.aborted) this.#held.delete(one);
     if (held.signal.aborted) return;
     this.#held.add(held);

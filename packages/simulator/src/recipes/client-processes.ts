@@ -1,6 +1,7 @@
 /**
- * A group of client processes that run the same program against the simulated cluster, each with its own Store. The simulator pauses
- * processes long enough for their leases to expire, or kills and replaces them. It also injects faults into the cluster.
+ * A group of client processes that run the same program against the simulated cluster, each with its own Store. The
+ * simulator pauses processes long enough for their leases to expire, or kills and replaces them. It also injects faults
+ * into the cluster.
  */
 
 import { type Store, StoreError } from '@quorate/api';
@@ -24,15 +25,15 @@ export interface ProgramEnvironment {
   /** Sleeps on the clock of the process that owns `store`. Pausing the process extends the sleep. */
   readonly sleep: (store: Store, delayMs: number) => Promise<void>;
   /**
-   * Fails the run with this error. Programs call this function instead of throwing, because the queue and schedule recipes swallow
-   * exceptions from callbacks.
+   * Fails the run with this error. Programs call this function instead of throwing, because the queue and schedule
+   * recipes swallow exceptions from callbacks.
    */
   readonly fail: (error: unknown) => void;
   /** Whether fault injection has ended and the program should finish. */
   readonly isOver: boolean;
   /**
-   * Whether all clocks run at nearly the same speed. If not, a lock holder may notice too late that its lease has expired, and only fencing
-   * stops the holder's writes.
+   * Whether all clocks run at nearly the same speed. If not, a lock holder may notice too late that its lease has
+   * expired, and only fencing stops the holder's writes.
    */
   readonly areClocksAccurate: boolean;
   /** Starts a process that runs no program, and that the simulator neither pauses nor kills. */
@@ -44,8 +45,8 @@ export interface ProgramEnvironment {
 }
 
 /**
- * A program that each client process runs in a loop. After faults stop, the program must complete once without a StoreError. If it closes
- * its store, a new process takes its place, as in a deploy.
+ * A program that each client process runs in a loop. After faults stop, the program must complete once without a
+ * StoreError. If it closes its store, a new process takes its place, as in a deploy.
  */
 export type Program = (store: Store, env: ProgramEnvironment) => Promise<void>;
 
@@ -61,8 +62,8 @@ export interface RecipeWorkload {
   readonly processes: number;
   readonly program: Program;
   /**
-   * Whether a serializable read returns a member's local, possibly stale state. Default: false, because some recipes assume that reads and
-   * watches use the same member.
+   * Whether a serializable read returns a member's local, possibly stale state. Default: false, because some recipes
+   * assume that reads and watches use the same member.
    */
   readonly readsLocally?: boolean;
   /** Called when a process is paused for `forMs`, which is Infinity for a kill. */
@@ -72,8 +73,8 @@ export interface RecipeWorkload {
 }
 
 /**
- * Maximum clock drift that leases tolerate, as a fraction. Up to this drift, a lock holder notices that it has lost its lease before
- * another process can get the lock.
+ * Maximum clock drift that leases tolerate, as a fraction. Up to this drift, a lock holder notices that it has lost its
+ * lease before another process can get the lock.
  */
 export const TOLERATED_CLOCK_DRIFT = 0.004;
 const DEFAULT_FAULT_TIMING: FaultTiming = { faultIntervalMs: 3_000, pauseMsMax: 8_000, delaysMs: [1, 20, 200] };
@@ -197,8 +198,8 @@ export class ClientProcesses implements AsyncWorkload {
         if (store.closed.aborted) return this.#replace(store);
         isDone = this.#env.isOver;
       } catch (error) {
-        // After a store error, log it and retry, as a real program would. Two kinds of error are rethrown instead: invalid requests, and
-        // errors that do not come from the store.
+        // After a store error, log it and retry, as a real program would. Two kinds of error are rethrown instead:
+        // invalid requests, and errors that do not come from the store.
         if (!(error instanceof StoreError) || error.kind === 'invalid') throw error;
         this.#world.log.note('client', store.processName, `${error.code}: ${error.message}`);
         await this.#env.sleep(store, RETRY_DELAY_MS);

@@ -1,11 +1,16 @@
-/** Replays the committed log in a store of its own. A checker thus sees every change, whatever the members have compacted or lost. */
+/**
+ * Replays the committed log in a store of its own. A checker thus sees every change, whatever the members have
+ * compacted or lost.
+ */
 
 import { containsCommand, decodeVersionEntry } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
 import { decodeCommand, Store, type StoreEvent } from '@quorate/store';
 import type { World } from '../world/world.js';
 
-/** Receives the events of one revision, and its key time: the clock by which keys expire, which checks/leases.ts checks. */
+/**
+ * Receives the events of one revision, and its key time: the clock by which keys expire, which checks/leases.ts checks.
+ */
 export type CommitListener = (events: readonly StoreEvent[], keyTimeMs: number) => void;
 
 export function followCommits({ rules, platform }: World, listener: CommitListener): void {

@@ -1,9 +1,9 @@
 /**
- * Connects a client process to the simulated cluster, through one member at a time. Implements those methods of MemberDoor (a Store's
- * interface to a member) that a Store needs.
+ * Connects a client process to the simulated cluster, through one member at a time. Implements those methods of
+ * MemberDoor (a Store's interface to a member) that a Store needs.
  *
- * If a call times out or the member dies, the call's outcome is unknown, and the next call chooses a member afresh. Watches resume after
- * the last revision that they reported.
+ * If a call times out or the member dies, the call's outcome is unknown, and the next call chooses a member afresh.
+ * Watches resume after the last revision that they reported.
  */
 
 import type { Failure, Replica, Result } from '@quorate/core';
@@ -81,8 +81,8 @@ export class DoorConnection
   put(command: Uint8Array, waiter: PutWaiter): void {
     const { operation } = decodeCommand(this.#world.platform, command);
     const isWrite = operation.kind === 'put' || operation.kind === 'txn';
-    // Make each write's bytes unique, so that the simulator can detect a write that enters the log twice. A unique number is added to the
-    // `keysMax` limit for this purpose. The limit is far too high to have any other effect.
+    // Make each write's bytes unique, so that the simulator can detect a write that enters the log twice. A unique
+    // number is added to the `keysMax` limit for this purpose. The limit is far too high to have any other effect.
     const limits = { keyBytesMax: NO_LIMIT, valueBytesMax: NO_LIMIT, keysMax: NO_LIMIT + this.#deps.nextWriteId() };
     const data = encodeCommand(this.#world.platform, { operation, limits: isWrite ? limits : undefined });
     this.#sendRequest<Response>(
@@ -146,8 +146,9 @@ export class DoorConnection
   }
 
   get #lastRead(): Replica {
-    if (this.#lastReadReplica === undefined)
+    if (this.#lastReadReplica === undefined) {
       throw new Error('assertion failed: the state is used before the first read');
+    }
     return this.#lastReadReplica;
   }
 

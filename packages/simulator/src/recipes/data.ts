@@ -9,7 +9,10 @@ const SEATS = 3;
 /** Number of buyers of each show. */
 const BUYERS = 5;
 
-/** Sells seats with bounded increments. Each seat must have its order, and a refusal must mean that the show is sold out. */
+/**
+ * Sells seats with bounded increments. Each seat must have its order, and a refusal must mean that the show is sold
+ * out.
+ */
 function seatSale(): { buy(store: Store): Promise<void>; verify: NonNullable<RecipeWorkload['verify']> } {
   const outcomes = new Map<string, 'sold' | 'refused'>();
   let buyers = 0;
@@ -44,8 +47,8 @@ function seatSale(): { buy(store: Store): Promise<void>; verify: NonNullable<Rec
 }
 
 /**
- * Checks that each acknowledged increment is applied exactly once, that each unacknowledged increment is applied at most once, and that
- * no increment passes its bound.
+ * Checks that each acknowledged increment is applied exactly once, that each unacknowledged increment is applied at
+ * most once, and that no increment passes its bound.
  */
 export function counter(env: ProgramEnvironment): RecipeWorkload {
   let [acknowledged, unacknowledged] = [0, 0];
@@ -70,7 +73,10 @@ export function counter(env: ProgramEnvironment): RecipeWorkload {
   };
 }
 
-/** Checks that each acknowledged update is applied exactly once, and that each unacknowledged update is applied at most once. */
+/**
+ * Checks that each acknowledged update is applied exactly once, and that each unacknowledged update is applied at most
+ * once.
+ */
 export function update(env: ProgramEnvironment): RecipeWorkload {
   const acknowledged: number[] = [];
   let last = 0;
@@ -94,8 +100,8 @@ export function update(env: ProgramEnvironment): RecipeWorkload {
 }
 
 /**
- * Writes a key idempotently. `kind` selects the write: 0 is a put, 1 an increment (whose result is checked), and 2 a transaction that
- * appends to the value.
+ * Writes a key idempotently. `kind` selects the write: 0 is a put, 1 an increment (whose result is checked), and 2 a
+ * transaction that appends to the value.
  */
 async function writeOnce(store: Store, name: string, kind: number): Promise<void> {
   if (kind === 0) await store.kv.put(name, '', { once: name });
@@ -134,7 +140,10 @@ export function once(env: ProgramEnvironment): RecipeWorkload {
   };
 }
 
-/** Checks that no time window exceeds either kind of rate limit. A call counts toward a window only if it both began and ended in that window. */
+/**
+ * Checks that no time window exceeds either kind of rate limit. A call counts toward a window only if it both began and
+ * ended in that window.
+ */
 export function rateLimit(env: ProgramEnvironment): RecipeWorkload {
   const [count, perMs] = [5, 4_000];
   const allowed: { readonly beginMs: number; readonly endMs: number }[] = [];
@@ -152,8 +161,8 @@ export function rateLimit(env: ProgramEnvironment): RecipeWorkload {
       }
     },
     verify: () => {
-      // Skip this check if clocks drift too much. The rate limit is measured on the leader's clock, and a fast clock would allow extra
-      // calls.
+      // Skip this check if clocks drift too much. The rate limit is measured on the leader's clock, and a fast clock
+      // would allow extra calls.
       if (!env.areClocksAccurate) return;
       const windowMs = perMs * 0.99;
       for (const { beginMs } of allowed) {
@@ -172,8 +181,8 @@ export function rateLimit(env: ProgramEnvironment): RecipeWorkload {
 }
 
 /**
- * Checks the cache recipe. When the cache's current() method returns, the cache must contain every write that was acknowledged before the
- * call.
+ * Checks the cache recipe. When the cache's current() method returns, the cache must contain every write that was
+ * acknowledged before the call.
  */
 export function cache(env: ProgramEnvironment): RecipeWorkload {
   let runs = 0;

@@ -6,7 +6,10 @@ import type { ProgramEnvironment, RecipeWorkload } from './client-processes.js';
 
 const TTL_MS = 3_000;
 
-/** Tracks the writes that processes make while holding a lock. Each write creates a new key, so the final state shows their order. */
+/**
+ * Tracks the writes that processes make while holding a lock. Each write creates a new key, so the final state shows
+ * their order.
+ */
 class LockedWrites {
   readonly #env: ProgramEnvironment;
   readonly #holders: HolderLimitChecker;
@@ -106,8 +109,8 @@ export function election(env: ProgramEnvironment): RecipeWorkload {
 }
 
 /**
- * Ignores a `conflict` error from a barrier, and rethrows other errors. A conflict is expected if the other processes have already left the
- * barrier or died.
+ * Ignores a `conflict` error from a barrier, and rethrows other errors. A conflict is expected if the other processes
+ * have already left the barrier or died.
  */
 function ignoreConflict(error: unknown): undefined {
   if (!(error instanceof StoreError) || error.kind !== 'conflict') throw error;

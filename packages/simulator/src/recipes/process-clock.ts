@@ -41,8 +41,8 @@ export class ProcessClock implements MovableClock {
   }
 
   /**
-   * Waits until `byMs` milliseconds have passed. Despite its name, this method does not move the clock, because only the simulation can do
-   * that.
+   * Waits until `byMs` milliseconds have passed. Despite its name, this method does not move the clock, because only
+   * the simulation can do that.
    */
   advance(byMs: number): Promise<void> {
     return new Promise((resolve) => void this.after(byMs, resolve));

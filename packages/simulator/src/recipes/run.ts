@@ -1,11 +1,12 @@
 /**
- * Runs client recipes, such as locks and queues, on simulated clusters with leader changes. Each run tests one recipe, in a scenario
- * generated from the seed.
+ * Runs client recipes, such as locks and queues, on simulated clusters with leader changes. Each run tests one recipe,
+ * in a scenario generated from the seed.
  *
- * Several processes run the same program (client-processes.ts). After the faults have ended, every program must succeed once more.
+ * Several processes run the same program (client-processes.ts). After the faults have ended, every program must succeed
+ * once more.
  *
- * In a quarter of the runs, clocks may drift more than leases tolerate. A process may then act on a lock that it has already lost, and only
- * fencing stops its writes. These runs skip the checks that rely on timing.
+ * In a quarter of the runs, clocks may drift more than leases tolerate. A process may then act on a lock that it has
+ * already lost, and only fencing stops its writes. These runs skip the checks that rely on timing.
  */
 import { slicedWork } from '@quorate/replica/internal';
 import { type RunOptions, type RunResult, runInSteps } from '../swarm/run.js';
@@ -57,14 +58,17 @@ const WORKLOADS: Readonly<Record<RecipeName, (env: ProgramEnvironment) => Recipe
 export const RECIPE_NAMES = Object.keys(WORKLOADS) as readonly RecipeName[];
 
 /**
- * Minimum election timeout in milliseconds. A run must last many lease TTLs. A shorter timeout would mean shorter ticks, and so too many
- * ticks to simulate.
+ * Minimum election timeout in milliseconds. A run must last many lease TTLs. A shorter timeout would mean shorter
+ * ticks, and so too many ticks to simulate.
  */
 const ELECTION_MS_MIN = 100;
 const PLAN_CHANCE = 0.5;
 /** Fraction of runs in which clocks may drift more than leases tolerate. */
 const WRONG_CLOCKS_CHANCE = 0.25;
-/** Fraction of the usual duration that transaction runs take. They can be shorter, because they wait for no lease to expire. */
+/**
+ * Fraction of the usual duration that transaction runs take. They can be shorter, because they wait for no lease to
+ * expire.
+ */
 const TRANSACT_DURATION_FRACTION = 0.2;
 const SECOND_MS = 1_000;
 
@@ -87,7 +91,8 @@ function drawRecipeScenario(random: Stream): Scenario {
     ...planned,
     stormMs: random.between(15, 45) * SECOND_MS,
     clockSkew: reads === 'lease' ? 0 : isWrong ? clockSkew : random.pick([0, TOLERATED_CLOCK_DRIFT]),
-    // Leave enough time between faults. Client recipes, such as locks and queues, need many consecutive calls to make progress.
+    // Leave enough time between faults. Client recipes, such as locks and queues, need many consecutive calls to make
+    // progress.
     faultIntervalMs: Math.max(planned.faultIntervalMs, random.between(1, 10) * electionMs),
     crashPointChance: 1 / random.magnitude(4_096, 5),
     clients: 1,
@@ -96,8 +101,8 @@ function drawRecipeScenario(random: Stream): Scenario {
 }
 
 /**
- * Yields to the event loop until every program is waiting for a simulated event. One yield may not be enough, because the store spreads a
- * large read over several event loop iterations.
+ * Yields to the event loop until every program is waiting for a simulated event. One yield may not be enough, because
+ * the store spreads a large read over several event loop iterations.
  */
 async function yieldUntilIdle(): Promise<void> {
   do await new Promise((resolve) => void setImmediate(resolve));

@@ -5,7 +5,10 @@ import type { ProgramEnvironment, RecipeWorkload } from './client-processes.js';
 
 const TTL_MS = 3_000;
 
-/** Checks that scheduled runs never overlap, that a begun run is finished before the next begins, and that runs continue after faults stop. */
+/**
+ * Checks that scheduled runs never overlap, that a begun run is finished before the next begins, and that runs continue
+ * after faults stop.
+ */
 export function schedule(env: ProgramEnvironment): RecipeWorkload {
   const holders = new HolderLimitChecker('schedule', 1);
   /** Number of scheduled runs completed since fault injection ended. */

@@ -1,11 +1,11 @@
 /**
  * The workload for transact(): random reads and writes of a few keys, concurrent with compactions.
  *
- * Each run of a transaction's function that writes also puts a receipt key, whose revision shows whether and when the run was committed,
- * even if its response was lost. The checker replays the committed runs one by one in that order. Each must read what it read in the
- * cluster, and the last state must be the store's. A read without a guard may be outdated at the commit, but must agree with the run's
- * other reads on one state. That state includes every commit that was acknowledged before the call, although later reads may reach a member
- * that lags or is cut off.
+ * Each run of a transaction's function that writes also puts a receipt key, whose revision shows whether and when the
+ * run was committed, even if its response was lost. The checker replays the committed runs one by one in that order.
+ * Each must read what it read in the cluster, and the last state must be the store's. A read without a guard may be
+ * outdated at the commit, but must agree with the run's other reads on one state. That state includes every commit that
+ * was acknowledged before the call, although later reads may reach a member that lags or is cut off.
  */
 import type { KeyValue, Store, Tx } from '@quorate/api';
 import { muteTransactionWarnings } from '@quorate/api/internal';
@@ -38,7 +38,10 @@ interface Call {
   readonly earlierCallIds: readonly number[];
   /** The values read by each run of the transaction's function. */
   readonly runs: string[];
-  /** The runs whose results were returned to the caller. There are several if the call was repeated with the `once` option. */
+  /**
+   * The runs whose results were returned to the caller. There are several if the call was repeated with the `once`
+   * option.
+   */
   readonly returnedRuns: number[];
 }
 
@@ -134,8 +137,9 @@ async function perform(store: Store, tx: Tx, step: Step): Promise<string> {
 }
 
 function replay(model: Map<string, string>, step: Step): string {
-  if (step.kind === 'update')
+  if (step.kind === 'update') {
     return step.keys.map((key) => model.set(key, nextValue(model.get(key) ?? '', step.value)).get(key)).join();
+  }
   if (step.kind === 'get') return step.keys.map((key) => model.get(key) ?? '-').join();
   if (step.kind === 'range') {
     const { after, limit, descending } = step;
@@ -180,7 +184,8 @@ function checkSerializable(calls: readonly Call[], state: StoreState): void {
     // A run that commits nothing must still have seen one state.
     const oldest = [...committed.keys()].findLastIndex((one) => call.earlierCallIds.includes(one)) + 1;
     const possible = new Set(states.slice(oldest).map((one) => readsOf(new Map(one), call)));
-    for (const reads of call.runs)
+    for (const reads of call.runs) {
       require(possible.has(reads), RULE, () => `call ${id} has read ${reads}, which no state since its start gives`);
+    }
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Runs one simulation. A cluster starts, and clients send requests while faults are injected. After faults stop, the cluster must elect a
- * leader, commit, converge and serve requests within a time limit. Finally, the clients' histories are checked.
+ * Runs one simulation. A cluster starts, and clients send requests while faults are injected. After faults stop, the
+ * cluster must elect a leader, commit, converge and serve requests within a time limit. Finally, the clients' histories
+ * are checked.
  *
  * Runs are deterministic: the same seed and scenario produce the same events on any machine.
  */
@@ -57,12 +58,15 @@ const SNAPSHOTS_PER_MEMBER = 4;
 const COMPLETED_CALLS_MIN = 4;
 /** Maximum number of events per run, to catch infinite loops. */
 const EVENTS_MAX = 20_000_000;
-/** Time limit for async client programs (async-workload.ts) to finish after fault injection ends, in virtual milliseconds. */
+/**
+ * Time limit for async client programs (async-workload.ts) to finish after fault injection ends, in virtual
+ * milliseconds.
+ */
 const ASYNC_WORKLOAD_TIMEOUT_MS = 600_000;
 
 /**
- * The most recent runs, kept in memory only to speed up later runs. V8 discards a function's optimised code when its last closure is
- * collected. Without these references, V8 would recompile the same code after every full GC.
+ * The most recent runs, kept in memory only to speed up later runs. V8 discards a function's optimised code when its
+ * last closure is collected. Without these references, V8 would recompile the same code after every full GC.
  */
 const lastRuns: Run[] = [];
 const LAST_RUNS_MAX = 3;
@@ -76,8 +80,8 @@ export function run(options: RunOptions): RunResult {
 }
 
 /**
- * Like run(), but yields whenever async client programs (async-workload.ts) have promise callbacks to run. The caller supplies the scenario, and
- * `options.change` overrides parts of it.
+ * Like run(), but yields whenever async client programs (async-workload.ts) have promise callbacks to run. The caller
+ * supplies the scenario, and `options.change` overrides parts of it.
  */
 export function runInSteps(
   options: RunOptions,
@@ -102,8 +106,8 @@ export function plainScenarioOf(seed: number): Scenario {
 }
 
 /**
- * Returns the scenario overrides in `change`, extended to disable the faults listed in `without`. The rest of the seed's scenario stays the
- * same.
+ * Returns the scenario overrides in `change`, extended to disable the faults listed in `without`. The rest of the
+ * seed's scenario stays the same.
  */
 export function withoutFaults(seed: number, without: readonly string[], change: Partial<Scenario>): Partial<Scenario> {
   return withoutFaultsOf(scenarioOf(seed), without, change);
@@ -196,8 +200,8 @@ class Run {
   }
 
   /**
-   * Time limit for the cluster to recover, in milliseconds. The limit leaves time for elections, and for sending rate-limited snapshots to
-   * the members in turn, including retries.
+   * Time limit for the cluster to recover, in milliseconds. The limit leaves time for elections, and for sending
+   * rate-limited snapshots to the members in turn, including retries.
    */
   get #recoveryMs(): number {
     const { historyBytesMax, keys, valueBytesMax, snapshotBytesPerSecondMax } = this.#scenario;
@@ -277,7 +281,8 @@ class Run {
   *#checkAllServe(untilMs: number): RunPhase {
     const world = this.#world;
     const members = this.#members;
-    // Give the clients a long timeout. Their retries would otherwise overload a slow network that replicates one entry at a time.
+    // Give the clients a long timeout. Their retries would otherwise overload a slow network that replicates one entry
+    // at a time.
     const timeoutMs = this.#recoveryMs;
     const clients = members.map(
       (member, i) =>
@@ -293,8 +298,8 @@ class Run {
         .filter((member, i) => !member.removed && (clients[i]?.completedCalls ?? 0) < COMPLETED_CALLS_MIN)
         .map(({ name }) => name);
     const served = (): boolean => {
-      // A client abandons its pending operation if its member has restarted. Fault injection is over, but a member that began a graceful
-      // stop during fault injection may restart only now.
+      // A client abandons its pending operation if its member has restarted. Fault injection is over, but a member that
+      // began a graceful stop during fault injection may restart only now.
       for (const client of clients) client.failIfMemberRestarted();
       return idle().length === 0;
     };

@@ -1,6 +1,6 @@
 /**
- * Shrinks a failing run by removing parts of its scenario one at a time. A removal is kept if the run still violates the same rule. The
- * result may not be minimal, but it shows which faults are needed.
+ * Shrinks a failing run by removing parts of its scenario one at a time. A removal is kept if the run still violates
+ * the same rule. The result may not be minimal, but it shows which faults are needed.
  */
 import type { FaultName, Scenario } from '../world/scenario.js';
 import { type RunResult, run } from './run.js';
@@ -22,8 +22,8 @@ export interface Shrunk<R extends Shrinkable = RunResult> {
 }
 
 /**
- * Searches for a simpler scenario that reproduces a run's failure. `given` holds the failed run's scenario overrides. The callback `again`
- * reruns the same seed with other overrides.
+ * Searches for a simpler scenario that reproduces a run's failure. `given` holds the failed run's scenario overrides.
+ * The callback `again` reruns the same seed with other overrides.
  */
 export function shrinkBy<R extends Shrinkable>(
   failed: R,

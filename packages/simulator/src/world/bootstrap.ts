@@ -1,6 +1,7 @@
 /**
- * Ways to bootstrap a cluster: one member creates it and the others join, or all listed members create it together. Members run the
- * production boot code (boot.ts of @quorate/core). This file simulates the operators and the status queries between members.
+ * Ways to bootstrap a cluster: one member creates it and the others join, or all listed members create it together.
+ * Members run the production boot code (boot.ts of @quorate/core). This file simulates the operators and the status
+ * queries between members.
  */
 import type {
   BootOptions,
@@ -28,8 +29,8 @@ export interface BootstrapWorld {
 }
 
 /**
- * Bootstrap strategy in which the first member creates the cluster and the others join it. If a cluster already exists, the first member
- * joins too.
+ * Bootstrap strategy in which the first member creates the cluster and the others join it. If a cluster already exists,
+ * the first member joins too.
  */
 export class SingleMemberBootstrap implements BootstrapStrategy {
   readonly #world: BootstrapWorld;
@@ -63,10 +64,12 @@ const RESPONSE_LOST_CHANCE = 0.1;
 /** Timeout of a status query, in milliseconds. */
 const QUERY_TIMEOUT_MS = 50;
 /**
- * Milliseconds after which a simulated operator rescues a bootstrap member that is stuck in bootstrap. The operator adds the member to the
- * cluster as a new member. A bootstrap member can get stuck if too many of the other bootstrap members have left.
+ * Milliseconds after which a simulated operator rescues a bootstrap member that is stuck in bootstrap. The operator
+ * adds the member to the cluster as a new member. A bootstrap member can get stuck if too many of the other bootstrap
+ * members have left.
  *
- * The operator acts only if the cluster has a leader. A cluster without a leader may need the stuck member for a quorum.
+ * The operator acts only if the cluster has a leader. A cluster without a leader may need the stuck member for a
+ * quorum.
  */
 const OPERATOR_RESCUE_MS = 2_000;
 /** Delays used during bootstrap. They are shorter than in production, because simulated runs are short. */
@@ -79,8 +82,8 @@ export class JointBootstrap implements BootstrapStrategy {
   readonly #random: Stream;
   readonly #initialMembers = new Map<MemberHandle, FoundingMember>();
   /**
-   * Maps each member process that is querying its peers during startup to two values: the status that the process reports to others, and
-   * the time at which it began.
+   * Maps each member process that is querying its peers during startup to two values: the status that the process
+   * reports to others, and the time at which it began.
    */
   readonly #queryingProcesses = new Map<Incarnation, { readonly own: PeerView; readonly begunMs: number }>();
 
@@ -165,11 +168,11 @@ export class JointBootstrap implements BootstrapStrategy {
 }
 
 /**
- * Bootstrap strategy in which the first member creates the cluster alone, deriving the cluster id and member ids from the initial member
- * list.
+ * Bootstrap strategy in which the first member creates the cluster alone, deriving the cluster id and member ids from
+ * the initial member list.
  *
- * If that member restarted with an empty data directory, it would create a second cluster with the same ids [M6]. The simulated operator
- * normally prevents this by making the member join the existing cluster.
+ * If that member restarted with an empty data directory, it would create a second cluster with the same ids [M6]. The
+ * simulated operator normally prevents this by making the member join the existing cluster.
  */
 export class ListedBootstrap extends JointBootstrap {
   readonly initialMember: MemberHandle;
@@ -181,8 +184,8 @@ export class ListedBootstrap extends JointBootstrap {
   }
 
   /**
-   * Arranges for the bootstrap member to bootstrap the cluster again the next time it starts with an empty disk. Returns false if the
-   * member no longer has its original id.
+   * Arranges for the bootstrap member to bootstrap the cluster again the next time it starts with an empty disk.
+   * Returns false if the member no longer has its original id.
    */
   armSecondBootstrap(): boolean {
     this.#willBootstrapAgain = this.initialMember.memberId === this.list.members[0]?.id;

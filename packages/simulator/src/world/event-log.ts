@@ -1,4 +1,7 @@
-/** Records a run's events. A running hash shows whether two runs were identical; readable log lines are formatted only on demand. */
+/**
+ * Records a run's events. A running hash shows whether two runs were identical; readable log lines are formatted only
+ * on demand.
+ */
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
@@ -33,8 +36,8 @@ export class EventLog {
   }
 
   /**
-   * Records an event and adds it to the run's hash. The callback `format` formats the log line, and is called only if log lines are kept.
-   * The line is not hashed.
+   * Records an event and adds it to the run's hash. The callback `format` formats the log line, and is called only if
+   * log lines are kept. The line is not hashed.
    */
   record(kind: EventKind, where: string, what: number, format: () => string): void {
     const nowMs = this.#options.nowMs();

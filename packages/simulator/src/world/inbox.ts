@@ -1,6 +1,6 @@
 /**
- * Delivers network frames to one member process. Frames can be delayed by kind, or recorded and replayed much later. Delayed and recorded
- * frames are lost when the process ends, as its connections would be.
+ * Delivers network frames to one member process. Frames can be delayed by kind, or recorded and replayed much later.
+ * Delayed and recorded frames are lost when the process ends, as its connections would be.
  */
 
 import type { PeerChannel } from '@quorate/io';

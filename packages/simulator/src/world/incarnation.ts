@@ -34,7 +34,10 @@ export class Incarnation {
   backlog: (() => void)[] = [];
   /** Timers that expired while the process was paused. */
   dueTimers: (() => void)[] = [];
-  /** True if another process has taken over the data directory. The old process may keep running, but must not give wrong responses. */
+  /**
+   * True if another process has taken over the data directory. The old process may keep running, but must not give
+   * wrong responses.
+   */
   isSuperseded = false;
   /** Number of disk and network operations left before an injected crash; undefined if no crash is planned. */
   operationsLeft: number | undefined;

@@ -22,7 +22,9 @@ import type { FaultName, Scenario } from './scenario.js';
 import type { EventQueue } from './schedule.js';
 import type { Tamper } from './tamper.js';
 
-/** How a member crashes. `torn` is a special power loss in which only a prefix of the unsynced writes reaches the disk. */
+/**
+ * How a member crashes. `torn` is a special power loss in which only a prefix of the unsynced writes reaches the disk.
+ */
 export type CrashKind = 'power' | 'kill' | 'torn';
 
 /** The parts of a member that the simulation uses. */
@@ -34,7 +36,10 @@ export interface MemberHandle {
   readonly isPaused: boolean;
   readonly incarnation: Incarnation | undefined;
   readonly replica: Replica | undefined;
-  /** Runs a callback in the given process of the member. The callback waits if that process is paused, and is dropped if it has ended. */
+  /**
+   * Runs a callback in the given process of the member. The callback waits if that process is paused, and is dropped if
+   * it has ended.
+   */
   runInProcess(incarnation: Incarnation, run: () => void): void;
   crash(kind: CrashKind, why: string): void;
 }
@@ -56,15 +61,15 @@ export interface BootstrapStrategy {
   /** Whether this member's id and address come from the initial member list. */
   isInitialMember(member: MemberHandle): boolean;
   /**
-   * Decides how a member with an empty data directory starts. In the result, `isSecondBootstrap` is true if the member is about to create
-   * the cluster for a second time.
+   * Decides how a member with an empty data directory starts. In the result, `isSecondBootstrap` is true if the member
+   * is about to create the cluster for a second time.
    */
   begin(member: MemberHandle): { readonly beginning: BootstrapMode; readonly isSecondBootstrap?: boolean };
   /** Whether this member may create the cluster instead of joining. Always false if a cluster already exists. */
   mayBootstrap(member: MemberHandle): boolean;
   /**
-   * Asks the other members for their status during bootstrap. The result is 'give up' if this member has waited too long. A simulated
-   * operator then adds the member to the running cluster.
+   * Asks the other members for their status during bootstrap. The result is 'give up' if this member has waited too
+   * long. A simulated operator then adds the member to the running cluster.
    */
   queryPeers(
     member: MemberHandle,
@@ -72,7 +77,10 @@ export interface BootstrapStrategy {
     step: PeerQueryStep,
     done: (response: BootStepResult | 'give up') => void,
   ): void;
-  /** Stops the given process from responding to the status queries that members send each other while they bootstrap the cluster. */
+  /**
+   * Stops the given process from responding to the status queries that members send each other while they bootstrap the
+   * cluster.
+   */
   stopResponding(incarnation: Incarnation): void;
 }
 
@@ -100,15 +108,15 @@ export interface MemberEnvironment {
   recordClusterId(member: MemberHandle, clusterId: number): void;
   onProcessEnded(member: MemberHandle, id: number): void;
   /**
-   * Returns the peer addresses that the peers in `reached` know. Also includes the addresses known to one more running member, which
-   * simulates a contact address supplied by an operator.
+   * Returns the peer addresses that the peers in `reached` know. Also includes the addresses known to one more running
+   * member, which simulates a contact address supplied by an operator.
    */
   addressesFor(requester: MemberHandle, reached: readonly PeerAddress[]): readonly PeerAddress[];
   /** Sends a join request to one member, or to two at once. `done` gets undefined on a timeout or refusal. */
   askToJoin(requester: MemberHandle, request: AddRequest, done: (response: AdminResponse | undefined) => void): void;
   /**
-   * Decides whether the response to the member's join request is lost. Without the response, the member learns about the cluster only when
-   * a peer connects to it.
+   * Decides whether the response to the member's join request is lost. Without the response, the member learns about
+   * the cluster only when a peer connects to it.
    */
   losesJoinResponse(member: MemberHandle): boolean;
   /** Returns a peer that is trying to connect to `member`, if any. */

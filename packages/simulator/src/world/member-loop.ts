@@ -1,16 +1,20 @@
 /**
- * The event loop of one member process, in virtual time. Callbacks run through LoopDependencies, so they respect pauses and crashes. Timers follow
- * the member's skewed clock.
+ * The event loop of one member process, in virtual time. Callbacks run through LoopDependencies, so they respect pauses
+ * and crashes. Timers follow the member's skewed clock.
  */
 import type { EventLoop, Timer } from '@quorate/io';
 import type { EventQueue } from './schedule.js';
 
-/** Extra delay for every timer. Without it, a zero-delay timer that restarts itself would keep virtual time from advancing. */
+/**
+ * Extra delay for every timer. Without it, a zero-delay timer that restarts itself would keep virtual time from
+ * advancing.
+ */
 const TIMER_LATE_MS = 0.001;
 
 export interface LoopDependencies {
   /**
-   * Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if the process has ended.
+   * Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if the
+   * process has ended.
    */
   runInProcess(run: () => void): void;
   /** Like runInProcess(), but for a timer's callback. */

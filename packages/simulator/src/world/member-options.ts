@@ -7,7 +7,9 @@ import type { Scenario } from './scenario.js';
 /** How long members keep old revisions. The value is short, so that history expires during a run. */
 const HISTORY_RETENTION_MS = 5_000;
 
-/** Election timeouts between comparisons of the members' states. Each run has several, and none may find a difference. */
+/**
+ * Election timeouts between comparisons of the members' states. Each run has several, and none may find a difference.
+ */
 const HASH_CHECK_ELECTIONS = 8;
 
 type FixedOptionName =
@@ -27,7 +29,9 @@ const MEMBER_OPTIONS: Pick<ReplicaOptions, FixedOptionName> = {
 };
 
 export interface SimulatedPeerOptions extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddress' | 'versions'> {
-  /** True if the member's id comes from the initial member list. Such an id is older than the member's data directory. */
+  /**
+   * True if the member's id comes from the initial member list. Such an id is older than the member's data directory.
+   */
   readonly isIdGiven: boolean;
 }
 

@@ -1,13 +1,15 @@
 /**
- * One member of the simulated cluster: a name, a disk that survives crashes, and a series of processes (one Incarnation object per start).
+ * One member of the simulated cluster: a name, a disk that survives crashes, and a series of processes (one Incarnation
+ * object per start).
  *
  *   down -> starting (identity, bootstrap or join, recovery) -> up -> down (crash, kill, halt) -> ...
  *
- * All input reaches the replica through runInProcess(). That method drops input for a process that has ended, queues input for a paused
- * process, and runs the checks after each step.
+ * All input reaches the replica through runInProcess(). That method drops input for a process that has ended, queues
+ * input for a paused process, and runs the checks after each step.
  *
- * An injected crash can happen in the middle of a call into the replica, and the simulator cannot abort that call. Instead, the simulator
- * drops every later frame, disk operation and response of the process, as if the call had stopped at the crash.
+ * An injected crash can happen in the middle of a call into the replica, and the simulator cannot abort that call.
+ * Instead, the simulator drops every later frame, disk operation and response of the process, as if the call had
+ * stopped at the crash.
  */
 
 import {
@@ -84,13 +86,13 @@ export class SimulatedMember implements MemberHandle {
   /** The damage that the simulator has done to the disk, if any. A member with a damaged disk may refuse to start. */
   #damage: Damage | undefined;
   /**
-   * True if the member is waiting for a simulated operator to replace its data directory. This happens when the member has rejected the
-   * directory, or has stopped after forming a separate cluster.
+   * True if the member is waiting for a simulated operator to replace its data directory. This happens when the member
+   * has rejected the directory, or has stopped after forming a separate cluster.
    */
   needsNewDisk = false;
   /**
-   * True if the member has formed a separate cluster, either by bootstrapping again [M6] or through `forceNewCluster`. The cluster-wide
-   * checks skip such a member.
+   * True if the member has formed a separate cluster, either by bootstrapping again [M6] or through `forceNewCluster`.
+   * The cluster-wide checks skip such a member.
    */
   #isInSeparateCluster = false;
   /** Whether the member starts with `forceNewCluster`, as a single-member cluster. */
@@ -193,8 +195,8 @@ export class SimulatedMember implements MemberHandle {
   }
 
   /**
-   * Restarts the member with `forceNewCluster`, so that it forms a separate single-member cluster. The member stays separate until its disk
-   * is replaced.
+   * Restarts the member with `forceNewCluster`, so that it forms a separate single-member cluster. The member stays
+   * separate until its disk is replaced.
    */
   forceNewCluster(): void {
     this.crash('kill', 'is made a cluster of its own');
@@ -233,8 +235,8 @@ export class SimulatedMember implements MemberHandle {
     incarnation.isPaused = false;
     this.#world.log.note('member', this.name, `resumes, with ${incarnation.backlog.length} inputs waiting`);
     for (const run of incarnation.backlog.splice(0)) run();
-    // Run overdue timers last, to match a real event loop. After being blocked, a real loop first handles pending input and the work that
-    // this input triggers.
+    // Run overdue timers last, to match a real event loop. After being blocked, a real loop first handles pending input
+    // and the work that this input triggers.
     const timers = incarnation.dueTimers.splice(0);
     if (timers.length === 0) return;
     this.#world.schedule.after(this.#world.scenario.turnDelayMs, () => {
@@ -243,8 +245,9 @@ export class SimulatedMember implements MemberHandle {
   }
 
   /**
-   * Starts a second process for this member, on another machine that shares the data directory. The second process takes over the directory
-   * if the first stops renewing its directory lock for long enough. `done` reports whether the takeover succeeded.
+   * Starts a second process for this member, on another machine that shares the data directory. The second process
+   * takes over the directory if the first stops renewing its directory lock for long enough. `done` reports whether the
+   * takeover succeeded.
    */
   startElsewhere(done: (hasDirectory: boolean) => void): void {
     const incarnation = this.#incarnation;
@@ -270,7 +273,8 @@ export class SimulatedMember implements MemberHandle {
   }
 
   /**
-   * Resumes each paused process whose data directory was taken over. Then reads from the process, to check that it returns no stale data.
+   * Resumes each paused process whose data directory was taken over. Then reads from the process, to check that it
+   * returns no stale data.
    */
   resumeSuperseded(): void {
     const { memberRules: claims } = this.#world.rules;
@@ -312,7 +316,10 @@ export class SimulatedMember implements MemberHandle {
     this.#endStep(incarnation);
   }
 
-  /** Like runInProcess(), but specialised for network frames, which make up most of the input. Avoids allocating a closure per frame. */
+  /**
+   * Like runInProcess(), but specialised for network frames, which make up most of the input. Avoids allocating a
+   * closure per frame.
+   */
   #deliverFrame(
     incarnation: Incarnation,
     input: NetworkInput,
@@ -339,7 +346,10 @@ export class SimulatedMember implements MemberHandle {
     incarnation.isExecuting = true;
   }
 
-  /** Handles an error that the member threw while handling an input. The error is ignored if the process has already crashed. */
+  /**
+   * Handles an error that the member threw while handling an input. The error is ignored if the process has already
+   * crashed.
+   */
   #onStepError(incarnation: Incarnation, error: unknown): void {
     if (!incarnation.hasEnded && !(error instanceof DirectoryRefused)) throw error;
     incarnation.isExecuting = false;
@@ -390,7 +400,10 @@ export class SimulatedMember implements MemberHandle {
     });
   }
 
-  /** Proposes a raw configuration change, bypassing the admin API. Returns its log index, or undefined if it was not accepted. */
+  /**
+   * Proposes a raw configuration change, bypassing the admin API. Returns its log index, or undefined if it was not
+   * accepted.
+   */
   reconfigure(change: ConfigChange): number | undefined {
     let index: number | undefined;
     this.#withReplica((incarnation, replica) => {
@@ -431,8 +444,8 @@ export class SimulatedMember implements MemberHandle {
       forceNewCluster: this.#forcesNewCluster,
       onHalted: (error) => this.#onHalted(incarnation, error),
       refuse: (error) => this.#refuse(error),
-      // This member is joining the existing cluster, so it is not part of a separate one. #isInSeparateCluster may still be true if an earlier process
-      // of this member set out to form a separate cluster, but crashed first.
+      // This member is joining the existing cluster, so it is not part of a separate one. #isInSeparateCluster may
+      // still be true if an earlier process of this member set out to form a separate cluster, but crashed first.
       onJoining: () => {
         this.#isInSeparateCluster = false;
       },
@@ -466,8 +479,8 @@ export class SimulatedMember implements MemberHandle {
   }
 
   /**
-   * Aborts the start because the member has rejected its disk. If the simulator did not damage the disk, the run fails, because the member
-   * must have lost data through a bug of its own.
+   * Aborts the start because the member has rejected its disk. If the simulator did not damage the disk, the run fails,
+   * because the member must have lost data through a bug of its own.
    */
   #refuse(error: WalError): never {
     const isDamaged = this.#damage !== undefined;
@@ -513,8 +526,9 @@ export class SimulatedMember implements MemberHandle {
     incarnation.driver = driver;
     if (incarnation.hasEnded) return;
     const process = { member: this, incarnation, driver, io: allIo, ids: { clusterId, memberId } };
-    if (!this.#isInSeparateCluster)
+    if (!this.#isInSeparateCluster) {
       incarnation.backup = this.#world.startBackup?.({ ...process, clusterVersionMax: versions.highest });
+    }
     const input = this.#input(incarnation, direct);
     endpoint.start(this.#world.tamper.input?.(input, memberId, this.#faults) ?? input);
     if (!this.#isInSeparateCluster) rules.track(memberId, incarnation.driver.replica);

@@ -1,4 +1,7 @@
-/** Simulates how a member looks up its peers' addresses when it hears from no leader, like member/peer-finder.ts of @quorate/replica. */
+/**
+ * Simulates how a member looks up its peers' addresses when it hears from no leader, like member/peer-finder.ts
+ * of @quorate/replica.
+ */
 import type { Incarnation } from './incarnation.js';
 import type { MemberEnvironment, MemberHandle } from './interfaces.js';
 

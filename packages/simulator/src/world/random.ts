@@ -1,9 +1,10 @@
 /**
- * Generates random numbers from one seed with xoshiro128** (Blackman, Vigna). Splitmix derives the initial state of each stream from the
- * seed and the stream's name.
+ * Generates random numbers from one seed with xoshiro128** (Blackman, Vigna). Splitmix derives the initial state of
+ * each stream from the seed and the stream's name.
  *
- * Each part of the simulation has its own named stream, so that an extra draw in one part does not change the draws in others. The code
- * uses only 32-bit integer arithmetic and exact divisions by powers of two, so the numbers are the same on every machine.
+ * Each part of the simulation has its own named stream, so that an extra draw in one part does not change the draws in
+ * others. The code uses only 32-bit integer arithmetic and exact divisions by powers of two, so the numbers are the
+ * same on every machine.
  */
 import type { Random, RandomStream } from '@quorate/io';
 
@@ -61,8 +62,8 @@ export class Stream implements RandomStream {
   }
 
   /**
-   * Returns a random number in [low, low * 2^doublings), distributed roughly log-uniformly. Avoids logarithms, so that results are the same
-   * on every machine.
+   * Returns a random number in [low, low * 2^doublings), distributed roughly log-uniformly. Avoids logarithms, so that
+   * results are the same on every machine.
    */
   magnitude(low: number, doublings: number): number {
     let value = low;
@@ -75,7 +76,10 @@ export class Stream implements RandomStream {
   }
 }
 
-/** Generates the initial state words of a stream. Successive words differ, so the state is never all zeros, which xoshiro forbids. */
+/**
+ * Generates the initial state words of a stream. Successive words differ, so the state is never all zeros, which
+ * xoshiro forbids.
+ */
 function splitmix(seed: number, name: string): () => number {
   let state = (seed % WORD) ^ Math.imul(Math.floor(seed / WORD), 0x9e3779b1);
   for (let i = 0; i < name.length; i += 1) state = Math.imul(state ^ name.charCodeAt(i), 0x01000193) ^ (state >>> 15);

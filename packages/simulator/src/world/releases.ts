@@ -15,7 +15,10 @@ export class Releases {
   readonly #oldest: VersionRange;
   readonly #releaseByMember = new Map<string, number>();
 
-  /** If `isUpgraded` is true, members start on the oldest release so that the run can upgrade them. `oldestVersion` replaces 0.1.0 by a later release. */
+  /**
+   * If `isUpgraded` is true, members start on the oldest release so that the run can upgrade them. `oldestVersion`
+   * replaces 0.1.0 by a later release.
+   */
   constructor(isUpgraded: boolean, oldestVersion: number = FIRST_VERSION.highest) {
     this.#oldest = { ...FIRST_VERSION, highest: oldestVersion };
     this.#initialRelease = isUpgraded ? 0 : CURRENT_RELEASE;

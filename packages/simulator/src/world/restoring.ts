@@ -1,8 +1,8 @@
 /**
  * Simulates operators who restore a cluster from a backup, running one restore command per member.
  *
- * The operators sometimes pass inconsistent options by mistake, which gives members different cluster ids. Before starting the cluster,
- * they restore every member again whose cluster id differs from the first member's.
+ * The operators sometimes pass inconsistent options by mistake, which gives members different cluster ids. Before
+ * starting the cluster, they restore every member again whose cluster id differs from the first member's.
  */
 
 import { initialMemberRecord, restoredState, StateMachine, writeRestoredDirectory } from '@quorate/core';

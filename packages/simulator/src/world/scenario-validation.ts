@@ -1,4 +1,7 @@
-/** Validates user-supplied scenario settings. Otherwise a mistyped name would be ignored, and an invalid value would fail every run. */
+/**
+ * Validates user-supplied scenario settings. Otherwise a mistyped name would be ignored, and an invalid value would
+ * fail every run.
+ */
 import { REPLICA_LIMITS } from '@quorate/core';
 import { VERSIONS } from '@quorate/transport/wire';
 import { FAULT_NAMES, PLAN_NAMES, type Scenario, STORE_REQUEST_KINDS } from './scenario.js';
@@ -116,15 +119,17 @@ const VALIDATORS: { readonly [K in keyof Scenario]-?: Validator } = {
 
 /** Throws a RangeError that names the invalid setting and its allowed values. */
 export function validateOverrides(overrides: unknown): asserts overrides is Partial<Scenario> {
-  if (!isObject(overrides))
+  if (!isObject(overrides)) {
     throw new RangeError(`${JSON.stringify(overrides)} is not an object with parts of a scenario`);
+  }
   for (const [name, value] of Object.entries(overrides)) {
     const validator = Object.hasOwn(VALIDATORS, name) ? VALIDATORS[name as keyof Scenario] : undefined;
     if (validator === undefined) {
       throw new RangeError(`a scenario has no "${name}"; allowed: ${Object.keys(VALIDATORS).join(', ')}`);
     }
-    if (!validator.accepts(value))
+    if (!validator.accepts(value)) {
       throw new RangeError(`${name} is ${JSON.stringify(value)}; allowed: ${validator.allowed}`);
+    }
   }
 }
 

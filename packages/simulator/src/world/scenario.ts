@@ -1,8 +1,9 @@
 /**
- * Generates a run's scenario from its seed: fault kinds and rates, sizes, timings and workload. Most runs enable only a few kinds of fault,
- * because one kind can mask the bugs that another would expose (swarm testing: Groce et al., 2012).
+ * Generates a run's scenario from its seed: fault kinds and rates, sizes, timings and workload. Most runs enable only a
+ * few kinds of fault, because one kind can mask the bugs that another would expose (swarm testing: Groce et al., 2012).
  *
- * A scenario is plain data, so it can be printed, and individual settings can be overridden to find out which ones a failure depends on.
+ * A scenario is plain data, so it can be printed, and individual settings can be overridden to find out which ones a
+ * failure depends on.
  *
  * The faults:
  *
@@ -25,8 +26,8 @@
  *   readdress            a member restarts under another address
  *   transfer, campaign   leadership is handed over; a member starts an election
  *
- * To add a fault, put its name into FaultName and FAULT_NAMES, and its effect into #perform in swarm/faults/nemesis.ts. For a sequence of
- * faults, write a plan instead: a generator in swarm/faults/plans.ts, with its name in PlanName.
+ * To add a fault, put its name into FaultName and FAULT_NAMES, and its effect into #perform in swarm/faults/nemesis.ts.
+ * For a sequence of faults, write a plan instead: a generator in swarm/faults/plans.ts, with its name in PlanName.
  */
 import type { ReplicaLimits } from '@quorate/core';
 import type { Stream } from './random.js';
@@ -183,7 +184,10 @@ export interface Scenario {
   readonly powerLoss: number;
   /** Probability of a crash at each disk or network operation. */
   readonly crashPointChance: number;
-  /** Probability that a follower gets a failure hint that its leader's process has ended (swarm/faults/failure-hints.ts). Default: 1. */
+  /**
+   * Probability that a follower gets a failure hint that its leader's process has ended
+   * (swarm/faults/failure-hints.ts). Default: 1.
+   */
   readonly signChance?: number;
   /** Probability that a cut link causes a false hint that the leader has died. Default: 0. */
   readonly falseSignChance?: number;
@@ -224,18 +228,21 @@ export interface Scenario {
   readonly deletes: number;
   readonly swaps: number;
   /**
-   * Probability that a client reads a member's local state before its next operation. The client reads twice: at the current revision, and
-   * at a random recent one.
+   * Probability that a client reads a member's local state before its next operation. The client reads twice: at the
+   * current revision, and at a random recent one.
    */
   readonly looks: number;
-  /** Probability that a client requests a compaction before an operation. The client compacts at the last revision that it has seen. */
+  /**
+   * Probability that a client requests a compaction before an operation. The client compacts at the last revision that
+   * it has seen.
+   */
   readonly compactions: number;
   /** Probability that a put also reads its key at an earlier revision, in the same transaction. */
   readonly lookBacks: number;
 
   /**
-   * Number of clients that exercise the full store API. They use different keys than the single-key clients. If this number is 0, the
-   * settings below have no effect.
+   * Number of clients that exercise the full store API. They use different keys than the single-key clients. If this
+   * number is 0, the settings below have no effect.
    */
   readonly storeClients: number;
   readonly storeKeys: number;
@@ -250,7 +257,10 @@ export interface Scenario {
   /** Probability, at each periodic check, that a watcher switches to another member. */
   readonly watchMoves: number;
 
-  /** Fraction of the clients that retry their writes with request ids. If 0, the default, the next five settings have no effect. */
+  /**
+   * Fraction of the clients that retry their writes with request ids. If 0, the default, the next five settings have no
+   * effect.
+   */
   readonly numbering?: number;
   /** Probability that a client's connection breaks during an attempt at a write. */
   readonly lostResponses?: number;
@@ -272,38 +282,41 @@ export type StoreAsk = (typeof STORE_REQUEST_KINDS)[number];
 /** Share of runs in which all members bootstrap the cluster together. */
 const JOINT_BOOTSTRAP_CHANCE = 0.25;
 /**
- * Probability of the fault plan `forgotten-founder`, in which one of the bootstrap members loses its disk. Applies only to runs in which
- * all members create the cluster together.
+ * Probability of the fault plan `forgotten-founder`, in which one of the bootstrap members loses its disk. Applies only
+ * to runs in which all members create the cluster together.
  */
 const WIPE_INITIAL_MEMBER_CHANCE = 0.15;
 /**
- * Probability of the fault plan `forgetful-founder`, in which the cluster's creator loses its disk. Applies only to runs in which one
- * member creates the cluster.
+ * Probability of the fault plan `forgetful-founder`, in which the cluster's creator loses its disk. Applies only to
+ * runs in which one member creates the cluster.
  */
 const BOOTSTRAP_TWICE_CHANCE = 0.04;
 
 /** Share of runs that simulate operator actions, such as a rolling upgrade. */
 const OPERATORS_CHANCE = 0.1;
 /**
- * Probability that a run uses the fault plan `torn-write`, which cuts the power during a long log write. The plan is slow, because that
- * write must span several log frames. Applies only to runs without operator actions.
+ * Probability that a run uses the fault plan `torn-write`, which cuts the power during a long log write. The plan is
+ * slow, because that write must span several log frames. Applies only to runs without operator actions.
  */
 const TORN_WRITE_CHANCE = 0.05;
 /**
- * Probability that a run simulates data directories shared between machines. Applies only to runs that have neither operator actions nor
- * the fault plan `torn-write`.
+ * Probability that a run simulates data directories shared between machines. Applies only to runs that have neither
+ * operator actions nor the fault plan `torn-write`.
  */
 const SHARED_DIRECTORY_CHANCE = 0.04;
 /**
- * Probability that a run starts from a cluster restored from a backup. Applies only to runs without operator actions, shared data
- * directories or the fault plan `torn-write`.
+ * Probability that a run starts from a cluster restored from a backup. Applies only to runs without operator actions,
+ * shared data directories or the fault plan `torn-write`.
  */
 const RESTORED_CHANCE = 0.04;
 /** Fraction of runs that use the fault plan `false-signs`: false hints that the leader has died. */
 const FALSE_HINTS_CHANCE = 0.06;
 /** Share of runs in which clients have sessions. */
 const SESSIONS_CHANCE = 0.3;
-/** In runs with sessions and no fault plan: the probabilities of an upgrade to request ids, and of a session flood (slow to simulate). */
+/**
+ * In runs with sessions and no fault plan: the probabilities of an upgrade to request ids, and of a session flood (slow
+ * to simulate).
+ */
 const REQUEST_IDS_UPGRADE_CHANCE = 0.3;
 const FLOOD_CHANCE = 0.15;
 
@@ -313,8 +326,8 @@ const SECOND_MS = 1_000;
 /** Share of runs that exercise the full store API. */
 const STORE_CHANCE = 0.35;
 /**
- * Minimum election timeout for runs with leases. A run usually lasts a few dozen election timeouts, while a lease lasts at least a second.
- * With a shorter timeout, the run would end before any lease expires.
+ * Minimum election timeout for runs with leases. A run usually lasts a few dozen election timeouts, while a lease lasts
+ * at least a second. With a shorter timeout, the run would end before any lease expires.
  */
 const LEASE_ELECTION_MS_MIN = 100;
 const NO_STORE_WORK = {
@@ -334,7 +347,10 @@ export function drawScenario(random: Stream): Scenario {
   return random.chance(FALSE_HINTS_CHANCE) ? withFalseHints(random) : { ...scenario, ...hints };
 }
 
-/** Enables client sessions in a random fraction of the scenarios. Skips restored clusters, which the reference model does not support. */
+/**
+ * Enables client sessions in a random fraction of the scenarios. Skips restored clusters, which the reference model
+ * does not support.
+ */
 export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario {
   if (!random.chance(SESSIONS_CHANCE) || drawn.founding === 'restored' || drawn.plan === 'torn-write') return drawn;
   const isUpgraded =
@@ -353,7 +369,10 @@ export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario 
   return { ...scenario, ...NO_STORE_WORK, ...large, limits: {}, dateJumps: 0, authChanges: 0, isFlooded: true };
 }
 
-/** Sets up the plan `false-signs`. Nothing else may disturb the leader, because the plan checks that the term does not change. */
+/**
+ * Sets up the plan `false-signs`. Nothing else may disturb the leader, because the plan checks that the term does not
+ * change.
+ */
 function withFalseHints(random: Stream): Scenario {
   const planned = withPlan(random, drawUnscriptedScenario(random), 'false-signs');
   const reads = random.pick(['safe', 'safe', 'lease'] as const);
@@ -389,8 +408,8 @@ function drawOrdinaryScenario(random: Stream): Scenario {
 }
 
 /**
- * Adds a fault plan that simulates operator actions. Faults that remove or wipe members are disabled, because the plan relies on the
- * members' addresses, names and disks.
+ * Adds a fault plan that simulates operator actions. Faults that remove or wipe members are disabled, because the plan
+ * relies on the members' addresses, names and disks.
  */
 function withOperators(random: Stream, scenario: Scenario, plan: PlanName = random.pick(OPERATORS_PLANS)): Scenario {
   const { crash, partition, flap, transfer } = scenario.faults;
@@ -405,8 +424,8 @@ function withOperators(random: Stream, scenario: Scenario, plan: PlanName = rand
 }
 
 /**
- * Sets up the fault plan `torn-write`. The plan needs a lagging member to catch up from the log rather than from a snapshot, with one write
- * that spans several log frames.
+ * Sets up the fault plan `torn-write`. The plan needs a lagging member to catch up from the log rather than from a
+ * snapshot, with one write that spans several log frames.
  */
 function withLongWrites(random: Stream, scenario: Scenario): Scenario {
   const planned = withPlan(random, { ...scenario, ...NO_STORE_WORK, faults: {} }, 'torn-write');
@@ -429,7 +448,10 @@ function withLongWrites(random: Stream, scenario: Scenario): Scenario {
   };
 }
 
-/** Sets up the plan `second-machine`, in which machines share data directories. Other faults that end a process are disabled. */
+/**
+ * Sets up the plan `second-machine`, in which machines share data directories. Other faults that end a process are
+ * disabled.
+ */
 function withSharedDirectories(random: Stream, scenario: Scenario): Scenario {
   const { partition, flap } = scenario.faults;
   const faults = Object.fromEntries(Object.entries({ partition, flap }).filter(([, weight]) => weight !== undefined));
@@ -479,11 +501,14 @@ export function drawUnscriptedScenario(random: Stream): Scenario {
   };
 }
 
-/** Adds clients that exercise the full store API. Only some runs have them, as they are slow and can mask single-key failures. */
+/**
+ * Adds clients that exercise the full store API. Only some runs have them, as they are slow and can mask single-key
+ * failures.
+ */
 function withStoreWork(random: Stream, scenario: Scenario): Scenario {
   const electionMs = scenario.electionTicks * scenario.tickMs;
-  // Use leases only if the election timeout is long. A run lasts a given number of election timeouts, so with a short timeout the run would
-  // end before any lease expires.
+  // Use leases only if the election timeout is long. A run lasts a given number of election timeouts, so with a short
+  // timeout the run would end before any lease expires.
   const hasLeases = electionMs >= LEASE_ELECTION_MS_MIN && random.chance(0.6);
   return {
     ...scenario,
@@ -508,8 +533,8 @@ function withStoreWork(random: Stream, scenario: Scenario): Scenario {
 }
 
 /**
- * Returns a copy of `scenario` that runs `plan`, a scripted sequence of faults (swarm/faults/plans.ts). The copy has enough time, members and
- * requests for the plan, and few random faults that could disturb the plan.
+ * Returns a copy of `scenario` that runs `plan`, a scripted sequence of faults (swarm/faults/plans.ts). The copy has
+ * enough time, members and requests for the plan, and few random faults that could disturb the plan.
  */
 export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = random.pick(GENERAL_PLANS)): Scenario {
   const { electionTicks, tickMs } = scenario;
@@ -530,14 +555,14 @@ export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = ra
     reads: lease ? 'lease' : scenario.reads,
     clockSkew: lease ? 0 : scenario.clockSkew,
     clients: Math.max(scenario.clients, 3),
-    // Use several keys, because fault plans leave many writes unanswered. If all those writes had the same key, the linearizability check
-    // would have too many orders to try.
+    // Use several keys, because fault plans leave many writes unanswered. If all those writes had the same key, the
+    // linearizability check would have too many orders to try.
     keys: Math.max(scenario.keys, 4),
     ...(needsTrimming ? { thinkMs: electionMs / 64, puts: 4, valueBytesMax: 64 } : {}),
     limits: needsTrimming ? { ...scenario.limits, logMemoryStepBytes: 16 } : scenario.limits,
     snapshotLogBytesMin: needsTrimming ? 1024 : scenario.snapshotLogBytesMin,
-    // The fault plan `bare-header` has two requirements: log writes must extend beyond the first sector of a segment, and members must
-    // start a snapshot early.
+    // The fault plan `bare-header` has two requirements: log writes must extend beyond the first sector of a segment,
+    // and members must start a snapshot early.
     ...(plan === 'bare-header' ? { segmentBytes: 4 * KiB, valueBytesMax: KiB, historyBytesMax: KiB } : {}),
   };
 }

@@ -1,5 +1,6 @@
 /**
- * Runs a member's startup sequence, like member/start/start.ts of @quorate/replica, and simulates the operator's response if startup is refused.
+ * Runs a member's startup sequence, like member/start/start.ts of @quorate/replica, and simulates the operator's
+ * response if startup is refused.
  */
 import {
   type AsyncBootStep,
@@ -88,9 +89,9 @@ export class MemberStartup {
       }
       case 'consult':
         founding.queryPeers(member, incarnation, step, (response) => {
-          if (response === 'give up')
+          if (response === 'give up') {
             member.runInProcess(incarnation, () => this.#joinInstead('too few others are there'));
-          else enter(response);
+          } else enter(response);
         });
         break;
     }

@@ -1,6 +1,6 @@
 /**
- * Hooks that let tests inject bugs into a member's disk or network, or into a client's history. A run with an injected bug must fail, which
- * shows that the checkers work.
+ * Hooks that let tests inject bugs into a member's disk or network, or into a client's history. A run with an injected
+ * bug must fail, which shows that the checkers work.
  */
 import type { Disk, NetworkInput } from '@quorate/io';
 import type { Operation } from '../checks/history.js';

@@ -1,4 +1,6 @@
-/** The environment that all simulated members share: the clock, the network, the event log and the cluster-wide checks. */
+/**
+ * The environment that all simulated members share: the clock, the network, the event log and the cluster-wide checks.
+ */
 
 import type { AddRequest, AdminResponse, ConnectingPeer } from '@quorate/core';
 import type { PeerAddress } from '@quorate/io';
@@ -99,9 +101,10 @@ export class World implements MemberEnvironment {
   #makeBootstrap(): BootstrapStrategy {
     const { founding, members } = this.scenario;
     if (founding === 'listed') return new ListedBootstrap(this, this.members[0] as SimulatedMember);
-    // A one-member cluster uses SingleMemberBootstrap even if the scenario asks for JointBootstrap. JointBootstrap needs peers: only they can
-    // tell a member that has lost its disk that the cluster already exists (docs/internals/decisions/0010). The fault plan
-    // `forgetful-founder` tests the case of a sole bootstrap member that loses its disk.
+    // A one-member cluster uses SingleMemberBootstrap even if the scenario asks for JointBootstrap. JointBootstrap
+    // needs peers: only they can tell a member that has lost its disk that the cluster already exists
+    // (docs/internals/decisions/0010). The fault plan `forgetful-founder` tests the case of a sole bootstrap member
+    // that loses its disk.
     return founding === 'alone' || founding === 'restored' || members === 1
       ? new SingleMemberBootstrap(this)
       : new JointBootstrap(this, this.members);
@@ -120,9 +123,9 @@ export class World implements MemberEnvironment {
 
   /** Starts the members. In a restored cluster, each member waits until its data directory is ready. */
   begin(): void {
-    if (this.scenario.founding === 'restored')
+    if (this.scenario.founding === 'restored') {
       restoreMembers(this.scenario, this.random.stream('restore'), this.members);
-    else for (const member of this.members) member.start();
+    } else for (const member of this.members) member.start();
   }
 
   isFaultEnabled(fault: FaultName): boolean {
@@ -282,8 +285,9 @@ export class World implements MemberEnvironment {
     const message = decodePeerMessage(this.platform, frame, { from, to });
     if (message.kind === 'raft') return `<- ${sender} ${this.replaceIdsWithNames(describeMessage(message.message))}`;
     if (message.kind === 'snapshot-begin') return `<- ${sender} snapshot-begin of ${message.metadata.index}`;
-    if (message.kind === 'snapshot-chunk')
+    if (message.kind === 'snapshot-chunk') {
       return `<- ${sender} snapshot-chunk at ${message.offset}${message.last ? ', last' : ''}`;
+    }
     if (message.kind === 'snapshot-ack') return `<- ${sender} snapshot-ack ${message.status} ${message.offset}`;
     return `<- ${sender} ${message.kind}${'requestId' in message ? ` ${message.requestId}` : ''}`;
   }

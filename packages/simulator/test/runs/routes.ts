@@ -1,5 +1,6 @@
 /**
- * Runs the client's LeaderRoute against a simulated cluster. Each writer keeps several puts in flight, and has a random member as its home.
+ * Runs the client's LeaderRoute against a simulated cluster. Each writer keeps several puts in flight, and has a random
+ * member as its home.
  *
  *   route order     a write is applied before an earlier one that took another link
  *   route home      a write that needs the home is acknowledged before the home has applied it
@@ -97,8 +98,9 @@ class Writers implements AsyncWorkload {
     for (const { applied } of this.#stays) {
       for (const { number, link, revision } of applied) {
         const overtaken = applied.find((one) => one.number < number && one.link !== link && one.revision > revision);
-        if (overtaken !== undefined)
+        if (overtaken !== undefined) {
           throw new Violation('route order', `write ${number} has overtaken write ${overtaken.number}`);
+        }
       }
     }
   }
@@ -144,8 +146,9 @@ class Writers implements AsyncWorkload {
 
   async #write(stay: Stay, link: Link, number: number, needsHome: boolean): Promise<void> {
     const { home, route } = stay;
-    if (link.term < stay.term)
+    if (link.term < stay.term) {
       this.#fail('route deposed', `write ${number} goes to the leader of term ${link.term} in term ${stay.term}`);
+    }
     await this.#clock.advance(link.delayMs);
     const revision = await this.#put(home, link, number);
     link.heardMs = this.#clock.nowMs();
@@ -154,8 +157,9 @@ class Writers implements AsyncWorkload {
       stay.hasFailed ||= link === home;
       return route.drop(link);
     }
-    if (needsHome && (home.member.replica?.state.store.revision ?? revision) < revision)
+    if (needsHome && (home.member.replica?.state.store.revision ?? revision) < revision) {
       this.#fail('route home', `${home.member.name} lacks write ${number}`);
+    }
     stay.applied.push({ number, link, revision });
     stay.term = Math.max(stay.term, link.member.replica?.raft.term ?? 0);
     route.observeTerm(stay.term);
@@ -180,17 +184,18 @@ class Writers implements AsyncWorkload {
         if (isOver) return;
         if (link.isAbandoned || member.incarnation !== life || schedule.nowMs > begunMs + PATIENCE_MS) return end();
         if (link === home || names(home, member)) namedMs = schedule.nowMs;
-        if (schedule.nowMs > Math.max(namedMs, link.heardMs) + DISOWNED_MS)
+        if (schedule.nowMs > Math.max(namedMs, link.heardMs) + DISOWNED_MS) {
           this.#fail('route stalled', `write ${number} waits at ${member.name}`);
+        }
         schedule.after(LOOK_MS, look);
       };
       if (
         member.execute(data, (result) =>
           end(result.ok && result.value.kind === 'put' ? result.value.revision : undefined),
         )
-      )
+      ) {
         look();
-      else end();
+      } else end();
     });
   }
 

@@ -1,6 +1,6 @@
 /**
- * Simulates the job dispatchers that queue workers share. Each runs in a host process, which stands in for a member and sometimes pauses or
- * restarts. A killed worker's stream stays open, as it does when a machine loses power.
+ * Simulates the job dispatchers that queue workers share. Each runs in a host process, which stands in for a member and
+ * sometimes pauses or restarts. A killed worker's stream stays open, as it does when a machine loses power.
  */
 import { Store } from '@quorate/api';
 import { onAbort } from '@quorate/api/common';
@@ -38,7 +38,10 @@ export class SimulatedDispatchers {
     this.#injectFaults(env.spawn()).catch(env.fail);
   }
 
-  /** Connects a process's workers to the shared dispatchers. Some processes, chosen at random, keep their local dispatcher. */
+  /**
+   * Connects a process's workers to the shared dispatchers. Some processes, chosen at random, keep their local
+   * dispatcher.
+   */
   attach(client: Store): void {
     if (this.#env.random() < this.#localDispatcherChance) return;
     const dispatch = (worker: DispatchWorker, signal: AbortSignal): Promise<void> =>
@@ -46,7 +49,10 @@ export class SimulatedDispatchers {
     Object.assign(Store.backendOf(client), { dispatch });
   }
 
-  /** The two sides learn of the stream's end at different times, so a worker may reconnect before its host has seen it leave. */
+  /**
+   * The two sides learn of the stream's end at different times, so a worker may reconnect before its host has seen it
+   * leave.
+   */
   #stream(client: Store, worker: DispatchWorker, signal: AbortSignal): Promise<void> {
     const { store: host, streams } = this.#env.pick(this.#hosts);
     const [stream, served] = [new AbortController(), new AbortController()];
@@ -69,7 +75,10 @@ export class SimulatedDispatchers {
     });
   }
 
-  /** Returns one direction of a stream. Its messages keep their order, wait while the receiver is paused, and are lost if it breaks. */
+  /**
+   * Returns one direction of a stream. Its messages keep their order, wait while the receiver is paused, and are lost
+   * if it breaks.
+   */
   #pipeTo(receiver: Store, broken: AbortSignal): (deliver: () => void) => void {
     const messages: (() => void)[] = [];
     return (deliver) => {

@@ -1,6 +1,7 @@
 /**
- * Records the disruptions of a worker process that the queue may rightly count as a crash. The store cannot distinguish a dead worker from
- * one that is paused or cut off. A deploy is not a disruption, and neither is a single failed call that the worker has time to retry.
+ * Records the disruptions of a worker process that the queue may rightly count as a crash. The store cannot distinguish
+ * a dead worker from one that is paused or cut off. A deploy is not a disruption, and neither is a single failed call
+ * that the worker has time to retry.
  */
 import { Store, StoreError } from '@quorate/api';
 import { onAbort } from '@quorate/api/common';
@@ -64,7 +65,8 @@ export class Disruptions {
         return await call(...given);
       } catch (error) {
         this.#failures.push(nowMs());
-        // A member may have forwarded a job claim before it failed. That claim may commit after the worker last checked its claims.
+        // A member may have forwarded a job claim before it failed. That claim may commit after the worker last checked
+        // its claims.
         if (error instanceof StoreError && error.code === 'outcome-unknown') this.add();
         throw error;
       } finally {

@@ -1,5 +1,6 @@
 /**
- * Checks a queue's fairness (docs/guide/queue-order.md) by the revisions that the cluster commits, once the faults have ended. The rules:
+ * Checks a queue's fairness (docs/guide/queue-order.md) by the revisions that the cluster commits, once the faults have
+ * ended. The rules:
  *
  *   turn       a ready job waits for one job of each other group, the ungrouped jobs that were ready before it, and SLACK_PER_SLOT [J8]
  *   free slot  no slot stays free for long while a job may run [J9]
@@ -96,8 +97,8 @@ export class FairnessChecker {
   }
 
   /**
-   * Each claim writes one of the job's two attempt markers, and a recorded result deletes both. A surplus of marker writes thus means a
-   * crash.
+   * Each claim writes one of the job's two attempt markers, and a recorded result deletes both. A surplus of marker
+   * writes thus means a crash.
    */
   #hasCrashed({ id }: JobRecord): boolean {
     const versionOf = (key: string): number => this.#keys.get(key)?.version ?? 0;

@@ -1,10 +1,10 @@
 /**
- * The workload for queues: two producers, and a fleet of workers that are deployed, killed and frozen. Some runs instead have two workers,
- * for which tenants compete (tenants.ts). ledger.ts and fairness.ts have the rules.
+ * The workload for queues: two producers, and a fleet of workers that are deployed, killed and frozen. Some runs
+ * instead have two workers, for which tenants compete (tenants.ts). ledger.ts and fairness.ts have the rules.
  *
- * The seed decides on groups, a rate limit, kept results, the size of pages, and whether a few workers have their own dispatchers. A
- * handler obeys its signal or outlasts close(). Fairness is checked from eight seconds after the last fault or crash, when a quiet tenant
- * adds its jobs.
+ * The seed decides on groups, a rate limit, kept results, the size of pages, and whether a few workers have their own
+ * dispatchers. A handler obeys its signal or outlasts close(). Fairness is checked from eight seconds after the last
+ * fault or crash, when a quiet tenant adds its jobs.
  */
 import { type Job, JobError, type JobHandler, type NewJob, op, type QueueOptions, type Store } from '@quorate/api';
 import { pause } from '@quorate/api/common';
@@ -27,8 +27,8 @@ const TTL_MS = 3_000;
 /** Mean milliseconds between two deploys. */
 const DEPLOY_INTERVAL_MS = 700;
 /**
- * Once faults have stopped, some job must end within this many milliseconds. The dispatcher's periodic scan of the groups takes longer, so
- * it cannot mask a stuck job.
+ * Once faults have stopped, some job must end within this many milliseconds. The dispatcher's periodic scan of the
+ * groups takes longer, so it cannot mask a stuck job.
  */
 const STUCK_MS = 30_000;
 /** Milliseconds after the last fault until paused workers have resumed, and the leases of dead ones have ended. */
@@ -53,7 +53,10 @@ class WorkerFleet implements RecipeWorkload {
   readonly #stopFunctions = new Map<string, () => void>();
   #jobs = 0;
   #producers: number;
-  /** Whether the tenant workload (tenants.ts) is active. Jobs then keep their duration and misbehaviour after faults stop. */
+  /**
+   * Whether the tenant workload (tenants.ts) is active. Jobs then keep their duration and misbehaviour after faults
+   * stop.
+   */
   #hasTenants: boolean;
   #isDone = false;
 
@@ -107,8 +110,8 @@ class WorkerFleet implements RecipeWorkload {
   }
 
   /**
-   * Restarts workers, as a deploy does, during fault injection. No worker is replaced afterwards, because a new one could free a job that
-   * is stuck.
+   * Restarts workers, as a deploy does, during fault injection. No worker is replaced afterwards, because a new one
+   * could free a job that is stuck.
    */
   async #deployAndDrain(store: Store): Promise<void> {
     const [env, ledger] = [this.#env, this.#ledger];
@@ -158,8 +161,9 @@ class WorkerFleet implements RecipeWorkload {
     const add = (jobs: readonly NewJob<Task>[]): Promise<unknown> =>
       retryUntilAborted(store, store.closed, () => store.queue(KEYS.name).addMany(jobs));
     const ended = async (jobs: readonly NewJob<Task>[]): Promise<void> => {
-      while (!env.isOver || jobs.some(({ id = '' }) => ledger.recordOf(id).state === 'queued'))
+      while (!env.isOver || jobs.some(({ id = '' }) => ledger.recordOf(id).state === 'queued')) {
         await env.sleep(store, 200);
+      }
     };
     await add([...CRASHING_JOBS, ...NOISY_TENANT_JOBS]);
     await ended(CRASHING_JOBS);
@@ -209,8 +213,9 @@ class WorkerFleet implements RecipeWorkload {
     await (env.areClocksAccurate ? holders.whileHolding({ signal }, work).catch(env.fail) : work());
     if (task.onAbort === 'throws the abort') signal.throwIfAborted();
     if (task.onAbort === 'throws its own error' && signal.aborted) throw new Error('interrupted');
-    if ((task.vice === 'postpones' && this.#hasTenants) || env.random() < 0.05)
+    if ((task.vice === 'postpones' && this.#hasTenants) || env.random() < 0.05) {
       throw new JobError('not yet', { postponeMs: env.pick([0, 300]) });
+    }
     if (env.random() < task.failureChance) {
       spent.add(revision);
       throw new Error('by chance');

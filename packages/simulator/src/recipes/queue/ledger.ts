@@ -15,7 +15,10 @@ import { require } from '../../checks/violation.js';
 import { entriesOf } from '../check-helpers.js';
 
 export const KEYS: QueueKeys = new QueueKeys('work');
-/** Prefix of the keys that completions write. Each has a job's id in its name, and the revision of the claim as its value. */
+/**
+ * Prefix of the keys that completions write. Each has a job's id in its name, and the revision of the claim as its
+ * value.
+ */
 export const EFFECTS_PREFIX = 'effects/';
 
 export interface LedgerOptions {
@@ -34,7 +37,10 @@ export interface JobRecord {
   claim?: { readonly revision: number; readonly process: string; readonly atMs: number };
   /** The revisions of the claims that may count as attempts. */
   readonly failedClaims: Set<number>;
-  /** Maps the revision of each claim whose handler has returned to whether the handler added a write to the job's completion. */
+  /**
+   * Maps the revision of each claim whose handler has returned to whether the handler added a write to the job's
+   * completion.
+   */
   readonly returnedClaims: Map<number, boolean>;
 }
 
@@ -69,8 +75,9 @@ export class JobLedger {
       else this.#modRevisions.delete(keyValue.key);
     }
     const each = (wanted: StoreEvent['type'], prefix: string, see: (id: string, found: KeyValue) => void): void => {
-      for (const { type, keyValue } of events)
+      for (const { type, keyValue } of events) {
         if (type === wanted && keyValue.key.startsWith(prefix)) see(keyValue.key.slice(prefix.length), keyValue);
+      }
     };
     each('put', KEYS.of('jobs', ''), (id, found) =>
       found.version === 1 ? this.#onJobAdded(id, found) : this.#checkAttemptCount(id, found),

@@ -9,8 +9,8 @@ const MiB = 1024 * 1024;
 export const QUEUE_FAULT_TIMING: FaultTiming = { faultIntervalMs: 700, pauseMsMax: 5_000, delaysMs: [0, 5, 40] };
 
 /**
- * Returns a scenario with frequent leader changes on top of the random faults. Its cluster is cheap to simulate, so that the workers get
- * the CPU.
+ * Returns a scenario with frequent leader changes on top of the random faults. Its cluster is cheap to simulate, so
+ * that the workers get the CPU.
  */
 export function queueScenario(random: Stream, drawn: Scenario): Scenario {
   return {

@@ -1,4 +1,7 @@
-/** Jobs for the fairness check: those of misbehaving tenants, and those of well-behaved tenants, which must not be delayed. */
+/**
+ * Jobs for the fairness check: those of misbehaving tenants, and those of well-behaved tenants, which must not be
+ * delayed.
+ */
 import type { NewJob } from '@quorate/api';
 
 /** A job's value, which says how its handler behaves. */
@@ -33,8 +36,8 @@ export const QUIET_TENANT_JOBS: readonly NewJob<Task>[] = [
   ...jobsOf('ungrouped', 1, {}),
 ];
 /**
- * One long job and several short ones. The long job's worker is also offered a short one in advance, while the other worker runs out of
- * jobs.
+ * One long job and several short ones. The long job's worker is also offered a short one in advance, while the other
+ * worker runs out of jobs.
  */
 export const UNEVEN_JOBS: readonly NewJob<Task>[] = [
   ...jobsOf('long', 1, { workMs: 8_000 }),

@@ -1,11 +1,14 @@
 /**
- * Async programs that use the cluster alongside the simulator's own clients. The simulation must yield between events so that their promise
- * callbacks can run: see runInSteps().
+ * Async programs that use the cluster alongside the simulator's own clients. The simulation must yield between events
+ * so that their promise callbacks can run: see runInSteps().
  */
 import type { Store } from '@quorate/store';
 
 export interface AsyncWorkload {
-  /** True if a simulated event may have resolved a promise. The simulation must then yield, so that the promise's callbacks can run. */
+  /**
+   * True if a simulated event may have resolved a promise. The simulation must then yield, so that the promise's
+   * callbacks can run.
+   */
   readonly hasPendingMicrotasks: boolean;
   /** Number of calls by outcome. */
   readonly counts: { readonly ok: number; readonly rejected: number; readonly unknown: number };

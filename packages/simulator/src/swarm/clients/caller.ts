@@ -1,7 +1,8 @@
 /**
- * Sends the writes of one client process to the members, in runs with sessions. The real client's retry code (retries.ts) decides whether
- * and with which request id a write is resent, and what its caller gets. This file only simulates the network and the server: it loses
- * responses, disconnects from unresponsive members, refuses attempts, and gives each failure its gRPC status.
+ * Sends the writes of one client process to the members, in runs with sessions. The real client's retry code
+ * (retries.ts) decides whether and with which request id a write is resent, and what its caller gets. This file only
+ * simulates the network and the server: it loses responses, disconnects from unresponsive members, refuses attempts,
+ * and gives each failure its gRPC status.
  */
 import {
   type CallFailure,
@@ -164,8 +165,9 @@ export class RetryingCaller {
     if (replica === undefined) return failed(UNREACHABLE);
     const { store } = replica.state;
     if (command.ticket !== undefined && store.clusterVersion < SINCE.sessions) return failed(REQUEST_IDS_UNSUPPORTED);
-    if (isInjectingFaults && write?.isOutcomeUnknown === true && this.#random.chance(REFUSAL_CHANCE))
+    if (isInjectingFaults && write?.isOutcomeUnknown === true && this.#random.chance(REFUSAL_CHANCE)) {
       return failed(etcdError('NoSpace'));
+    }
     const isLost = isInjectingFaults && this.#random.chance(scenario.lostResponses ?? 0);
     if (isLost) {
       this.#appliedOnce.count('lost responses');
@@ -195,8 +197,9 @@ export class RetryingCaller {
     if (write?.isOutcomeUnknown === true) {
       if (this.#world.scenario.plan === 'false-signs') this.#appliedOnce.count('repetitions amid false signs');
       const loaded = replica && Math.min(replica.snapshots.index, this.#oracle.firstIndexOf(replica.state.store));
-      if ((loaded ?? 0) >= (request.index ?? Number.POSITIVE_INFINITY))
+      if ((loaded ?? 0) >= (request.index ?? Number.POSITIVE_INFINITY)) {
         this.#appliedOnce.count('results from a snapshot');
+      }
     }
     this.#hasSucceeded ||= write?.requestId !== undefined;
     write?.succeeded();
@@ -217,9 +220,9 @@ export class RetryingCaller {
       return `attempt ${call.attempt} at a ${request.operation.kind} via ${member.name}: ${setback.kind}, ${verdict}`;
     });
     if (verdict === 'unknown' || verdict === 'fail') {
-      if (setback.kind === 'final' && result?.ok === true)
+      if (setback.kind === 'final' && result?.ok === true) {
         this.#end(call, { ok: true, value: withoutFinalFlag(result.value) });
-      else this.#end(call, isUnknown ? UNKNOWN : REJECTED);
+      } else this.#end(call, isUnknown ? UNKNOWN : REJECTED);
     } else {
       const next = verdict === 'resend' ? member : this.#random.pick(members);
       const pauseMs = verdict === 'resend' ? 0 : (Math.min(call.attempt, 8) * this.#electionMs) / 16;
@@ -229,15 +232,25 @@ export class RetryingCaller {
 
   #count(setback: AttemptFailure, isOutcomeUnknown: boolean): void {
     const once = this.#appliedOnce;
-    if (setback.kind === 'unsupported')
+    if (setback.kind === 'unsupported') {
       once.count(isOutcomeUnknown ? 'tickets unsupported in doubt' : 'tickets unsupported');
-    else if (setback.kind === 'refused' && !setback.isTransient && isOutcomeUnknown) once.count('repetitions refused');
-    else if (setback.kind === 'session-lost' && this.#clockErrorMs !== 0 && !this.#hasSucceeded && !isOutcomeUnknown)
+    } else if (setback.kind === 'refused' && !setback.isTransient && isOutcomeUnknown) {
+      once.count('repetitions refused');
+    } else if (
+      setback.kind === 'session-lost' &&
+      this.#clockErrorMs !== 0 &&
+      !this.#hasSucceeded &&
+      !isOutcomeUnknown
+    ) {
       once.count('wrong clocks refused');
+    }
   }
 }
 
-/** Hands a command to a member. As a server does, the member attaches the user only if it knows that authentication is enabled. */
+/**
+ * Hands a command to a member. As a server does, the member attaches the user only if it knows that authentication is
+ * enabled.
+ */
 export function deliver({ platform }: World, member: SimulatedMember, command: Command, done: ResultCallback): void {
   const auth = member.replica?.state.store.auth;
   const author = auth?.isEnabled === true ? { user: ROOT, revision: auth.revision } : undefined;
@@ -255,16 +268,18 @@ function etcdError(name: EtcdErrorName): CallFailure {
 /** Returns the gRPC status for a member's result, or undefined if the result is the write's regular response. */
 function failureOf(result: Result<Response>, store: Store): CallFailure | undefined {
   if (!result.ok) {
-    if (result.outcome === 'unknown')
+    if (result.outcome === 'unknown') {
       return etcdError(result.code === 'timeout' ? 'Timeout' : 'TimeoutDueToLeaderFail');
+    }
     return etcdError(result.code === 'no-leader' ? 'NoLeader' : 'TooManyRequests');
   }
   const response = result.value;
   if (response.kind !== 'error') return undefined;
   const { code } = response;
   if (response.isFinal === true) return { ...serverError(GRPC_CODES.FAILED_PRECONDITION, code), isFinal: true };
-  if (code === 'session-lost')
+  if (code === 'session-lost') {
     return serverError(GRPC_CODES.FAILED_PRECONDITION, sessionLostMessage(store.deduplicator.newSessionStartMs(ROOT)));
+  }
   if (code === 'result-not-kept') return serverError(GRPC_CODES.RESOURCE_EXHAUSTED, code);
   return AUTH_REFUSALS.has(code) ? etcdError('PermissionDenied') : undefined;
 }

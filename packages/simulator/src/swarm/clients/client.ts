@@ -1,6 +1,6 @@
 /**
- * A simulated client. It sends one operation at a time to any member, using a few keys and unique values, and records each request with
- * its timing and response.
+ * A simulated client. It sends one operation at a time to any member, using a few keys and unique values, and records
+ * each request with its timing and response.
  */
 import type { Result } from '@quorate/core';
 import { type Command, encodeCommand, type KeyValue, type Response, rangeOf } from '@quorate/store';
@@ -19,8 +19,8 @@ import { RequestTimeout } from './time-limit.js';
 const CLIENT_LATENCY_MS_MAX = 2;
 const SWITCH_MEMBER_CHANCE = 0.2;
 /**
- * Number of revisions that a put chooses from when it also reads its key at a random revision. Example: a client that has seen revision 100
- * chooses from the 9 revisions 95 to 103.
+ * Number of revisions that a put chooses from when it also reads its key at a random revision. Example: a client that
+ * has seen revision 100 chooses from the 9 revisions 95 to 103.
  */
 const READ_REVISION_RANGE = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
@@ -28,8 +28,8 @@ const LEADER_CHANCE = 0.4;
 /**
  * Probability that a client only reads. The first client is never read-only.
  *
- * Read-only clients can catch an isolated leader that serves stale reads. A client that also writes would miss the bug, because its next
- * write to that leader would hang.
+ * Read-only clients can catch an isolated leader that serves stale reads. A client that also writes would miss the bug,
+ * because its next write to that leader would hang.
  */
 const READER_CHANCE = 0.4;
 
@@ -98,8 +98,8 @@ export class SimulatedClient {
   }
 
   /**
-   * Fails the pending operation at once if its member has restarted. This mimics a broken connection and avoids waiting for a long
-   * timeout.
+   * Fails the pending operation at once if its member has restarted. This mimics a broken connection and avoids waiting
+   * for a long timeout.
    */
   failIfMemberRestarted(): void {
     if (!this.isIdle && this.#member.incarnation !== this.#incarnation) this.#end('unknown');
@@ -220,12 +220,13 @@ export class SimulatedClient {
   }
 
   /**
-   * Checks a transaction that writes a key and reads it at another revision. Returns false if the transaction failed because that revision
-   * was unavailable.
+   * Checks a transaction that writes a key and reads it at another revision. Returns false if the transaction failed
+   * because that revision was unavailable.
    */
   #checkHistoricalRead({ key, via }: Operation, at: number, response: Response): boolean {
-    if (response.kind === 'error' && (response.code === 'compacted' || response.code === 'future-revision'))
+    if (response.kind === 'error' && (response.code === 'compacted' || response.code === 'future-revision')) {
       return false;
+    }
     const inner = response.kind === 'txn' ? response.responses[1] : undefined;
     if (response.kind !== 'txn' || inner?.kind !== 'range') {
       throw new Violation(
@@ -233,8 +234,8 @@ export class SimulatedClient {
         `a put that reads ${key} at ${at} was answered by ${response.kind}, ${inner?.kind}`,
       );
     }
-    // The response reports the revision after the transaction's write. Subtract 1, because the store validated the read against the
-    // revision before the write.
+    // The response reports the revision after the transaction's write. Subtract 1, because the store validated the read
+    // against the revision before the write.
     const store = { revision: response.revision - 1, compactRevision: 0 };
     this.#pastReads.recordHistoricalRead(`${via}, within a put,`, key, at, store, inner);
     return true;

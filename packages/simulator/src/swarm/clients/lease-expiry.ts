@@ -1,6 +1,6 @@
 /**
- * Checks lease expiry after faults stop. One lease is renewed continuously. All others must expire within their TTL plus a margin, despite
- * repeated leadership transfers.
+ * Checks lease expiry after faults stop. One lease is renewed continuously. All others must expire within their TTL
+ * plus a margin, despite repeated leadership transfers.
  *
  * The check catches two kinds of bug:
  * - A new leader restarts the TTLs.
@@ -19,13 +19,13 @@ const KEPT_ALIVE_TTL_SECONDS = 60;
 const CLIENT_NUMBER = 200;
 const TRANSFERS = 3;
 /**
- * Time allowed for each leader change, in election timeouts. This covers finding the new leader, finishing pending requests, and the grace
- * period in which the new leader expires no leases.
+ * Time allowed for each leader change, in election timeouts. This covers finding the new leader, finishing pending
+ * requests, and the grace period in which the new leader expires no leases.
  */
 const ELECTIONS_PER_TRANSFER = 4;
 /**
- * Extra milliseconds allowed for a lease to expire. This covers late timestamps, the leader's delay in expiring the lease, and replication
- * to all members.
+ * Extra milliseconds allowed for a lease to expire. This covers late timestamps, the leader's delay in expiring the
+ * lease, and replication to all members.
  */
 const SLACK_MS = 600;
 const SECOND_MS = 1_000;
@@ -77,7 +77,10 @@ export class LeaseExpiryCheck {
     leader?.administer({ kind: 'transfer', target: 0 }, () => {});
   }
 
-  /** Keeps one lease alive while the others expire. Grants the lease first, and then renews it repeatedly, one request at a time. */
+  /**
+   * Keeps one lease alive while the others expire. Grants the lease first, and then renews it repeatedly, one request
+   * at a time.
+   */
   #renew(): void {
     const { schedule, scenario, platform } = this.#world;
     if (this.#stopped) return;
@@ -113,8 +116,8 @@ export class LeaseExpiryCheck {
         request.response = result.value;
         end('ok');
       } else if (result.outcome !== 'unknown') end('rejected');
-      // The outcome is unknown, so send no further requests for this lease. checks/requests.ts matches lease requests to log entries by
-      // their order, which an unknown outcome makes ambiguous.
+      // The outcome is unknown, so send no further requests for this lease. checks/requests.ts matches lease requests
+      // to log entries by their order, which an unknown outcome makes ambiguous.
       else request.outcome = 'unknown';
     });
     if (!isReachable) end('rejected');

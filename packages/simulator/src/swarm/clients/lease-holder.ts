@@ -35,8 +35,8 @@ export class LeaseHolder {
   }
 
   /**
-   * The lease ids that the client may use in requests: the leases that it holds, plus a couple that it has recently released or lost.
-   * Leases given up through abandon() are excluded.
+   * The lease ids that the client may use in requests: the leases that it holds, plus a couple that it has recently
+   * released or lost. Leases given up through abandon() are excluded.
    */
   get usableIds(): readonly LeaseId[] {
     return [...this.#held.map(({ lease }) => lease), ...this.#releasedLeases.slice(-2)];
@@ -45,8 +45,9 @@ export class LeaseHolder {
   /** Returns the client's next request about its leases. */
   next(nowMs: number): LeaseOperation {
     const random = this.#random;
-    for (const { lease } of this.#held.filter(({ renewUntilMs: keptUntilMs }) => keptUntilMs < nowMs))
+    for (const { lease } of this.#held.filter(({ renewUntilMs: keptUntilMs }) => keptUntilMs < nowMs)) {
       this.#release(lease);
+    }
     if (this.#releasedLeases.length > 0 && random.chance(LATE_RENEWAL_CHANCE)) {
       return { kind: 'lease-renew', lease: random.pick(this.#releasedLeases), timeMs: 0 };
     }
@@ -75,8 +76,8 @@ export class LeaseHolder {
   }
 
   /**
-   * Stops using a lease and lets it expire. Call this after a request with an unknown outcome. checks/requests.ts matches lease requests
-   * to log entries by their order, which an unknown outcome makes ambiguous.
+   * Stops using a lease and lets it expire. Call this after a request with an unknown outcome. checks/requests.ts
+   * matches lease requests to log entries by their order, which an unknown outcome makes ambiguous.
    */
   abandon(lease: LeaseId): void {
     this.#held = this.#held.filter((other) => other.lease !== lease);

@@ -1,6 +1,6 @@
 /**
- * Lists a member's keys incrementally, as servers do, while other clients write, delete and compact. The result must match the state at the
- * time the listing began.
+ * Lists a member's keys incrementally, as servers do, while other clients write, delete and compact. The result must
+ * match the state at the time the listing began.
  */
 import { type KeyValue, type RangeOperation, type RangeWalk, rangeOf } from '@quorate/store';
 import { require } from '../../checks/violation.js';

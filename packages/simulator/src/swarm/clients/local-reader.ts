@@ -1,4 +1,6 @@
-/** Reads a member's current and historical state between a client's operations, and occasionally requests a compaction. */
+/**
+ * Reads a member's current and historical state between a client's operations, and occasionally requests a compaction.
+ */
 import { encodeCommand, rangeOf } from '@quorate/store';
 import type { PastReads } from '../../checks/past-reads.js';
 import type { Incarnation } from '../../world/incarnation.js';
@@ -14,7 +16,9 @@ export class LocalReader {
   readonly #pastReads: PastReads;
   readonly #random: Stream;
   #member: SimulatedMember | undefined;
-  /** #incarnation is the member process that served the last read. #revision is the store revision that this process had at the time. */
+  /**
+   * #incarnation is the member process that served the last read. #revision is the store revision that this process had at the time.
+   */
   #incarnation: Incarnation | undefined;
   #revision = 0;
 
@@ -25,8 +29,8 @@ export class LocalReader {
   }
 
   /**
-   * May read `key` from the member, and may request a compaction. Each action is chosen at random, independently of the other. `revision`
-   * is the highest revision that the client has seen.
+   * May read `key` from the member, and may request a compaction. Each action is chosen at random, independently of the
+   * other. `revision` is the highest revision that the client has seen.
    */
   maybeReadOrCompact(member: SimulatedMember, key: string, revision: number): void {
     const { looks, compactions } = this.#world.scenario;

@@ -32,7 +32,10 @@ export class StaleReadProber {
     }
   }
 
-  /** Schedules a read from the member. The read cannot start at once, because this method is called while a member's code is executing. */
+  /**
+   * Schedules a read from the member. The read cannot start at once, because this method is called while a member's
+   * code is executing.
+   */
   #probe(member: SimulatedMember | undefined): void {
     if (member === undefined || this.#scheduledMembers.has(member)) return;
     this.#scheduledMembers.add(member);

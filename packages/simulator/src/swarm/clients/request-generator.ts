@@ -1,4 +1,7 @@
-/** Generates random requests for StoreClients, such as transactions, range deletions, historical reads and writes of leased keys. */
+/**
+ * Generates random requests for StoreClients, such as transactions, range deletions, historical reads and writes of
+ * leased keys.
+ */
 import {
   type Compare,
   type Key,
@@ -17,7 +20,8 @@ import type { Stream } from '../../world/random.js';
 const KEY_PREFIX = 'e';
 const KEYS_END = 'f';
 /**
- * A read uses a revision near the last known one: at most REVISIONS_BACK revisions earlier, and at most REVISIONS_AHEAD revisions later.
+ * A read uses a revision near the last known one: at most REVISIONS_BACK revisions earlier, and at most REVISIONS_AHEAD
+ * revisions later.
  */
 const REVISIONS_BACK = 12;
 const REVISIONS_AHEAD = 2;
@@ -27,8 +31,8 @@ const NESTING_MAX = 2;
 /** Longest time to live of a key, in milliseconds. */
 const TTL_MS_MAX = 3_000;
 /**
- * First id of the range from which puts with a TTL take their lease ids. Each such put picks a random id in the range. If a lease with that
- * id already exists, the key is attached to the existing lease.
+ * First id of the range from which puts with a TTL take their lease ids. Each such put picks a random id in the range.
+ * If a lease with that id already exists, the key is attached to the existing lease.
  */
 const FIRST_TTL_LEASE = 1_000_000_000_000n;
 const TTL_LEASE_COUNT = 1_000;
@@ -57,8 +61,8 @@ export class RequestGenerator {
   }
 
   /**
-   * Returns a random key range for a request: a single key, a bounded range, or all keys under the store clients' prefix. If `maySeeAll` is
-   * set, an open-ended range is possible too.
+   * Returns a random key range for a request: a single key, a bounded range, or all keys under the store clients'
+   * prefix. If `maySeeAll` is set, an open-ended range is possible too.
    */
   range(maySeeAll: boolean): KeyRange {
     const random = this.#random;
@@ -90,7 +94,10 @@ export class RequestGenerator {
     return putOf(key, value, { lease, returnPrevious });
   }
 
-  /** Returns a put with a server-computed value (increment, append or merge), a TTL, or both. Half of the increments have bounds. */
+  /**
+   * Returns a put with a server-computed value (increment, append or merge), a TTL, or both. Half of the increments
+   * have bounds.
+   */
   #update(key: Key): Operation {
     const random = this.#random;
     const [computation, text] = random.pick([

@@ -1,6 +1,6 @@
 /**
- * Creates the RetryingCallers of a run with sessions, and stresses write deduplication with late duplicates, wall-clock jumps, changes of
- * authentication, and a flood of sessions with large results.
+ * Creates the RetryingCallers of a run with sessions, and stresses write deduplication with late duplicates, wall-clock
+ * jumps, changes of authentication, and a flood of sessions with large results.
  */
 import { type AuthChange, type Command, encodeCommand, putOf, ROOT, rangeOf, SYSTEM } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
@@ -11,9 +11,15 @@ import { deliver, RetryingCaller } from './caller.js';
 
 /** Sizes of wall-clock jumps in milliseconds. Most exceed a session's lifetime. */
 const JUMPS_MS: readonly number[] = [240_000, 660_000, 660_000, 7_200_000];
-/** Half of the late duplicates are picked from this many most recent abandoned attempts, whose results the store may still have. */
+/**
+ * Half of the late duplicates are picked from this many most recent abandoned attempts, whose results the store may
+ * still have.
+ */
 const RECENT_ATTEMPTS = 4;
-/** A burst of short-lived sessions. Each write's result is about 50 KB, and together they exceed the store's capacity for sessions. */
+/**
+ * A burst of short-lived sessions. Each write's result is about 50 KB, and together they exceed the store's capacity
+ * for sessions.
+ */
 const FLOOD = { writers: 40, writesEach: 7, valueBytes: 1_000, reads: 50, firstClient: 200 } as const;
 const ROOT_CHANGES: readonly AuthChange[] = [
   { change: 'add-user', user: ROOT, passwordHash: 'x' },
@@ -65,8 +71,9 @@ export class SessionWorkload {
   end(): void {
     const { counts } = this.#appliedOnce;
     const isUpgraded = this.#world.scenario.upgradeFrom === SINCE.sessions - 1;
-    if (isUpgraded && counts['tickets unsupported'] && counts['repetitions recognised'])
+    if (isUpgraded && counts['tickets unsupported'] && counts['repetitions recognised']) {
       this.#appliedOnce.count('upgrades to tickets');
+    }
   }
 
   /** Repeats `act` during fault injection, `meanMs` apart on average. */

@@ -1,6 +1,7 @@
 /**
- * A client that exercises the full store API, one request at a time. It writes leased keys, deletes ranges, runs transactions, manages
- * leases, requests compactions and reads ranges linearizably. The reference model (checks/oracle.ts) verifies the responses.
+ * A client that exercises the full store API, one request at a time. It writes leased keys, deletes ranges, runs
+ * transactions, manages leases, requests compactions and reads ranges linearizably. The reference model
+ * (checks/oracle.ts) verifies the responses.
  */
 
 import type { Result } from '@quorate/core';
@@ -41,8 +42,8 @@ export class StoreClient {
   #revision = 1;
   isIdle = true;
   /**
-   * Number of read requests by outcome. Other kinds of request are not counted here, because the reference model (checks/oracle.ts) records
-   * them.
+   * Number of read requests by outcome. Other kinds of request are not counted here, because the reference model
+   * (checks/oracle.ts) records them.
    */
   readonly reads = { ok: 0, rejected: 0, unknown: 0 };
 
@@ -167,7 +168,8 @@ export class StoreClient {
   }
 
   /**
-   * Records the arrival of a request at a paused member, such as a paused leader. The member processes the request only after the pause.
+   * Records the arrival of a request at a paused member, such as a paused leader. The member processes the request only
+   * after the pause.
    */
   #noteArrival(request: RecordedRequest, member: SimulatedMember): void {
     const { incarnation, replica, isPaused, pausedMs } = member;

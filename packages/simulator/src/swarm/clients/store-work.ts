@@ -22,8 +22,9 @@ export class StoreWorkload {
 
   start(): void {
     const { storeClients, watchers } = this.#world.scenario;
-    for (let i = 1; i <= storeClients; i += 1)
+    for (let i = 1; i <= storeClients; i += 1) {
       this.#clients.push(new StoreClient(this.#world, this.#oracle, i, this.#callers?.drawCaller()));
+    }
     for (let i = 1; i <= watchers; i += 1) this.#watchers.push(new WatchingClient(this.#world, this.#oracle, i));
     for (const client of this.#clients) client.start();
     for (const watcher of this.#watchers) watcher.start();
@@ -55,8 +56,9 @@ export class StoreWorkload {
 
   count(outcome: Operation['outcome']): number {
     let count = 0;
-    for (const request of this.#oracle.requests.all)
+    for (const request of this.#oracle.requests.all) {
       if (request.outcome === outcome && request.isInHistory !== true) count += 1;
+    }
     if (outcome !== 'pending') for (const client of this.#clients) count += client.reads[outcome];
     return count;
   }

@@ -1,6 +1,6 @@
 /**
- * A client's request timeout. All of the client's requests share one timer event. A timer per request would only clutter the event queue,
- * because most requests finish in time.
+ * A client's request timeout. All of the client's requests share one timer event. A timer per request would only
+ * clutter the event queue, because most requests finish in time.
  */
 import type { EventQueue } from '../../world/schedule.js';
 

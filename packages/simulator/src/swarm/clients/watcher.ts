@@ -1,6 +1,7 @@
 /**
- * A simulated client that watches a range. The watch starts at a current, past or future revision, and sometimes applies backpressure. The
- * client moves to another member when its member crashes, and also at random. The watch then resumes after the last revision received.
+ * A simulated client that watches a range. The watch starts at a current, past or future revision, and sometimes
+ * applies backpressure. The client moves to another member when its member crashes, and also at random. The watch then
+ * resumes after the last revision received.
  */
 import type { StoreEvent, Watcher, WatchOptions } from '@quorate/store';
 import type { Oracle } from '../../checks/oracle.js';
@@ -54,8 +55,8 @@ export class WatchingClient {
   }
 
   /**
-   * Returns a message that says how far the watcher is behind, or undefined if it has caught up. Call this only after fault injection has
-   * ended.
+   * Returns a message that says how far the watcher is behind, or undefined if it has caught up. Call this only after
+   * fault injection has ended.
    */
   pendingReason(): string | undefined {
     const { model } = this.#oracle;
@@ -80,7 +81,10 @@ export class WatchingClient {
     if (this.#openWatch === undefined) this.#watch();
   }
 
-  /** Simulates a progress notification, and checks that the watcher has received all events up to the revision in that notification. */
+  /**
+   * Simulates a progress notification, and checks that the watcher has received all events up to the revision in that
+   * notification.
+   */
   #checkProgress({ member, checker, watcher }: OpenWatch): void {
     if (watcher === undefined || member.isPaused) return;
     checker.checkProgress(member.name, watcher.revision);
@@ -132,8 +136,8 @@ export class WatchingClient {
   }
 
   /**
-   * Records the events that the watch delivers. Returns false to apply backpressure. This callback runs while the member's code is
-   * executing.
+   * Records the events that the watch delivers. Returns false to apply backpressure. This callback runs while the
+   * member's code is executing.
    */
   #onEvents(open: OpenWatch, events: readonly StoreEvent[], revision: number): boolean {
     const { member, incarnation, checker } = open;
@@ -155,8 +159,8 @@ export class WatchingClient {
   }
 
   /**
-   * Handles a watch that has failed with a compaction error. The next watch will start no earlier than the compacted revision. This
-   * callback runs while the member's code is executing.
+   * Handles a watch that has failed with a compaction error. The next watch will start no earlier than the compacted
+   * revision. This callback runs while the member's code is executing.
    */
   #onCompacted(open: OpenWatch, compactRevision: number): void {
     if (open.incarnation.hasEnded || open !== this.#openWatch) return;

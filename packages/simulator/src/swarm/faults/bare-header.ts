@@ -1,7 +1,8 @@
 /**
  * Fault plan: a member must not lose its hard state (term, vote and commit index) when it deletes old log segments.
  *
- * 1. The member loses power during the first write to a new segment, which may leave only the segment's header on disk. The older segments
+ * 1. The member loses power during the first write to a new segment, which may leave only the segment's header on disk.
+ *    The older segments
  * then hold the only copy of the hard state.
  * 2. The member restarts, and receives heartbeats but no appends.
  * 3. The member takes an overdue snapshot, which allows it to delete the older segments.
@@ -14,12 +15,13 @@ export function* headerOnlySegment(context: PlanContext): FaultPlan {
   const before = yield* context.awaitLeader(2);
   if (before === undefined) return;
   const { world, random } = context;
-  // Force an election, so that the member under test (`victim`) casts a vote. The plan then checks that this vote survives the crashes.
+  // Force an election, so that the member under test (`victim`) casts a vote. The plan then checks that this vote
+  // survives the crashes.
   const [victim, next] = before.others as [SimulatedMember, SimulatedMember];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
   yield* context.until(() => context.hasLeaderAfter(before.term), 2);
-  // Keep `victim` from finishing its snapshot before the crash, by stalling the write of the snapshot file. After its restart, `victim`
-  // must then take the overdue snapshot (step 3 above).
+  // Keep `victim` from finishing its snapshot before the crash, by stalling the write of the snapshot file. After its
+  // restart, `victim` must then take the overdue snapshot (step 3 above).
   let isDue = false;
   context.onTrace(victim, (name, data) => {
     if (name !== 'snapshot-begin') return;

@@ -1,15 +1,15 @@
 /**
- * Fault plan: the application that embeds the leader blocks the event loop, while the other members elect a new leader. The blocking work
- * is either one long call or many short calls. When the loop resumes, the old leader receives a read before any timer fires or any peer
- * message arrives.
+ * Fault plan: the application that embeds the leader blocks the event loop, while the other members elect a new leader.
+ * The blocking work is either one long call or many short calls. When the loop resumes, the old leader receives a read
+ * before any timer fires or any peer message arrives.
  */
 import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
 import type { FaultPlan, PlanContext } from './plan-context.js';
 
 /**
- * Probability that a random follower is told to start an election, each time the fault plan checks for a new leader. The election can
- * succeed only after the other voters have timed out on the old leader.
+ * Probability that a random follower is told to start an election, each time the fault plan checks for a new leader.
+ * The election can succeed only after the other voters have timed out on the old leader.
  */
 const CAMPAIGN_CHANCE = 0.5;
 
@@ -31,7 +31,10 @@ export function* busyLoop(context: PlanContext): FaultPlan {
   yield* context.sleep(context.random.between(0, context.electionMs));
 }
 
-/** Simulates a busy event loop: for `ticks` ticks, blocks the leader repeatedly with only short breaks. Every tick then fires late. */
+/**
+ * Simulates a busy event loop: for `ticks` ticks, blocks the leader repeatedly with only short breaks. Every tick then
+ * fires late.
+ */
 function blockRepeatedly(context: PlanContext, leader: SimulatedMember, ticks: number): void {
   const { schedule, scenario } = context.world;
   const { incarnation } = leader;

@@ -1,6 +1,6 @@
 /**
- * Tracks the directed links that drop all frames; nemesis.ts and plans.ts decide when to cut them. Members are identified by name, so a
- * member that returns with a new id stays cut off.
+ * Tracks the directed links that drop all frames; nemesis.ts and plans.ts decide when to cut them. Members are
+ * identified by name, so a member that returns with a new id stays cut off.
  */
 import type { SimulatedMember } from '../../world/member.js';
 import type { World } from '../../world/world.js';

@@ -33,7 +33,9 @@ export function isFaultFree({
   return isLinkGood && clockSkew === 0 && Object.keys(faults).length === 0;
 }
 
-/** Checks the rule `one bad link`: if the leader refuses the connections of just one follower, the term must not change. */
+/**
+ * Checks the rule `one bad link`: if the leader refuses the connections of just one follower, the term must not change.
+ */
 function* badLinks(context: PlanContext, { leader, others, term }: ClusterRoles): FaultPlan {
   for (const follower of others) {
     const links = linksBetween([leader], [follower]);
@@ -53,8 +55,9 @@ function* badLinks(context: PlanContext, { leader, others, term }: ClusterRoles)
 /** Refuses all followers' connections to the leader, which keeps running and receives reads. */
 function* firewall(context: PlanContext, { leader, others, term }: ClusterRoles): FaultPlan {
   context.cut(linksBetween([leader], others));
-  for (const follower of others)
+  for (const follower of others) {
     sendFailureHints(context.world, follower, leader.memberId, () => !context.hasLeaderAfter(term));
+  }
   const isOver = (): boolean => {
     leader.read(() => {});
     return context.hasLeaderAfter(term);

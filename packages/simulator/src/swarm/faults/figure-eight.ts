@@ -12,7 +12,8 @@
  *   3  {leader, two others}        `leader` is elected again, but still has no quorum for its entries
  *   4  {mirror, two others}        `mirror` may be elected with its own log (`leader` instead, if `mirror` was overwritten)
  *
- * The other members vote but receive no appends until step 4. Frames that `leader` received in step 1 are replayed in step 3.
+ * The other members vote but receive no appends until step 4. Frames that `leader` received in step 1 are replayed in
+ * step 3.
  */
 import type { SimulatedMember } from '../../world/member.js';
 import type { FaultPlan, PlanContext } from './plan-context.js';

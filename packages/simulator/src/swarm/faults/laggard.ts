@@ -1,4 +1,7 @@
-/** Fault plan: a follower falls so far behind that it needs a snapshot. A further fault is injected around the snapshot's installation. */
+/**
+ * Fault plan: a follower falls so far behind that it needs a snapshot. A further fault is injected around the
+ * snapshot's installation.
+ */
 import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
 import type { ClusterRoles, FaultPlan, PlanContext } from './plan-context.js';
@@ -31,7 +34,10 @@ export function* laggingFollower(context: PlanContext): FaultPlan {
   yield* fault(context, roles, victim);
 }
 
-/** Fault plan: a follower crashes soon after installing a snapshot from the leader, while some writes may not be durable yet. */
+/**
+ * Fault plan: a follower crashes soon after installing a snapshot from the leader, while some writes may not be durable
+ * yet.
+ */
 function* crashAfterInstall(context: PlanContext, _roles: ClusterRoles, victim: SimulatedMember): FaultPlan {
   const { world, random } = context;
   const kind = world.drawCrashKind(random);
@@ -46,8 +52,8 @@ function* crashAfterInstall(context: PlanContext, _roles: ClusterRoles, victim: 
 }
 
 /**
- * Fault plan: a follower installs a snapshot, and its disk hangs during the log reset that follows. The leader is then cut off, and the
- * follower starts elections.
+ * Fault plan: a follower installs a snapshot, and its disk hangs during the log reset that follows. The leader is then
+ * cut off, and the follower starts elections.
  */
 function* campaignDuringInstall(
   context: PlanContext,
@@ -69,7 +75,10 @@ function* campaignDuringInstall(
   yield* context.until(isOver, 3);
 }
 
-/** Fault plan: a follower starts taking a snapshot of its own, but finishes only after installing a newer snapshot from the leader. */
+/**
+ * Fault plan: a follower starts taking a snapshot of its own, but finishes only after installing a newer snapshot from
+ * the leader.
+ */
 function* snapshotDuringInstall(context: PlanContext, _roles: ClusterRoles, victim: SimulatedMember): FaultPlan {
   let isInstalled = false;
   context.onTrace(victim, (name) => {

@@ -1,8 +1,8 @@
 /**
  * Injects membership changes and disk losses, but only those from which the cluster can recover.
  *
- * A majority of the voters must keep their disks, or acknowledged data could be lost. To ensure this, only one change or loss is in
- * progress at a time. Each starts only after every voter has persisted the current configuration.
+ * A majority of the voters must keep their disks, or acknowledged data could be lost. To ensure this, only one change
+ * or loss is in progress at a time. Each starts only after every voter has persisted the current configuration.
  */
 import type { ConfigChange, ConfigState, SingleChange } from '@quorate/raft';
 import type { DamageKind } from '../../world/devices/damage.js';
@@ -25,7 +25,10 @@ export class MembershipFaults {
   #change: { readonly member: SimulatedMember; readonly isLoss: boolean } | undefined;
   /** True if a removal has an unknown outcome and may still take effect. */
   #isRemovalOutcomeUnknown = false;
-  /** Log index of the last proposed configuration change. The entry committed at this index shows whether the change took effect. */
+  /**
+   * Log index of the last proposed configuration change. The entry committed at this index shows whether the change
+   * took effect.
+   */
   #proposedAt = 0;
 
   constructor(world: World, random: Stream) {
@@ -40,8 +43,8 @@ export class MembershipFaults {
   }
 
   /**
-   * Restarts the member with `forceNewCluster`, so that it forms its own single-member cluster. The restart counts as a disk loss, because
-   * the original cluster loses the member's data.
+   * Restarts the member with `forceNewCluster`, so that it forms its own single-member cluster. The restart counts as a
+   * disk loss, because the original cluster loses the member's data.
    */
   forceNewCluster(member: SimulatedMember): void {
     if (!this.mayForceNewCluster(member)) return;
@@ -50,8 +53,8 @@ export class MembershipFaults {
   }
 
   /**
-   * Whether the cluster would survive a restart of this member with `forceNewCluster`. This requires mayLose() to be true, and every
-   * learner to know the latest configuration.
+   * Whether the cluster would survive a restart of this member with `forceNewCluster`. This requires mayLose() to be
+   * true, and every learner to know the latest configuration.
    *
    * A learner with an outdated configuration could cost the cluster a second voter:
    * 1. The restarted member tells all others that they were removed.
@@ -106,7 +109,8 @@ export class MembershipFaults {
   }
 
   /**
-   * Proposes a random set of promotions and demotions. If the cluster is in an explicit joint configuration, proposes leaving it instead.
+   * Proposes a random set of promotions and demotions. If the cluster is in an explicit joint configuration, proposes
+   * leaving it instead.
    */
   reconfigure(): void {
     const { leader, config } = this.#world;
@@ -121,8 +125,8 @@ export class MembershipFaults {
   }
 
   /**
-   * Demotes the current leader to a learner. Despite the demotion, the member must keep leading until enough other members have persisted
-   * the change.
+   * Demotes the current leader to a learner. Despite the demotion, the member must keep leading until enough other
+   * members have persisted the change.
    */
   demoteLeader(leader: SimulatedMember): void {
     const { config } = this.#world;
@@ -138,8 +142,8 @@ export class MembershipFaults {
       this.#leaveJoint(leader, config);
       if (config.learners.length > 0) this.promote(leader);
     }
-    // Retry at random intervals, so that the retries do not keep coinciding with the leader's periodic quorum check. Right after that
-    // check, all members look inactive, and none can be promoted.
+    // Retry at random intervals, so that the retries do not keep coinciding with the leader's periodic quorum check.
+    // Right after that check, all members look inactive, and none can be promoted.
     const electionMs = scenario.electionTicks * scenario.tickMs;
     schedule.after(this.#random.between(electionMs / 2, 2 * electionMs), () => this.finishChanges());
   }
@@ -150,8 +154,8 @@ export class MembershipFaults {
   }
 
   #propose(leader: SimulatedMember, change: ConfigChange): void {
-    // Do not propose through a paused leader. The change would wait until the leader resumes, and could be unsafe by then because another
-    // member has lost its disk.
+    // Do not propose through a paused leader. The change would wait until the leader resumes, and could be unsafe by
+    // then because another member has lost its disk.
     if (leader.isPaused) return;
     const index = leader.reconfigure(change);
     if (index === undefined) return;
@@ -161,8 +165,8 @@ export class MembershipFaults {
   }
 
   /**
-   * Picks random promotions and demotions. A learner is promoted only if it is running and caught up, because an absent voter could leave
-   * the cluster without a quorum.
+   * Picks random promotions and demotions. A learner is promoted only if it is running and caught up, because an absent
+   * voter could leave the cluster without a quorum.
    */
   #drawChanges(leader: SimulatedMember, { voters, learners }: ConfigState): readonly SingleChange[] {
     const demoted = [...voters];
@@ -204,8 +208,8 @@ export class MembershipFaults {
   }
 
   /**
-   * Whether every voter has persisted the log entry that records this member's first start. Without that entry, a restarted peer cannot
-   * tell whether the member lost its disk or has never run (docs/internals/decisions/0010).
+   * Whether every voter has persisted the log entry that records this member's first start. Without that entry, a
+   * restarted peer cannot tell whether the member lost its disk or has never run (docs/internals/decisions/0010).
    */
   #isFirstStartPersisted({ memberId }: SimulatedMember, voters: readonly number[]): boolean {
     const replicas = this.#world.members.filter((member) => voters.includes(member.memberId));
@@ -217,8 +221,9 @@ export class MembershipFaults {
   }
 
   /**
-   * Whether each of the given members has persisted a commit index that covers the latest configuration. Until all voters have done so,
-   * wiping a member is unsafe: they might keep using the old configuration, and wait forever for the wiped member's vote.
+   * Whether each of the given members has persisted a commit index that covers the latest configuration. Until all
+   * voters have done so, wiping a member is unsafe: they might keep using the old configuration, and wait forever for
+   * the wiped member's vote.
    */
   #isConfigPersistedBy(voters: readonly number[]): boolean {
     const { rules, members } = this.#world;

@@ -116,7 +116,8 @@ export class Nemesis {
         this.#crash(running);
         break;
       case 'crash-point':
-        // The fault `crash-point` needs no action here. Each member picks a random operation to crash at when it starts.
+        // The fault `crash-point` needs no action here. Each member picks a random operation to crash at when it
+        // starts.
         break;
       case 'pause':
         victim.pause();
@@ -197,7 +198,8 @@ export class Nemesis {
         this.#membership.promote(victim);
         break;
       case 'readdress':
-        // Skip a member whose address comes from the initial member list, because only an operator can change such an address.
+        // Skip a member whose address comes from the initial member list, because only an operator can change such an
+        // address.
         if (!this.#world.bootstrap.isInitialMember(member)) member.changeAddress();
         break;
       case 'add':

@@ -14,7 +14,10 @@ import type { FaultPlan, PlanContext } from './plan-context.js';
 /** Share of runs that are turned into the fault plan `one-way-removal`. */
 const ONE_WAY_CHANCE = 0.03;
 
-/** Sets up the plan `one-way-removal` for a share of the runs. No other fault may delay an acknowledgement or heal a link. */
+/**
+ * Sets up the plan `one-way-removal` for a share of the runs. No other fault may delay an acknowledgement or heal a
+ * link.
+ */
 export function oneWayRemovalByChance(random: Stream): Scenario | undefined {
   if (!random.chance(ONE_WAY_CHANCE)) return undefined;
   const planned = withPlan(random, drawUnscriptedScenario(random), 'one-way-removal');

@@ -4,8 +4,8 @@ import { MEMBERS_MAX } from './membership.js';
 import type { FaultPlan, PlanContext } from './plan-context.js';
 
 /**
- * Fault plan: an operator restarts one member with `forceNewCluster`, although its peers are healthy. The peers must ignore that member and
- * keep working.
+ * Fault plan: an operator restarts one member with `forceNewCluster`, although its peers are healthy. The peers must
+ * ignore that member and keep working.
  */
 export function* forcedMember(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
@@ -26,8 +26,8 @@ export function* forcedMember(context: PlanContext): FaultPlan {
 }
 
 /**
- * Fault plan: all members go down, and one of them loses its disk. That member restarts first, and must not bootstrap a new cluster on its
- * own.
+ * Fault plan: all members go down, and one of them loses its disk. That member restarts first, and must not bootstrap a
+ * new cluster on its own.
  */
 export function* lostVolume(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
@@ -49,7 +49,9 @@ export function* lostVolume(context: PlanContext): FaultPlan {
   yield* context.sleep(context.random.between(0, 4 * context.electionMs));
 }
 
-/** Fault plan: several or all members restart with new addresses. Each member knows only the old addresses of its peers. */
+/**
+ * Fault plan: several or all members restart with new addresses. Each member knows only the old addresses of its peers.
+ */
 export function* changeAddresses(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
   if (roles === undefined) return;
@@ -63,7 +65,8 @@ export function* changeAddresses(context: PlanContext): FaultPlan {
 }
 
 /**
- * Fault plan: two new members join concurrently. Each sends its request to two members (see World.askToJoin), and responses may be lost.
+ * Fault plan: two new members join concurrently. Each sends its request to two members (see World.askToJoin), and
+ * responses may be lost.
  */
 export function* twoJoins(context: PlanContext): FaultPlan {
   if ((yield* context.awaitLeader(1)) === undefined) return;

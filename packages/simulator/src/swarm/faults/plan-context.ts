@@ -1,4 +1,7 @@
-/** The API through which fault plans (plans.ts) inspect and change the simulation. Effects are undone when the plan ends or faults stop. */
+/**
+ * The API through which fault plans (plans.ts) inspect and change the simulation. Effects are undone when the plan ends
+ * or faults stop.
+ */
 import type { TraceListener } from '../../world/devices/crash-points.js';
 import type { CrashKind } from '../../world/interfaces.js';
 import type { SimulatedMember } from '../../world/member.js';
@@ -64,8 +67,8 @@ export class PlanContext {
   }
 
   /**
-   * Waits until a leader has committed an entry in its own term, and at least `othersMin` running voters follow it. Returns undefined on a
-   * timeout.
+   * Waits until a leader has committed an entry in its own term, and at least `othersMin` running voters follow it.
+   * Returns undefined on a timeout.
    */
   *awaitLeader(othersMin: number): Generator<void, ClusterRoles | undefined> {
     let roles: ClusterRoles | undefined;

@@ -31,8 +31,9 @@ export class PlanRunner {
   #scheduleStep(withinMs: number): void {
     const { random } = this.#context;
     this.#world.schedule.after(random.between(0, withinMs), () => {
-      if (this.#world.isInjectingFaults)
+      if (this.#world.isInjectingFaults) {
         this.#scheduleStep(this.#step() ? this.#world.scenario.tickMs : this.#context.electionMs);
+      }
     });
   }
 

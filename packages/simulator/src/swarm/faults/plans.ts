@@ -1,6 +1,7 @@
 /**
- * Fault plans: scripted fault sequences that reach corner cases which random faults seldom hit. Random faults could in principle produce
- * every such sequence. A scenario has at most one plan, which is repeated with new random timings, target members and variations.
+ * Fault plans: scripted fault sequences that reach corner cases which random faults seldom hit. Random faults could in
+ * principle produce every such sequence. A scenario has at most one plan, which is repeated with new random timings,
+ * target members and variations.
  */
 import { ListedBootstrap } from '../../world/bootstrap.js';
 import type { SimulatedMember } from '../../world/member.js';
@@ -50,8 +51,8 @@ export const PLANS: Readonly<Record<PlanName, (context: PlanContext) => FaultPla
 };
 
 /**
- * Waits until a random moment between two of the leader's quorum checks. The random timing varies how long the leader takes to step down
- * once it is isolated.
+ * Waits until a random moment between two of the leader's quorum checks. The random timing varies how long the leader
+ * takes to step down once it is isolated.
  */
 function* waitWithinQuorumCheck(context: PlanContext, { leader }: ClusterRoles): FaultPlan {
   const share = context.random.between(0, 0.9);
@@ -60,8 +61,8 @@ function* waitWithinQuorumCheck(context: PlanContext, { leader }: ClusterRoles):
 }
 
 /**
- * Cuts the leader off from the majority. A few other voters may stay on the leader's side. The partition ends a random time after a new
- * leader takes over.
+ * Cuts the leader off from the majority. A few other voters may stay on the leader's side. The partition ends a random
+ * time after a new leader takes over.
  */
 function* isolatedLeader(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
@@ -75,8 +76,8 @@ function* isolatedLeader(context: PlanContext): FaultPlan {
 }
 
 /**
- * Fault plan: a new leader overwrites the uncommitted entries of an old leader that was isolated. The old leader's log gets shorter as a
- * result, and the old leader then crashes.
+ * Fault plan: a new leader overwrites the uncommitted entries of an old leader that was isolated. The old leader's log
+ * gets shorter as a result, and the old leader then crashes.
  */
 function* truncatedLogTail(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
@@ -126,8 +127,8 @@ function* lateReadAcks(context: PlanContext): FaultPlan {
 }
 
 /**
- * Pauses the leader while writes are in flight. The pause lasts until a new leader has compacted away the log entries that the old leader
- * would need to catch up.
+ * Pauses the leader while writes are in flight. The pause lasts until a new leader has compacted away the log entries
+ * that the old leader would need to catch up.
  */
 function* frozenLeader(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
@@ -220,7 +221,10 @@ function* hungVoter(context: PlanContext): FaultPlan {
   yield* context.until(() => context.hasLeaderAfter(term), context.random.between(1, 4));
 }
 
-/** Fault plan: members start elections after learning that a configuration change is committed, but before applying the change. */
+/**
+ * Fault plan: members start elections after learning that a configuration change is committed, but before applying the
+ * change.
+ */
 function* campaignBeforeConfigApplied(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
   if (roles === undefined) return;
@@ -294,8 +298,8 @@ function* replayRemovedMember(context: PlanContext): FaultPlan {
 }
 
 /**
- * Fault plan: the leader is demoted to a learner, and a member that acknowledged the demotion loses power. The old leader is then promoted
- * again.
+ * Fault plan: the leader is demoted to a learner, and a member that acknowledged the demotion loses power. The old
+ * leader is then promoted again.
  */
 function* demotedLeader(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
@@ -322,8 +326,8 @@ function* demotedLeader(context: PlanContext): FaultPlan {
 /**
  * Fault plan: a bootstrap member must not bootstrap the cluster again after losing its disk.
  *
- * The member loses its disk just after the cluster has committed the entry that records the member's first start. The other members then
- * restart, before they have persisted the new commit index.
+ * The member loses its disk just after the cluster has committed the entry that records the member's first start. The
+ * other members then restart, before they have persisted the new commit index.
  */
 function* wipeInitialMember(context: PlanContext): FaultPlan {
   context.suspendWrites();
@@ -342,8 +346,9 @@ function* wipeInitialMember(context: PlanContext): FaultPlan {
 }
 
 /**
- * Fault plan: the member that created the cluster loses its disk and creates the cluster again, sometimes while isolated. That member must
- * accept nothing from the members of the original cluster. It must stop as soon as it has contact with one of them.
+ * Fault plan: the member that created the cluster loses its disk and creates the cluster again, sometimes while
+ * isolated. That member must accept nothing from the members of the original cluster. It must stop as soon as it has
+ * contact with one of them.
  */
 function* bootstrapTwice(context: PlanContext): FaultPlan {
   const { bootstrap: founding, members } = context.world;
@@ -351,8 +356,9 @@ function* bootstrapTwice(context: PlanContext): FaultPlan {
     (member) => founding instanceof ListedBootstrap && member === founding.initialMember,
   );
   if (!(founding instanceof ListedBootstrap) || initialMember === undefined) return;
-  if (!(yield* context.until(() => context.membership.mayLose(initialMember), 10)) || !founding.armSecondBootstrap())
+  if (!(yield* context.until(() => context.membership.mayLose(initialMember), 10)) || !founding.armSecondBootstrap()) {
     return;
+  }
   const links = linksBetween(
     [initialMember],
     context.world.members.filter((member) => member !== initialMember),

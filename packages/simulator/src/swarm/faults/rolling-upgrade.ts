@@ -1,6 +1,7 @@
 /**
- * Fault plan: members start on an old release and are upgraded one at a time, first to the current release and then to a future one. Some
- * upgrades are rolled back. A rollback is allowed as long as at least one member has not been upgraded.
+ * Fault plan: members start on an old release and are upgraded one at a time, first to the current release and then to
+ * a future one. Some upgrades are rolled back. A rollback is allowed as long as at least one member has not been
+ * upgraded.
  */
 import { require } from '../../checks/violation.js';
 import { NEWEST_RELEASE } from '../../world/releases.js';
@@ -23,8 +24,8 @@ export function* rollingUpgrade(context: PlanContext): FaultPlan {
   const member = random.pick(isRollback ? upgraded : former);
   const release = releases.of(member) + (isRollback ? -1 : 1);
   const { highest: known } = releases.versionsOf(former[0] ?? leader);
-  // The leader must reject a command unless every member supports the command's version. It holds the command while a member is down, and
-  // rightly accepts it if the last old member comes back upgraded.
+  // The leader must reject a command unless every member supports the command's version. It holds the command while a
+  // member is down, and rightly accepts it if the last old member comes back upgraded.
   if (isRollback || former.length > 1 || release > NEWEST_RELEASE) {
     leader.execute(Uint8Array.of(known + 1, 0), (result) =>
       require(!result.ok, 'upgrade', () => `${leader.name} takes a command of version ${known + 1}`),

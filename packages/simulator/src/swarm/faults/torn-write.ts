@@ -1,10 +1,11 @@
 /**
- * Fault plan that cuts the power during a long log write, so that only part of the write reaches the disk. It detects a member that then
- * forgets committed membership changes and gets elected by former voters. The plan needs five voters.
+ * Fault plan that cuts the power during a long log write, so that only part of the write reaches the disk. It detects a
+ * member that then forgets committed membership changes and gets elected by former voters. The plan needs five voters.
  *
  * 1. Two followers, `victim` and `away`, are cut off from the leader.
  * 2. The leader demotes `away` to a learner, and then another follower, `last`.
- * 3. `victim` reconnects and saves both demotions in one long write. The write spans several log frames and ends with the commit index.
+ * 3. `victim` reconnects and saves both demotions in one long write. The write spans several log frames and ends with
+ *    the commit index.
  * 4. `victim` loses power during that write.
  * 5. `victim` restarts and campaigns, but can reach only `away` and `last`. Their votes must not make it the leader.
  */
@@ -39,8 +40,9 @@ export function* tornWrite(context: PlanContext): FaultPlan {
     SimulatedMember,
   ];
   context.cut(linksBetween([victim, away], [leader, last, bystander]));
-  // Add filler entries, so that the demotions do not fit into the first write of `victim` after it reconnects. That write would save the
-  // demotions together with a commit index that covers them, but the plan needs the commit index to get lost.
+  // Add filler entries, so that the demotions do not fit into the first write of `victim` after it reconnects. That
+  // write would save the demotions together with a commit index that covers them, but the plan needs the commit index
+  // to get lost.
   fill(context, leader, ENTRIES_BEFORE);
   yield* context.sleep(context.electionMs / 4);
   if (!(yield* demote(context, leader, away))) return;

@@ -9,7 +9,10 @@ import type { Stream } from '../random.js';
 import { GatedDisk } from './gated-disk.js';
 import type { FileStall } from './stall.js';
 
-/** Probability of injecting a crash when the member emits a trace event. Trace events are rare and mark error-prone state transitions. */
+/**
+ * Probability of injecting a crash when the member emits a trace event. Trace events are rare and mark error-prone
+ * state transitions.
+ */
 const TRACE_CRASH_CHANCE = 0.03;
 
 export type TraceListener = (name: TraceEventName, data: Readonly<Record<string, unknown>>) => void;
@@ -45,8 +48,8 @@ export class CrashPoints {
   /**
    * Crashes the member if its planned crash is due. Call this before each disk or network operation.
    *
-   * Returns true if the process has ended, in which case the caller must skip the operation. `what`, `path` and `suffix` describe the
-   * operation in the crash message.
+   * Returns true if the process has ended, in which case the caller must skip the operation. `what`, `path` and
+   * `suffix` describe the operation in the crash message.
    */
   crashIfDue(incarnation: Incarnation, what: string, path?: string, suffix: string = ''): boolean {
     if (incarnation.hasEnded) return true;
@@ -85,12 +88,14 @@ export class CrashPoints {
         if (incarnation.hasEnded || incarnation.isSuperseded) return;
         log.record('trace', this.#member.name, name.length, () => `${name} ${JSON.stringify(data)}`);
         // A refused snapshot indicates a bug, because the simulated network never truncates or corrupts frames.
-        if (name === 'snapshot-refused')
+        if (name === 'snapshot-refused') {
           throw new Violation('snapshot transfer', `${this.#member.name}: ${JSON.stringify(data)}`);
+        }
         this.#member.onTrace?.(name, data);
         if (incarnation.operationsLeft === undefined || !this.#world.isInjectingFaults) return;
-        if (this.#faults.chance(TRACE_CRASH_CHANCE))
+        if (this.#faults.chance(TRACE_CRASH_CHANCE)) {
           this.#member.crash(this.#world.drawCrashKind(this.#faults), `at ${name}`);
+        }
       },
     };
   }

@@ -1,10 +1,10 @@
 /**
- * Corrupts the durable data of a stopped member. On restart, the member must either reject its data directory or recover everything that it
- * had considered durable (the check named `kept promises`).
+ * Corrupts the durable data of a stopped member. On restart, the member must either reject its data directory or
+ * recover everything that it had considered durable (the check named `kept promises`).
  *
- * This file injects only damage that a member can detect, such as a flipped bit anywhere. A member cannot detect the loss of the log's last
- * frames, because the log then looks as if they had never been written. The last log segment is therefore never deleted on its own, and its
- * sectors are never zeroed.
+ * This file injects only damage that a member can detect, such as a flipped bit anywhere. A member cannot detect the
+ * loss of the log's last frames, because the log then looks as if they had never been written. The last log segment is
+ * therefore never deleted on its own, and its sectors are never zeroed.
  */
 import type { MemoryDisk } from '@quorate/io/virtual';
 import type { Stream } from '../random.js';
@@ -21,8 +21,8 @@ const IDENTITY_FILE = 'identity.json';
 /** Probability that bit rot zeroes a whole sector instead of flipping a bit. */
 const SECTOR_CHANCE = 0.3;
 /**
- * Probability that the damage hits the last END_BYTES bytes of the log. Damage there is the hardest to detect: it looks like an unfinished
- * write, because no later frame proves that the write was completed.
+ * Probability that the damage hits the last END_BYTES bytes of the log. Damage there is the hardest to detect: it looks
+ * like an unfinished write, because no later frame proves that the write was completed.
  */
 const END_CHANCE = 0.4;
 const END_BYTES = 64;

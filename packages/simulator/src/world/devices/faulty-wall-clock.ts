@@ -1,6 +1,6 @@
 /**
- * A member's faulty wall clock. One member of a cluster is ahead and one is behind, each by an amount that changes now and then. No key may
- * expire early because of that (outage-tracker.ts in @quorate/core).
+ * A member's faulty wall clock. One member of a cluster is ahead and one is behind, each by an amount that changes now
+ * and then. No key may expire early because of that (outage-tracker.ts in @quorate/core).
  */
 import type { WallClock } from '@quorate/io';
 import type { EventQueue } from '../schedule.js';
@@ -18,7 +18,10 @@ interface TimeSource {
   readonly wallClockJumpMs?: number;
 }
 
-/** `voters` returns the number of voters that the member knows. A sole voter gets a correct clock, because nobody could contradict it. */
+/**
+ * `voters` returns the number of voters that the member knows. A sole voter gets a correct clock, because nobody could
+ * contradict it.
+ */
 export function faultyWallClock(world: TimeSource, name: string, voters: () => number): WallClock {
   const { schedule } = world;
   const sign = ERROR_SIGNS[name.replace(/\D/g, '')] ?? 0;

@@ -1,12 +1,14 @@
-/** Wraps a member's disk so that the simulation can crash or pause the member whenever an operation starts or completes. */
+/**
+ * Wraps a member's disk so that the simulation can crash or pause the member whenever an operation starts or completes.
+ */
 import type { Disk, DiskDone } from '@quorate/io';
 
 export interface DiskGate {
   /** Called before an operation starts. Returns false to drop the operation because the member has crashed. */
   begin(operation: string, path: string, bytes: number): boolean;
   /**
-   * Called when the disk has finished an operation. The gate passes the result to the member by calling `done`: normally at once, later to
-   * simulate a pause, or never after a crash.
+   * Called when the disk has finished an operation. The gate passes the result to the member by calling `done`:
+   * normally at once, later to simulate a pause, or never after a crash.
    */
   complete(operation: string, path: string, done: () => void): void;
 }

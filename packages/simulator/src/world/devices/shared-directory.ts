@@ -1,26 +1,29 @@
 /**
- * Simulates a data directory shared by several machines. The operating system cannot tell whether the process that owns such a directory is
- * alive. The owner therefore renews its lock on the directory periodically. Another process may take over the directory if the renewals
- * stop for long enough.
+ * Simulates a data directory shared by several machines. The operating system cannot tell whether the process that owns
+ * such a directory is alive. The owner therefore renews its lock on the directory periodically. Another process may
+ * take over the directory if the renewals stop for long enough.
  */
 import { DiskError, type EventLoop, type ForeignLockFiles, LockRenewer, type Ownership, Takeover } from '@quorate/io';
 import type { Scenario } from '../scenario.js';
 import type { EventQueue } from '../schedule.js';
 
 /**
- * Number of election timeouts after which a data directory's lock expires unless its owner renews it. Another process may then take over
- * the directory.
+ * Number of election timeouts after which a data directory's lock expires unless its owner renews it. Another process
+ * may then take over the directory.
  */
 const LOCK_EXPIRY_ELECTIONS = 3;
 /**
- * Number of times that a process checks the owner's lock while waiting to take over the data directory. The wait lasts LOCK_EXPIRY_ELECTIONS
- * election timeouts.
+ * Number of times that a process checks the owner's lock while waiting to take over the data directory. The wait lasts
+ * LOCK_EXPIRY_ELECTIONS election timeouts.
  */
 const LOCK_POLLS = 40;
 
 export interface DirectoryUser {
   readonly loop: EventLoop;
-  /** Runs a callback in the process. The callback is deferred while the process is paused, and dropped if the process has ended. */
+  /**
+   * Runs a callback in the process. The callback is deferred while the process is paused, and dropped if the process
+   * has ended.
+   */
   readonly runInProcess: (run: () => void) => void;
   /** Called when another process has taken over the directory. */
   readonly lost: (error: DiskError) => void;
@@ -57,7 +60,10 @@ export class SharedDirectory {
     });
   }
 
-  /** Tries to take over the directory from another machine, and reports success to `done`. Gives up when `isOver` returns true. */
+  /**
+   * Tries to take over the directory from another machine, and reports success to `done`. Gives up when `isOver`
+   * returns true.
+   */
   takeOver(isOver: () => boolean, done: (isTaken: boolean) => void): void {
     const takeover = new Takeover(this.#lockFiles, this.#lockFiles.names, this.#lockExpiryMs, this.#schedule.nowMs);
     const poll = (): void => {

@@ -18,11 +18,15 @@ export class FileStall {
 
   end(): void {
     this.#pathPart = undefined;
-    // Schedule the waiting callbacks instead of running them here, because the member's code may be executing right now.
+    // Schedule the waiting callbacks instead of running them here, because the member's code may be executing right
+    // now.
     for (const run of this.#waiting.splice(0)) this.#schedule.after(0, run);
   }
 
-  /** Runs the completion callback of a disk operation on `path`. If that path is stalled, the callback waits until the stall ends. */
+  /**
+   * Runs the completion callback of a disk operation on `path`. If that path is stalled, the callback waits until the
+   * stall ends.
+   */
   complete(path: string, completion: () => void): void {
     if (this.#pathPart !== undefined && path.includes(this.#pathPart)) this.#waiting.push(completion);
     else completion();

@@ -1,6 +1,6 @@
 /**
- * Limits the bandwidth of links. A link's channels send packets round-robin, as TCP connections share a wire, so a heartbeat overtakes a
- * large frame on another channel.
+ * Limits the bandwidth of links. A link's channels send packets round-robin, as TCP connections share a wire, so a
+ * heartbeat overtakes a large frame on another channel.
  */
 import type { PeerChannel } from '@quorate/io';
 import type { EventQueue } from '../schedule.js';

@@ -1,4 +1,7 @@
-/** A small cluster whose members run the real uploader. A run has several, each on a network of its own, and they share one bucket. */
+/**
+ * A small cluster whose members run the real uploader. A run has several, each on a network of its own, and they share
+ * one bucket.
+ */
 import { Archive, type BackupKey, ContinuousBackup, type UploadLimits } from '@quorate/backup';
 import {
   type BootResult,

@@ -1,10 +1,11 @@
 /**
  * Checks what a bucket restores, while an operator makes mistakes.
  *
- * - `stays restorable`: a revision that a leader has reported as uploaded can be restored for as long as retention lasts, unless the
- *   operator has taken its files away. The restore may need a choice of timeline, writer, full or key.
- * - `right state`: a restore or an undo gives the model's state at the requested moment, or refuses. A restore of the latest moment lacks
- *   no reported write, except one that an operator has given up by restoring another cluster.
+ * - `stays restorable`: a revision that a leader has reported as uploaded can be restored for as long as retention
+ *   lasts, unless the operator has taken its files away. The restore may need a choice of timeline, writer, full or
+ *   key.
+ * - `right state`: a restore or an undo gives the model's state at the requested moment, or refuses. A restore of the
+ *   latest moment lacks no reported write, except one that an operator has given up by restoring another cluster.
  * - `goes on`: no uploader breaks an invariant, and none still fails long after the storm.
  */
 import {
@@ -66,15 +67,22 @@ export class RestoreJudge {
     return { archive, catalog: await readCatalog(archive) };
   }
 
-  /** Call this before the operator takes all files away: for a while, with the reported ones for good, or only those of a mount point. */
+  /**
+   * Call this before the operator takes all files away: for a while, with the reported ones for good, or only those of
+   * a mount point.
+   */
   losing(loss: 'nothing' | 'everything' | 'unreported'): void {
     this.#isDisturbed = true;
     if (loss === 'everything') this.#reports = [];
-    if (loss !== 'nothing')
+    if (loss !== 'nothing') {
       this.#isNoteLost ||= [...this.#site.bucket.files.keys()].some((name) => name.includes('left-'));
+    }
   }
 
-  /** Notes the revision that the leader's status reports as uploaded. `isSettled` says that it has had time for a bucket check. */
+  /**
+   * Notes the revision that the leader's status reports as uploaded. `isSettled` says that it has had time for a bucket
+   * check.
+   */
   async listen(cluster: OperatedCluster, isSettled: boolean = false): Promise<void> {
     const { backup, driver } = cluster.leader?.process ?? {};
     const { state, problem = '', pendingMs, timeline } = backup?.status() ?? {};
@@ -170,7 +178,10 @@ export class RestoreJudge {
     }
   }
 
-  /** Tries all keys, and then none, because a reader with a key refuses the files from before encryption. `views` is a cache. */
+  /**
+   * Tries all keys, and then none, because a reader with a key refuses the files from before encryption. `views` is a
+   * cache.
+   */
   async #problemOf({ timeline, version }: Report, views: View[]): Promise<string | undefined> {
     const target = { kind: 'revision', revision: version.revision } as const;
     const problems: string[] = [];

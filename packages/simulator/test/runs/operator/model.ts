@@ -1,4 +1,6 @@
-/** The model of one cluster's past: its keys after each revision, and the span of time in which each revision was made. */
+/**
+ * The model of one cluster's past: its keys after each revision, and the span of time in which each revision was made.
+ */
 import { rangeOf, type Store } from '@quorate/store';
 import { require } from '../../../src/checks/violation.js';
 

@@ -129,7 +129,9 @@ export class Operator {
     this.#add(OperatedCluster.found(this.#site, origin, this.#random.pick([1, 1, 3]), state), source);
   }
 
-  /** The operator shuts the former cluster down at once, later, or never. The new one may also have been only a trial. */
+  /**
+   * The operator shuts the former cluster down at once, later, or never. The new one may also have been only a trial.
+   */
   #add(cluster: OperatedCluster, source: OperatedCluster | undefined): void {
     this.clusters.push(cluster);
     if (source === undefined) return;

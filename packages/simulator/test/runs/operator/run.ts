@@ -1,6 +1,6 @@
 /**
- * Runs clusters that back up to one faulty bucket, while an operator makes mistakes (operator.ts) and asks for past states. judge.ts has
- * the rules. Retention lasts seconds here, so that a run passes through several windows.
+ * Runs clusters that back up to one faulty bucket, while an operator makes mistakes (operator.ts) and asks for past
+ * states. judge.ts has the rules. Retention lasts seconds here, so that a run passes through several windows.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { UploadLimits } from '@quorate/backup';
@@ -88,8 +88,9 @@ class OperatorRun implements Site {
     for (let round = 0; round < STORM_ROUNDS + CALM_ROUNDS; round += 1) {
       this.isInjectingFaults = round < STORM_ROUNDS;
       for (const cluster of operator.running) {
-        if (this.isInjectingFaults && random.chance(writeChance))
+        if (this.isInjectingFaults && random.chance(writeChance)) {
           this.schedule.after(random.between(0, ROUND_MS), () => cluster.put(random.pick(KEYS)));
+        }
       }
       await this.#pass(ROUND_MS);
       if (this.isInjectingFaults && round > 4 && random.chance(0.15)) await operator.act(random.pick(acts));

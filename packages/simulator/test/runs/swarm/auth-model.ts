@@ -1,9 +1,10 @@
 /**
- * Checks that members execute a command if and only if the user who sent it has permission at the command's log index. Violations are
- * reported under the rule name `rights`.
+ * Checks that members execute a command if and only if the user who sent it has permission at the command's log index.
+ * Violations are reported under the rule name `rights`.
  *
- * The model keeps users and roles in plain lists and checks permissions key by key. It applies the committed log to StoreModel, skipping
- * unauthorized commands. A member that decides differently ends up with a different revision or different keys.
+ * The model keeps users and roles in plain lists and checks permissions key by key. It applies the committed log to
+ * StoreModel, skipping unauthorized commands. A member that decides differently ends up with a different revision or
+ * different keys.
  *
  * The rule `denied answer` covers reads: no caller gets a response that the committed permissions deny [P1].
  */
@@ -33,8 +34,9 @@ const DENIED_ANSWER = 'denied answer';
 /** The keys and range bounds used in runs with authentication. */
 export const AUTH_KEYS = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
 /**
- * The keys that the model tests to decide whether permissions cover a range: each key in AUTH_KEYS, plus that key with a zero byte
- * appended. Ranges are bounded by AUTH_KEYS, so one key such as 'a\0' represents all keys between 'a' and 'b'.
+ * The keys that the model tests to decide whether permissions cover a range: each key in AUTH_KEYS, plus that key with
+ * a zero byte appended. Ranges are bounded by AUTH_KEYS, so one key such as 'a\0' represents all keys between 'a' and
+ * 'b'.
  */
 const POINTS = AUTH_KEYS.flatMap((key) => [key, `${key}\0`]);
 
@@ -92,7 +94,10 @@ export class AuthModel {
     for (const read of this.#reads.splice(0)) this.answered(read);
   }
 
-  /** Checks that the caller of a read had the permission, on the state that answered or on the later state that the member had to know. */
+  /**
+   * Checks that the caller of a read had the permission, on the state that answered or on the later state that the
+   * member had to know.
+   */
   answered(read: AnsweredRead): void {
     const { member, user, operation, appliedIndex, knownIndex } = read;
     const index = Math.max(appliedIndex, knownIndex);
@@ -163,8 +168,8 @@ export class AuthModel {
   }
 
   /**
-   * Applies a change to users, roles or other authentication settings. The model skips validation, because every simulated change is either
-   * valid or has no effect.
+   * Applies a change to users, roles or other authentication settings. The model skips validation, because every
+   * simulated change is either valid or has no effect.
    */
   #change(operation: AuthOperation): void {
     if (this.#changed(operation)) this.#authRevision += 1;

@@ -1,4 +1,7 @@
-/** Clients for runs with authentication: an administrator who changes users, roles and permissions, and writers who act as those users. */
+/**
+ * Clients for runs with authentication: an administrator who changes users, roles and permissions, and writers who act
+ * as those users.
+ */
 import {
   type AuthChange,
   type Author,
@@ -23,11 +26,14 @@ const TYPES = ['read', 'write', 'readwrite'] as const;
 const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 
 /**
- * Probability that a member proposes a request even though the member's local permission check has failed. The request can still succeed,
- * because a log entry that the member has not applied yet may grant the permission.
+ * Probability that a member proposes a request even though the member's local permission check has failed. The request
+ * can still succeed, because a log entry that the member has not applied yet may grant the permission.
  */
 const UNJUDGED_CHANCE = 0.3;
-/** Probability that the root user is the author of an auth change. Otherwise the author is SYSTEM, meaning the member itself. */
+/**
+ * Probability that the root user is the author of an auth change. Otherwise the author is SYSTEM, meaning the member
+ * itself.
+ */
 const ROOT_CHANCE = 0.3;
 /** Probability that a writer or a reader is the anonymous caller. */
 export const ANONYMOUS_CHANCE = 0.2;
@@ -114,7 +120,10 @@ export class Administrator extends Person {
     return { operation: { kind: 'auth', ...change }, limits: undefined, author };
   }
 
-  /** Moves on to the next change only after a success. Changes are idempotent, so retrying after an unknown outcome is safe. */
+  /**
+   * Moves on to the next change only after a success. Changes are idempotent, so retrying after an unknown outcome is
+   * safe.
+   */
   protected override answered(isDone: boolean): void {
     if (isDone) this.#step += 1;
   }
@@ -143,7 +152,8 @@ export class Administrator extends Person {
 }
 
 /**
- * A client that writes as a random user or anonymously. As in production, the receiving member checks the user's permissions before proposing the command.
+ * A client that writes as a random user or anonymously. As in production, the receiving member checks the user's
+ * permissions before proposing the command.
  */
 export class AuthWriter extends Person {
   readonly #number: number;

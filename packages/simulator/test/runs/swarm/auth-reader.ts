@@ -1,6 +1,7 @@
 /**
- * A client that reads as a random user or anonymously. As in a server, each read passes the member's ClientGate and is then judged on the
- * state that answers. The reader prefers members that are joining or have just restarted, because those know the least.
+ * A client that reads as a random user or anonymously. As in a server, each read passes the member's ClientGate and is
+ * then judged on the state that answers. The reader prefers members that are joining or have just restarted, because
+ * those know the least.
  */
 import { ClientGate, catchUpStateOf, type Replica, type Result } from '@quorate/core';
 import { rangeOf } from '@quorate/store';

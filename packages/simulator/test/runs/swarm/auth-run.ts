@@ -1,6 +1,7 @@
 /**
- * Simulates changes to users, roles and permissions while clients write and faults are injected. Every member must execute exactly the
- * commands that are authorized at their log index, and answer no read that the permissions deny (see auth-model.ts).
+ * Simulates changes to users, roles and permissions while clients write and faults are injected. Every member must
+ * execute exactly the commands that are authorized at their log index, and answer no read that the permissions deny
+ * (see auth-model.ts).
  */
 
 import { require } from '../../../src/checks/violation.js';

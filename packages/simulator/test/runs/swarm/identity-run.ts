@@ -1,12 +1,13 @@
 /**
- * Simulates a deployment whose members leave, return, are wiped, restored or forced, and checks that at most one cluster is ready [M9].
+ * Simulates a deployment whose members leave, return, are wiped, restored or forced, and checks that at most one
+ * cluster is ready [M9].
  *
- * - `one ready cluster`: two histories are never ready together. If an operator has left the members no way to know of each other, they
- *   get NOTICE_ROUNDS to notice it.
+ * - `one ready cluster`: two histories are never ready together. If an operator has left the members no way to know of
+ *   each other, they get NOTICE_ROUNDS to notice it.
  * - `one history`: no member follows a leader from another history, even one with the same ids.
  *
- * The pods have the Helm chart's settings, with or without the load balancer among the join addresses, or those of a single bootstrap
- * member.
+ * The pods have the Helm chart's settings, with or without the load balancer among the join addresses, or those of a
+ * single bootstrap member.
  */
 import {
   type BootstrapPeer,
@@ -32,7 +33,10 @@ import { type Deployment, type LogLineage, Pod } from './pod.js';
 const FOUNDERS = 3;
 /** Rounds that a single bootstrap member waits for the other members. */
 const LAST_CALL_ROUNDS = 3;
-/** Rounds within which one of two clusters must stop being ready. A load balancer shows the other cluster only by chance. */
+/**
+ * Rounds within which one of two clusters must stop being ready. A load balancer shows the other cluster only by
+ * chance.
+ */
 const NOTICE_ROUNDS = 40;
 /** Rounds within which a cluster without faults must be whole. */
 const SETTLE_ROUNDS = 200;
@@ -82,7 +86,8 @@ class IdentityRun implements Deployment {
     this.network = new MemoryNetwork({ schedule: this.schedule.after, random: this.random.stream('network') });
     this.#episode = episode;
     this.#choices = this.random.stream('operators');
-    // Without the load balancer, wiped bootstrap members cannot see the later pods (docs/operating/emergencies/second-cluster.md).
+    // Without the load balancer, wiped bootstrap members cannot see the later pods
+    // (docs/operating/emergencies/second-cluster.md).
     const isBlindFine = episode === 'absence' || episode === 'force';
     this.#settings = this.#choices.pick<Settings>([
       'chart',
@@ -126,7 +131,10 @@ class IdentityRun implements Deployment {
     this.#pass(2 * NOTICE_ROUNDS);
   }
 
-  /** The first pods are removed while they are away. They return, perhaps with a wiped bootstrap member, and perhaps before the others. */
+  /**
+   * The first pods are removed while they are away. They return, perhaps with a wiped bootstrap member, and perhaps
+   * before the others.
+   */
   #absence(): void {
     const away = this.pods.slice(0, Math.min(this.#choices.pick([2, FOUNDERS]), this.pods.length - 2));
     const rest = this.pods.slice(away.length);
@@ -171,7 +179,9 @@ class IdentityRun implements Deployment {
     this.#startAll(this.pods);
   }
 
-  /** All pods are restored with one list. Later the same commands are repeated, but one pod keeps its data directory. */
+  /**
+   * All pods are restored with one list. Later the same commands are repeated, but one pod keeps its data directory.
+   */
   #restoreTwice(): void {
     const restore = (pods: readonly Pod[], history: LogLineage): void => {
       for (const pod of this.pods) pod.stop();

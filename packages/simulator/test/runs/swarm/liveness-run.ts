@@ -1,7 +1,8 @@
 /**
- * Checks that recovery needs neither the whole cluster nor other traffic. Calls arrive in bursts while faults are injected. Then only a
- * majority is healed, the other faults stay, and nothing new is sent. Each call that is pending at a healed member must end long before
- * its deadline. Afterwards the majority must serve a write and a read, so that refusing every call is not enough.
+ * Checks that recovery needs neither the whole cluster nor other traffic. Calls arrive in bursts while faults are
+ * injected. Then only a majority is healed, the other faults stay, and nothing new is sent. Each call that is pending
+ * at a healed member must end long before its deadline. Afterwards the majority must serve a write and a read, so that
+ * refusing every call is not enough.
  *
  * run.ts cannot check this, because it heals every fault, and its new requests fill the log.
  *
@@ -25,13 +26,19 @@ export interface LivenessRunResult extends Pick<RunResult, 'failure' | 'lines'> 
   readonly elections: number;
 }
 
-/** Election timeouts within which a pending call must end. A member waits four for a lost reply, and a vote may be split. */
+/**
+ * Election timeouts within which a pending call must end. A member waits four for a lost reply, and a vote may be
+ * split.
+ */
 const END_ELECTIONS = 10;
 /** Milliseconds for which a starting member waits for its first leader, if its clock is slow. */
 const START_MS = 7_000;
 /** Election timeouts within which the majority must serve again. */
 const SERVE_ELECTIONS = 30;
-/** Election timeouts until a call's deadline, and between the members' checks, whose entries would fill the log. No run lasts so long. */
+/**
+ * Election timeouts until a call's deadline, and between the members' checks, whose entries would fill the log. No run
+ * lasts so long.
+ */
 const NEVER_ELECTIONS = 1_000;
 /** These faults leave the voters as they are, so that a majority stays one. */
 const FAULTS: readonly FaultName[] = [
@@ -145,8 +152,8 @@ class LivenessRun {
   }
 
   /**
-   * The leader takes these writes when it wakes, before it learns of its successor. After a quiet second it first proposes a date, so the
-   * successor's first entry overwrites none of the writes.
+   * The leader takes these writes when it wakes, before it learns of its successor. After a quiet second it first
+   * proposes a date, so the successor's first entry overwrites none of the writes.
    */
   #freezeLeader(): void {
     this.#until(1_000 / this.#electionMs, () => false);
@@ -177,7 +184,10 @@ class LivenessRun {
     require(haveEnded, 'pending call', () => calls.filter(isPending).map(describe).join(', '));
   }
 
-  /** Returns whether the calls end in time. A member that has seen no leader since its start waits longer by design (leaderless.ts). */
+  /**
+   * Returns whether the calls end in time. A member that has seen no leader since its start waits longer by design
+   * (leaderless.ts).
+   */
   #awaitEnd(calls: readonly Call[]): boolean {
     const haveEnded = (): boolean => !calls.some(isPending);
     if (this.#until(END_ELECTIONS, haveEnded)) return true;
@@ -185,7 +195,9 @@ class LivenessRun {
     return areStarting && this.#until(START_MS / this.#electionMs, haveEnded);
   }
 
-  /** Tries the members in turn, as a client does. A healed member may stay cut off from a leader outside the majority. */
+  /**
+   * Tries the members in turn, as a client does. A healed member may stay cut off from a leader outside the majority.
+   */
   #serve(majority: readonly SimulatedMember[], kind: Call['kind']): void {
     const { schedule } = this.#world;
     const endMs = schedule.nowMs + SERVE_ELECTIONS * this.#electionMs;
@@ -208,9 +220,9 @@ class LivenessRun {
     this.#calls.push(call);
     if (kind === 'read') member.read(done);
     else if (kind === 'membership change') member.administer(this.#changeOfLearner(), done);
-    else if (kind === 'transfer')
+    else if (kind === 'transfer') {
       member.administer({ kind, target: this.#random.pick(this.#world.members).memberId }, done);
-    else {
+    } else {
       const operation = putOf(`key ${this.#calls.length}`, kind === 'write' ? SMALL_VALUE : LARGE_VALUE);
       member.execute(encodeCommand(platform, { operation, limits: undefined }), done);
     }

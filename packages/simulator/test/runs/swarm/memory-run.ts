@@ -1,11 +1,12 @@
 /**
- * Simulates a small quota, a client that overwrites little live data, and readers that stall, while faults are injected. It checks [K6]:
+ * Simulates a small quota, a client that overwrites little live data, and readers that stall, while faults are
+ * injected. It checks [K6]:
  *
  *   no space   a member has the NOSPACE alarm, although the live data is far below the quota
  *   memory     a store and its readers hold more than the quota plus a constant
  *
- * Some writes are small requests that store a whole value. A run with bursts sends many of them at once. A burst may rightly raise the
- * alarm, so such a run checks only the memory.
+ * Some writes are small requests that store a whole value. A run with bursts sends many of them at once. A burst may
+ * rightly raise the alarm, so such a run checks only the memory.
  */
 
 import type { Replica } from '@quorate/core';
@@ -29,7 +30,9 @@ export interface MemoryRunResult extends Pick<RunResult, 'seed' | 'failure'> {
 
 const KiB = 1024;
 export const QUOTA_BYTES: number = 256 * KiB;
-/** The quota, the readers' allowance of another quota, and room for the member's own snapshot and for one turn's writes. */
+/**
+ * The quota, the readers' allowance of another quota, and room for the member's own snapshot and for one turn's writes.
+ */
 const MEMORY_BYTES_MAX: number = 3 * QUOTA_BYTES;
 /** Slabs are at least half full, except for a few of 1 MiB that are not worth a pass of the sweep. */
 const SLAB_BYTES_MAX: number = 2 * MEMORY_BYTES_MAX + 4096 * KiB;
@@ -86,7 +89,10 @@ class MemoryRun {
   readonly #hasBursts: boolean;
   /** Callbacks that let a slow watcher take one more batch. */
   readonly #resumes: (() => void)[] = [];
-  /** The member that has yet to answer the last write. One write at a time keeps the writes in flight far below the quota. */
+  /**
+   * The member that has yet to answer the last write. One write at a time keeps the writes in flight far below the
+   * quota.
+   */
   #asked: Replica | undefined;
 
   constructor(world: World, hasBursts: boolean) {

@@ -1,6 +1,7 @@
 /**
- * A simulated `quorate serve` with QUORATE_REJOIN, for runs in which several clusters can arise (test/runs/swarm/identity-run.ts). The boot sequence,
- * the replica, mayBootstrap() and secondCluster() are the product's. Direct calls replace the HTTP requests between members.
+ * A simulated `quorate serve` with QUORATE_REJOIN, for runs in which several clusters can arise
+ * (test/runs/swarm/identity-run.ts). The boot sequence, the replica, mayBootstrap() and secondCluster() are the
+ * product's. Direct calls replace the HTTP requests between members.
  */
 import {
   type AsyncBootStep,
@@ -61,7 +62,10 @@ export interface Deployment {
 /** The simulator's own name for one sequence of log entries. Cluster ids cannot serve, because the run tests them. */
 export interface LogLineage {
   readonly name: string;
-  /** True if an operator has left the members no way to know of another cluster, so that they can only notice it afterwards. */
+  /**
+   * True if an operator has left the members no way to know of another cluster, so that they can only notice it
+   * afterwards.
+   */
   readonly isMistake: boolean;
 }
 
@@ -231,8 +235,9 @@ export class Pod {
     if (asking === this) return { kind: 'self' };
     if (this.#process === undefined) return { kind: 'absent' };
     const { request, driver } = this.#process;
-    if (driver !== undefined)
+    if (driver !== undefined) {
       return { kind: 'member', founders: this.leader === undefined ? this.#founders : undefined };
+    }
     return request === undefined || request.formerId !== undefined
       ? { kind: 'member' }
       : { kind: 'empty', founder: request };
@@ -279,8 +284,9 @@ export class Pod {
       dialling.find((id) => id !== own.clusterId),
     );
     const isYielding = second?.mustYield === true;
-    if (isYielding !== process.isYielding)
+    if (isYielding !== process.isYielding) {
       this.#note(isYielding ? `is not ready: ${second.reason}` : 'yields no longer');
+    }
     process.isYielding = isYielding;
     this.#later(process, () => this.#watch(process));
   }

@@ -1,12 +1,14 @@
 /**
- * Simulates an operator who does not know that one member's state is damaged. The operator replaces disks, keeps members down until they
- * need snapshots, runs checks and ends alarms, while members crash and the network splits. The run checks [V2] [V5] [V6] [V7]:
+ * Simulates an operator who does not know that one member's state is damaged. The operator replaces disks, keeps
+ * members down until they need snapshots, runs checks and ends alarms, while members crash and the network splits. The
+ * run checks [V2] [V5] [V6] [V7]:
  *
  *   repair     a verdict names a member whose state was sound when it hashed, so that a repair would replace that state
  *   copy       a snapshot has replaced a sound state with a damaged one, and the member has not kept the sound one
  *   liveness   without faults, the members become equal voters, or the alarm tells the operator why they do not
  *
- * Copies spread the damage, and a restart may heal it, so the rule looks at each member's memory and not at who was damaged first.
+ * Copies spread the damage, and a restart may heal it, so the rule looks at each member's memory and not at who was
+ * damaged first.
  */
 import type { Replica } from '@quorate/core';
 import { type Command, encodeCommand, putOf } from '@quorate/store';
@@ -20,7 +22,10 @@ import type { Scenario } from '../../../src/world/scenario.js';
 import { World } from '../../../src/world/world.js';
 
 export interface RepairRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {
-  /** Number of snapshots that passed the damage on, of members that were repaired, and of alarms that the operator ended. */
+  /**
+   * Number of snapshots that passed the damage on, of members that were repaired, and of alarms that the operator
+   * ended.
+   */
   readonly counts: { readonly damagedCopies: number; readonly repairs: number; readonly disarms: number };
 }
 
@@ -130,8 +135,9 @@ class RepairRun {
     const { directory, appliedIndex } = replica.state;
     const planted = replica.state.store.get(KEY);
     if (planted?.value[0] === WRONG) {
-      if (this.#rightAt.get(memberId) === planted.modRevision)
+      if (this.#rightAt.get(memberId) === planted.modRevision) {
         require(replica.snapshots.hasFormerState, 'copy', () => `${member.name} has lost its sound state`);
+      }
       const before = this.#wrongUntil.get(memberId);
       if (before === undefined && this.#wrongUntil.size > 0) this.counts.damagedCopies += 1;
       this.#wrongUntil.set(memberId, Math.max(appliedIndex, before ?? 0));
@@ -166,8 +172,9 @@ class RepairRun {
     const { members } = this.#world;
     while (!this.#isWhole || members.some(({ replica }) => plantedAt(replica) === undefined)) {
       // The cluster's rules take two equal writes for a repeated one.
-      if (this.#isWhole)
+      if (this.#isWhole) {
         this.#execute(putOf(KEY, new TextEncoder().encode(`${String.fromCharCode(RIGHT)}${++this.#writes}`)));
+      }
       yield* this.#wait(1);
     }
     yield* this.#wait(2);

@@ -1,11 +1,13 @@
 /**
- * Checks that a cluster with the default timeouts keeps working while its disks or links are slow, and that this patience does not delay
- * the replacement of a dead leader. The other runs demand progress only after their faults have ended.
+ * Checks that a cluster with the default timeouts keeps working while its disks or links are slow, and that this
+ * patience does not delay the replacement of a dead leader. The other runs demand progress only after their faults have
+ * ended.
  *
- * - With syncs of 0.3 to 3 s at all members or at some, no call may fail once a leader has settled, that leader must stay, and a killed one
- *   must be replaced.
+ * - With syncs of 0.3 to 3 s at all members or at some, no call may fail once a leader has settled, that leader must
+ *   stay, and a killed one must be replaced.
  * - Over a link of 0.16 to 8 Mbit/s, a member that catches up may be sent 1.3 times what it lacks.
- * - A new leader is due within 3 s when the leader's disk alone hangs, and after a minute of lost messages or stalled disks.
+ * - A new leader is due within 3 s when the leader's disk alone hangs, and after a minute of lost messages or stalled
+ *   disks.
  *
  * A link's channels share its bandwidth fairly. A router's queue that delays heartbeats is not simulated.
  */
@@ -32,7 +34,10 @@ export interface SlowRunOptions {
 }
 
 export interface SlowRunResult extends Pick<RunResult, 'failure' | 'lines'> {
-  /** Bytes sent per missing byte in the kinds `log` and `snapshot`. Otherwise the seconds until a new leader has committed an entry. */
+  /**
+   * Bytes sent per missing byte in the kinds `log` and `snapshot`. Otherwise the seconds until a new leader has
+   * committed an entry.
+   */
   readonly figure: number;
 }
 
@@ -40,7 +45,10 @@ const TIMING = { tickMs: 20, heartbeatTicks: 5, electionTicks: 25, requestTimeou
 const ELECTION_MS = TIMING.electionTicks * TIMING.tickMs;
 const MINUTE_MS = 60_000;
 const MiB = 2 ** 20;
-/** Time limit of an election on slow disks, in syncs. Each term costs two, and several terms pass until the timeout is long enough. */
+/**
+ * Time limit of an election on slow disks, in syncs. Each term costs two, and several terms pass until the timeout is
+ * long enough.
+ */
 const ELECTION_SYNCS = 60;
 /** Time limit of an election on fast disks. It leaves room for a split vote. */
 const FAST_ELECTION_MS = 6 * ELECTION_MS;
@@ -176,7 +184,10 @@ class SlowRun {
     return this.#awaitLeader(this.#term, FAST_ELECTION_MS);
   }
 
-  /** The leader dies, and for a minute the others' campaigns fail, over lost messages or over disks that stall again and again. */
+  /**
+   * The leader dies, and for a minute the others' campaigns fail, over lost messages or over disks that stall again and
+   * again.
+   */
   #endLongTrouble(): number {
     const [world, term] = [this.#world, this.#term];
     const drop = this.#random.pick([0, 0.6, 0.8, 1]);
