@@ -10,11 +10,12 @@
  *     sweep(keys)        compaction.ts, paced by debt.ts; readers.ts says which compacted versions must stay
  *     freeze()           snapshot.ts -> bytes -> loader.ts -> another store
  *
- * The store is deterministic and uses no clock, disk, network or promise. The same commands in the same order give the same revisions,
- * responses, events and hashes on every member. These results do not depend on memory layout, on the progress of the sweep, or on which
- * snapshots a member has loaded.
+ * The store is deterministic and uses no clock, disk, network or promise. The same commands in the same order give the
+ * same revisions, responses, events and hashes on every member. These results do not depend on memory layout, on the
+ * progress of the sweep, or on which snapshots a member has loaded.
  *
- * A refused command changes nothing. Nearly all refusals are decided before the first write; for the rest, writer.ts rolls the writes back.
+ * A refused command changes nothing. Nearly all refusals are decided before the first write; for the rest, writer.ts
+ * rolls the writes back.
  */
 
 import type { AccessRequest } from './auth/authorizer.js';
@@ -81,12 +82,18 @@ import { exceedsScanLimit } from './write/scans.js';
 import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
 import { KeyspaceWriter, NO_EVENTS, refusal, refused } from './write/writer.js';
 
-/** Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the lifetime of any store. */
+/**
+ * Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the
+ * lifetime of any store.
+ */
 export const REVISION_MAX: number = 2 ** 52;
 
 export class Store extends LeaseQueries {
   readonly #platform: Platform;
-  /** Only history-scan.ts, the count of work (cost.ts), the leader's background tasks and tests read this field from outside. */
+  /**
+   * Only history-scan.ts, the count of work (cost.ts), the leader's background tasks and tests read this field from
+   * outside.
+   */
   readonly keyspace: Keyspace;
   readonly readers: Readers;
   readonly sweepDebt: SweepDebt;
@@ -107,8 +114,8 @@ export class Store extends LeaseQueries {
   /** Whether apply() returns events (see StoreOptions). May be changed between commands. */
   collectEvents: boolean;
   /**
-   * Callback that returns the parts of a key range that have watchers, sorted and without overlaps. The store calls it for large deletions
-   * only, to avoid creating events that nobody watches. The default returns the whole range.
+   * Callback that returns the parts of a key range that have watchers, sorted and without overlaps. The store calls it
+   * for large deletions only, to avoid creating events that nobody watches. The default returns the whole range.
    */
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
   /** Maximum number of events that the deletions in one command may produce. May be changed between commands. */
@@ -139,15 +146,18 @@ export class Store extends LeaseQueries {
       if (from < this.#compactRevision) this.#trimChanges();
     });
     this.sweepDebt = new SweepDebt(this.keyspace);
-    // Tell the Sweeper, which frees old versions, that its work is done up to the compacted revision. A snapshot contains no compacted
-    // versions.
+    // Tell the Sweeper, which frees old versions, that its work is done up to the compacted revision. A snapshot
+    // contains no compacted versions.
     this.#sweeper = new Sweeper(this.keyspace, this.readers, this.#compactRevision);
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
     this.collectEvents = options.collectEvents ?? true;
     this.#lazyDeletionKeysMin = options.markedKeysMin ?? LAZY_DELETION_KEYS_MIN;
   }
 
-  /** Returns a loader that builds a store from the output of FrozenStore.chunks(). The loader accepts the bytes in pieces of any size. */
+  /**
+   * Returns a loader that builds a store from the output of FrozenStore.chunks(). The loader accepts the bytes in
+   * pieces of any size.
+   */
   static loader(platform: Platform, options: StoreOptions = {}): StoreLoader<Store> {
     const slabBytes = options.slabBytes ?? SLAB_BYTES_DEFAULT;
     return new StoreLoader(platform, slabBytes, (loaded) => new Store(platform, options, loaded));
@@ -173,24 +183,36 @@ export class Store extends LeaseQueries {
     return this.keyspace.tree.liveCount;
   }
 
-  /** Estimated memory of keys, values, leases and history, in bytes. Compacted history counts until sweep() has freed or pinned it. */
+  /**
+   * Estimated memory of keys, values, leases and history, in bytes. Compacted history counts until sweep() has freed or
+   * pinned it.
+   */
   get bytes(): number {
     const { bytes, leases, changes } = this.keyspace;
     return bytes + leases.bytesAt(this.clusterVersion) + changes.bytes - this.pinnedBytes;
   }
 
-  /** Estimated memory of the compacted history that readers hold, in bytes. It is not part of `bytes`, so readers cannot fill the quota. */
+  /**
+   * Estimated memory of the compacted history that readers hold, in bytes. It is not part of `bytes`, so readers cannot
+   * fill the quota.
+   */
   get pinnedBytes(): number {
     return this.keyspace.pins.bytes + this.keyspace.pins.indexBytes;
   }
 
-  /** The portion of `bytes` that is on the JavaScript heap: the tree, long keys, and the leases that are not packed, with their keys. */
+  /**
+   * The portion of `bytes` that is on the JavaScript heap: the tree, long keys, and the leases that are not packed,
+   * with their keys.
+   */
   get heapBytes(): number {
     const { heapBytes, leases, pins } = this.keyspace;
     return heapBytes + leases.heapBytesAt(this.clusterVersion) - pins.heapBytes;
   }
 
-  /** Estimated number of bytes that a compaction at the current revision would free. These bytes are included in `bytes`. */
+  /**
+   * Estimated number of bytes that a compaction at the current revision would free. These bytes are included in
+   * `bytes`.
+   */
   get historyBytes(): number {
     return this.keyspace.historyBytes + this.keyspace.changes.bytes - this.pinnedBytes;
   }
@@ -200,7 +222,10 @@ export class Store extends LeaseQueries {
     return this.keyspace.streamBytes;
   }
 
-  /** Bytes allocated for the memory blocks (slabs) that hold records. Includes dead records whose space has not been reclaimed yet. */
+  /**
+   * Bytes allocated for the memory blocks (slabs) that hold records. Includes dead records whose space has not been
+   * reclaimed yet.
+   */
   get slabBytes(): number {
     return this.keyspace.slabs.allocatedBytes;
   }
@@ -234,7 +259,10 @@ export class Store extends LeaseQueries {
     return this.#control.authStore.state;
   }
 
-  /** Returns an error code if the request is denied, otherwise undefined. Everything is allowed while authentication is disabled. */
+  /**
+   * Returns an error code if the request is denied, otherwise undefined. Everything is allowed while authentication is
+   * disabled.
+   */
   refusalOf(
     author: Author | undefined,
     demand: AccessRequest,
@@ -254,8 +282,9 @@ export class Store extends LeaseQueries {
   }
 
   /**
-   * Applies a command. If the command is rejected, returns an error response instead of throwing. `resultsMax` is the maximum number of
-   * key-values that the command's range reads and deletions may return. With `mayPostpone`, large reads are left to Applied.walks.
+   * Applies a command. If the command is rejected, returns an error response instead of throwing. `resultsMax` is the
+   * maximum number of key-values that the command's range reads and deletions may return. With `mayPostpone`, large
+   * reads are left to Applied.walks.
    */
   apply(command: Command, resultsMax: number = Number.POSITIVE_INFINITY, mayPostpone = false): ApplyResult {
     const { authStore } = this.#control;
@@ -313,8 +342,9 @@ export class Store extends LeaseQueries {
   }
 
   /**
-   * Applies a plain put straight from its encoded bytes, with the result that apply() would have. Returns undefined, without changing
-   * anything, if the caller must use apply() instead. If `isAwaited` is false, the response may lack the previous key-value.
+   * Applies a plain put straight from its encoded bytes, with the result that apply() would have. Returns undefined,
+   * without changing anything, if the caller must use apply() instead. If `isAwaited` is false, the response may lack
+   * the previous key-value.
    */
   applyPlainPut(bytes: Uint8Array, start: number, end: number, isAwaited = true): ApplyResult | undefined {
     const put = this.#plainPut.read(bytes, start, end);
@@ -327,8 +357,9 @@ export class Store extends LeaseQueries {
     const isRead = isAwaited || session !== undefined;
     const applied = runPlainPut(this.keyspace, control, operation, ++this.#revision, isRead, this.collectEvents);
     if (control.authStore.state.isEnabled) control.authStore.authors.record(this.#revision, author);
-    if (requestId !== undefined && session !== undefined)
+    if (requestId !== undefined && session !== undefined) {
       this.deduplicator.cacheResult(session, requestId, applied.response);
+    }
     return applied;
   }
 
@@ -377,8 +408,8 @@ export class Store extends LeaseQueries {
   }
 
   /**
-   * Applies a lease or alarm operation. While the `corrupt` alarm is active, only alarm operations and lease renewals succeed. This matches
-   * etcd, where renewals bypass the log and so are not blocked by the alarm.
+   * Applies a lease or alarm operation. While the `corrupt` alarm is active, only alarm operations and lease renewals
+   * succeed. This matches etcd, where renewals bypass the log and so are not blocked by the alarm.
    */
   #applyControl(operation: ControlOperation, author: Author | undefined): ApplyResult {
     const control = this.#control;
@@ -447,7 +478,10 @@ export class Store extends LeaseQueries {
     return writer.checkTransaction(operation, path) ?? writer.transaction(operation, path);
   }
 
-  /** Compacts the history in nearly constant time [E16]. Old versions only become unreadable here; sweep() frees their memory later. */
+  /**
+   * Compacts the history in nearly constant time [E16]. Old versions only become unreadable here; sweep() frees their
+   * memory later.
+   */
   #compact(operation: CompactOperation): Response {
     const { revision } = operation;
     if (this.#control.hasAlarm('corrupt')) return refusal('corrupt');
@@ -467,8 +501,9 @@ export class Store extends LeaseQueries {
   }
 
   /**
-   * Raises the revision by the given amount and marks all earlier revisions as compacted (etcd's --bump-revision and --mark-compacted). Use
-   * this when replacing a cluster, so that watchers of the old cluster notice that they may have missed changes.
+   * Raises the revision by the given amount and marks all earlier revisions as compacted (etcd's --bump-revision and
+   * --mark-compacted). Use this when replacing a cluster, so that watchers of the old cluster notice that they may have
+   * missed changes.
    */
   raiseRevision(by: number): void {
     this.#revision += by;
@@ -491,7 +526,8 @@ export class Store extends LeaseQueries {
   }
 
   /**
-   * Returns an iterator over a range's results. The iterator is valid only in the current event loop turn, unless you call its retain().
+   * Returns an iterator over a range's results. The iterator is valid only in the current event loop turn, unless you
+   * call its retain().
    */
   walkRange(operation: RangeOperation): RangeWalk | ErrorResponse {
     if (operation.key === '') return refusal('key-empty');
@@ -500,7 +536,10 @@ export class Store extends LeaseQueries {
     return this.#walk(this.#view(), operation);
   }
 
-  /** A walk in the middle of a command can also read the revision before that command, which is still the store's revision. */
+  /**
+   * A walk in the middle of a command can also read the revision before that command, which is still the store's
+   * revision.
+   */
   #walk(view: ReadView, operation: RangeOperation): RangeWalk {
     const from = operation.revision > 0 ? operation.revision : this.#revision;
     return new RangeWalk(view, operation, () => {
@@ -509,11 +548,17 @@ export class Store extends LeaseQueries {
     });
   }
 
-  /** Starts a postponed read, which counts keys incrementally. PastRevisionCounts would block once for each range of the command. */
+  /**
+   * Starts a postponed read, which counts keys incrementally. PastRevisionCounts would block once for each range of the
+   * command.
+   */
   readonly #startWalk: StartWalk = (operation, revision) =>
     this.#walk({ ...this.#view(), earlier: undefined, root: this.keyspace.tree.freeze(), revision }, operation);
 
-  /** Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call release() when done. */
+  /**
+   * Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call
+   * release() when done.
+   */
   rangeInSlices(operation: RangeOperation): RangeInSlices | ErrorResponse {
     const walk = this.walkRange(operation);
     if ('kind' in walk) return walk;
@@ -599,8 +644,8 @@ export class Store extends LeaseQueries {
   }
 
   /**
-   * Frees the old versions of about `keysMax` keys. Returns true if there is more to free. After a result of false, new work arises only
-   * from a write, a compaction or the end of a reader.
+   * Frees the old versions of about `keysMax` keys. Returns true if there is more to free. After a result of false, new
+   * work arises only from a write, a compaction or the end of a reader.
    */
   sweep(keysMax: number): boolean {
     const expanded = this.#deletions.writeTombstones(keysMax);
@@ -613,8 +658,8 @@ export class Store extends LeaseQueries {
   }
 
   /**
-   * Hashes all key-values as of `revision` (by default the latest). The hash does not depend on compactions. Takes linear time, about
-   * 0.3 s for a million keys.
+   * Hashes all key-values as of `revision` (by default the latest). The hash does not depend on compactions. Takes
+   * linear time, about 0.3 s for a million keys.
    */
   hash(revision: number = this.#revision): StoreHash | ErrorResponse {
     const refusedRevision = checkRevision(revision, this.#revision, this.#compactRevision);

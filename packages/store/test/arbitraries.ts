@@ -115,7 +115,8 @@ const anyPlainPut: fc.Arbitrary<PutOperation> = record({
 }).map((fields) => ({
   kind: 'put',
   ...fields,
-  // The store refuses a put that sets both `lease` and `ignoreLease`. Keep that case rare, so that valid uses of the flag are tested too.
+  // The store refuses a put that sets both `lease` and `ignoreLease`. Keep that case rare, so that valid uses of the
+  // flag are tested too.
   lease: fields.ignoreLease && fields.lease !== 77n ? 0n : fields.lease,
   value: bytes(fields.ignoreValue && fields.value.length < 5 ? '' : fields.value),
 }));
@@ -187,7 +188,10 @@ const anyLease = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom(...LEASES) },
 );
 
-/** Generates command timestamps, in no particular order. Most lie in the first 20 seconds, where most lease deadlines also lie. */
+/**
+ * Generates command timestamps, in no particular order. Most lie in the first 20 seconds, where most lease deadlines
+ * also lie.
+ */
 const anyTime = fc.oneof(
   { weight: 6, arbitrary: fc.integer({ min: 0, max: 20_000 }) },
   { weight: 1, arbitrary: fc.constantFrom(0, 60_000, TIME_MS_MAX / 2) },

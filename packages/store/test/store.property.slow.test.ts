@@ -65,7 +65,9 @@ function checkEvents(events: readonly StoreEvent[], expected: readonly ModelEven
   assert.deepEqual(events.map(showEvent), expected.map(showModelEvent));
 }
 
-/** Scans the history in slices, using `versionsMax` as the slice size. Asserts that no revision is split across slices. */
+/**
+ * Scans the history in slices, using `versionsMax` as the slice size. Asserts that no revision is split across slices.
+ */
 function scan(store: Store, keys: KeyRange, from: number, to: number, versionsMax: number): string[] {
   const history = historyScan(store, keys, from, to);
   const seen: string[] = [];
@@ -105,7 +107,10 @@ function checkControl(store: Store, model: StoreModel): void {
   assert.deepEqual(store.alarms(), byMember);
 }
 
-/** Checks that the store and the model agree at every readable revision. Also tries one compacted revision and one future revision. */
+/**
+ * Checks that the store and the model agree at every readable revision. Also tries one compacted revision and one
+ * future revision.
+ */
 function checkAll(read: (operation: RangeOperation) => Response, model: StoreModel): void {
   for (let revision = Math.max(1, model.compactRevision - 1); revision <= model.revision + 1; revision++) {
     const operation = { ...ALL, revision };
@@ -115,7 +120,10 @@ function checkAll(read: (operation: RangeOperation) => Response, model: StoreMod
 
 interface Held {
   readonly frozen: FrozenStore;
-  /** A snapshot stream that is read slowly, one chunk per test step. Between reads, the store applies commands and frees old versions. */
+  /**
+   * A snapshot stream that is read slowly, one chunk per test step. Between reads, the store applies commands and frees
+   * old versions.
+   */
   readonly paused: PausedStream;
   readonly model: StoreModel;
   readonly hash: number;
@@ -146,8 +154,8 @@ class Run {
   store: Store = new Store(platform, OPTIONS);
   readonly model: StoreModel = new StoreModel(OPERATIONS_MAX);
   /**
-   * A reference store that only applies the commands: it never frees old versions, takes a snapshot or reloads. Its hash must always match
-   * that of the main store.
+   * A reference store that only applies the commands: it never frees old versions, takes a snapshot or reloads. Its
+   * hash must always match that of the main store.
    */
   readonly plain: Store = new Store(platform, { txnOperationsMax: OPERATIONS_MAX, collectEvents: false });
   readonly replayed: Store = new Store(platform, { txnOperationsMax: OPERATIONS_MAX, collectEvents: false });
@@ -205,8 +213,8 @@ class Run {
     const encoded = encodeCommand(platform, command);
     const decoded = decodeCommand(platform, encoded);
     assert.deepEqual(decoded, command);
-    // Apply the command as log replay does at startup. A plain put is applied directly from its encoded bytes, which lie inside a
-    // larger buffer. Other commands go through apply().
+    // Apply the command as log replay does at startup. A plain put is applied directly from its encoded bytes, which
+    // lie inside a larger buffer. Other commands go through apply().
     const payload = new Uint8Array(encoded.length + 6).fill(0xff);
     payload.set(encoded, 3);
     if (!this.replayed.applyPlainPut(payload, 3, 3 + encoded.length)) this.replayed.apply(command);

@@ -116,7 +116,8 @@ test('[E6] a sort target other than the key ascends when no order is given, and 
     read(store, 'a', '\0', options).keyValues.map(({ key }) => key);
   assert.deepEqual(keys({ sortTarget: 'value' }), ['b', 'c', 'a']);
   assert.deepEqual(keys({ sortTarget: 'value', sortOrder: 'ascending', limit: 2 }), ['b', 'c']);
-  // These requests give a sort target but no sort order. In that case, etcd reads only the first `limit` + 1 keys and sorts just those.
+  // These requests give a sort target but no sort order. In that case, etcd reads only the first `limit` + 1 keys and
+  // sorts just those.
   assert.deepEqual(keys({ sortTarget: 'value', limit: 1 }), ['b']);
   assert.deepEqual(keys({ sortTarget: 'mod', limit: 1 }), ['a']);
   assert.deepEqual(keys({ sortTarget: 'version', limit: 1 }), ['a']);
@@ -194,7 +195,8 @@ test('[E11] a delete without an end does not count, as in etcd: its keys may be 
   copy.checkInvariants();
   for (const each of [store, copy]) assert.deepEqual(history(each, 4), seen);
   apply(store, compact(4));
-  // The store was compacted at revision 4. If a key changed several times in that revision, only its last change survives.
+  // The store was compacted at revision 4. If a key changed several times in that revision, only its last change
+  // survives.
   const compacted = load(serialise(store.freeze()));
   for (const each of [store, compacted]) {
     assert.deepEqual(history(each, 4), ['delete c', 'put b']);

@@ -1,12 +1,12 @@
 /**
  * Authorization. All permission checks are in this file.
  *
- * The member that receives a request checks it in order to reject it early. The state machine checks each command again on apply, so all
- * members reach the same decision even if a permission was revoked in between. Only that second check visits all keys of a large lease,
- * because the apply loop counts its work and yields.
+ * The member that receives a request checks it in order to reject it early. The state machine checks each command again
+ * on apply, so all members reach the same decision even if a permission was revoked in between. Only that second check
+ * visits all keys of a large lease, because the apply loop counts its work and yields.
  *
- * The check covers the parsed request, including all branches of nested transactions. docs/operating/users.md lists the permissions for
- * each call.
+ * The check covers the parsed request, including all branches of nested transactions. docs/operating/users.md lists the
+ * permissions for each call.
  */
 import { unreachable } from '../bytes/bytes.js';
 import { KeyRanges, keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
@@ -80,7 +80,10 @@ export class Authorizer {
   readonly #rangesByRole = new Map<string, Ranges<KeyRanges>>();
   readonly #unions = new RoleUnionCache();
   readonly #leaseChecks = new LeaseCheckCache(() => this.#leases.lazyDeletions?.() ?? 0);
-  /** The result that the current check assumes for a lease once it has used up `#charsLeft`, its budget of key characters. */
+  /**
+   * The result that the current check assumes for a lease once it has used up `#charsLeft`, its budget of key
+   * characters.
+   */
   #resultIfCostly: 'allowed' | 'denied' | undefined;
   #charsLeft = 0;
 
@@ -91,8 +94,9 @@ export class Authorizer {
   }
 
   /**
-   * Returns an error code if the request is denied, or undefined if it is allowed. `author` is undefined for an anonymous caller.
-   * `ifCostly` is the result to assume for a lease whose check would take long, for callers that leave the decision to the check on apply.
+   * Returns an error code if the request is denied, or undefined if it is allowed. `author` is undefined for an
+   * anonymous caller. `ifCostly` is the result to assume for a lease whose check would take long, for callers that
+   * leave the decision to the check on apply.
    */
   refusalOf(
     author: Author | undefined,
@@ -100,8 +104,8 @@ export class Authorizer {
     ifCostly?: 'allowed' | 'denied',
   ): AuthErrorCode | undefined {
     const state = this.#state;
-    // Lease expiry is always allowed, because only cluster members can propose it. An expiry may also already be in flight at the moment
-    // when authentication is turned on.
+    // Lease expiry is always allowed, because only cluster members can propose it. An expiry may also already be in
+    // flight at the moment when authentication is turned on.
     if (!state.isEnabled || author === SYSTEM || request.kind === 'lease-expire') return undefined;
     if (author === undefined || author.user === '') return 'user-empty';
     const user = state.users.get(author.user);
@@ -124,7 +128,10 @@ export class Authorizer {
       : 'permission-denied';
   }
 
-  /** Returns the keys that the author may read, or undefined for all. Idempotency markers (`once`) inherit no permission here. */
+  /**
+   * Returns the keys that the author may read, or undefined for all. Idempotency markers (`once`) inherit no permission
+   * here.
+   */
   readableBy(author: Author | undefined): KeyRanges | undefined {
     if (!this.#state.isEnabled || author === SYSTEM) return undefined;
     const readable = new KeyRanges();
@@ -176,14 +183,16 @@ export class Authorizer {
   }
 
   /**
-   * `checked` lists the lease attachments that the enclosing transaction has already authorized, so that its puts check each lease once.
+   * `checked` lists the lease attachments that the enclosing transaction has already authorized, so that its puts check
+   * each lease once.
    */
   #isOperationAllowed(ranges: Ranges, operation: Operation, checked?: Set<string>): boolean {
     switch (operation.kind) {
       case 'put': {
         const { key, lease, returnPrevious, update } = operation;
         const at = update?.slots === undefined ? { key, rangeEnd: undefined } : slotRange(key);
-        // A put that computes its value (such as an increment) needs read permission as well, because the response reveals the new value.
+        // A put that computes its value (such as an increment) needs read permission as well, because the response
+        // reveals the new value.
         const reads = returnPrevious || isRateLimitCheck(update) || update?.computation !== undefined;
         return (
           this.#covers(ranges.write, at) &&
@@ -231,9 +240,10 @@ export class Authorizer {
   }
 
   /**
-   * Whether the user may attach `key` to the lease. A lease that holds only idempotency markers (`once`) accepts any further marker, and no
-   * other key. Such a lease is never renewed, so another user's marker does no harm, and checking all markers on each write would take
-   * quadratic time. Any other key from another user would lock the holder out of the lease.
+   * Whether the user may attach `key` to the lease. A lease that holds only idempotency markers (`once`) accepts any
+   * further marker, and no other key. Such a lease is never renewed, so another user's marker does no harm, and
+   * checking all markers on each write would take quadratic time. Any other key from another user would lock the holder
+   * out of the lease.
    */
   #mayAttach(write: RoleRanges, key: KeyRange, lease: LeaseId): boolean {
     if (!this.#inheritsPermissions) return this.#coversLease(write, lease);
@@ -242,8 +252,8 @@ export class Authorizer {
   }
 
   /**
-   * Whether a lease holds idempotency markers and no other key. The lease's key range (`span`) cannot confirm that: it includes deleted
-   * keys, and differs between members.
+   * Whether a lease holds idempotency markers and no other key. The lease's key range (`span`) cannot confirm that: it
+   * includes deleted keys, and differs between members.
    */
   #isMarkerOnlyLease(lease: LeaseId): boolean {
     const span = this.#leases.span(lease);
@@ -273,7 +283,8 @@ export class Authorizer {
   }
 
   #everyLeaseKey(lease: LeaseId, predicate: (range: KeyRange) => boolean): boolean {
-    // Fast path: if the condition holds for a range that contains all of the lease's keys, the keys need not be checked one by one.
+    // Fast path: if the condition holds for a range that contains all of the lease's keys, the keys need not be checked
+    // one by one.
     const span = this.#leases.span(lease);
     if (span === undefined || predicate(span)) return true;
     for (const key of this.#leases.keysOf(lease, predicate)) if (!predicate({ key, rangeEnd: undefined })) return false;

@@ -1,16 +1,16 @@
 /**
  * Records which user wrote each revision, starting when authentication is first enabled.
  *
- * Consecutive changes by one user share an entry. Entries are encoded as bytes and grouped into blocks. At most BLOCKS_MAX blocks are
- * kept (about 700,000 entries); beyond that, the oldest block is dropped. Compaction drops no entries, so the last author of an old key
- * is usually known.
+ * Consecutive changes by one user share an entry. Entries are encoded as bytes and grouped into blocks. At most
+ * BLOCKS_MAX blocks are kept (about 700,000 entries); beyond that, the oldest block is dropped. Compaction drops no
+ * entries, so the last author of an old key is usually known.
  *
  *     entry   revision delta varint | user number varint
  *             | user name (length varint and bytes), if the block has not used this user number before
  *
- * The revision delta is the entry's first revision minus the first revision of the previous entry. A block's first entry stores the
- * revision itself. Each block numbers its users from 0, in the order in which they appear. An empty name stands for changes without a
- * user.
+ * The revision delta is the entry's first revision minus the first revision of the previous entry. A block's first
+ * entry stores the revision itself. Each block numbers its users from 0, in the order in which they appear. An empty
+ * name stands for changes without a user.
  */
 
 import { VARINT_BYTES_MAX } from '@quorate/common/integers';
@@ -33,7 +33,10 @@ interface Block {
 
 export class Authors {
   readonly #platform: Platform;
-  /** Completed blocks of author entries. The array is replaced rather than modified, because read-only views of the store share it. */
+  /**
+   * Completed blocks of author entries. The array is replaced rather than modified, because read-only views of the
+   * store share it.
+   */
   #fullBlocks: readonly Block[] = [];
   /** The newest block. Its bytes are at the start of the `#buffer` buffer. */
   #newestBlock: Block | undefined;
@@ -92,8 +95,8 @@ export class Authors {
   }
 
   /**
-   * Returns the user who wrote each revision. The result is undefined for a revision whose author is anonymous or unknown. Consecutive
-   * lookups in the same block decode the block only once.
+   * Returns the user who wrote each revision. The result is undefined for a revision whose author is anonymous or
+   * unknown. Consecutive lookups in the same block decode the block only once.
    */
   usersOf(revisions: readonly number[]): readonly (string | undefined)[] {
     const blocks = this.blocks();
@@ -116,7 +119,10 @@ export class Authors {
     return this.#newestBlock === undefined ? this.#fullBlocks : [...this.#fullBlocks, this.#newestBlock];
   }
 
-  /** Loads the blocks of author entries from a snapshot that was taken at `revision`. Throws a StoreCodecError for invalid blocks. */
+  /**
+   * Loads the blocks of author entries from a snapshot that was taken at `revision`. Throws a StoreCodecError for
+   * invalid blocks.
+   */
   static load(platform: Platform, blocks: readonly Uint8Array[], revision: number): Authors {
     const authors = new Authors(platform);
     if (blocks.length > BLOCKS_MAX) throw new StoreCodecError(`${blocks.length} blocks of authors`);
@@ -125,8 +131,8 @@ export class Authors {
         throw new StoreCodecError('a block of authors is too short');
       }
       if (index > 0) authors.#startBlock();
-      // The oldest entry must have a user name, because recording starts with a change by a named user. This rule does not apply once there
-      // are BLOCKS_MAX blocks, because the first block may have been dropped by then.
+      // The oldest entry must have a user name, because recording starts with a change by a named user. This rule does
+      // not apply once there are BLOCKS_MAX blocks, because the first block may have been dropped by then.
       authors.#loadBlock(block, revision + 1, blocks.length === BLOCKS_MAX);
     }
     return authors;

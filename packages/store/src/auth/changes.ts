@@ -120,7 +120,10 @@ function deleteRole(state: AuthState, name: string): AuthState | AuthErrorCode {
   return nextState(state, { roles, users });
 }
 
-/** Grants a permission to a role. If the role already has a permission on exactly this range, the new permission replaces it. */
+/**
+ * Grants a permission to a role. If the role already has a permission on exactly this range, the new permission
+ * replaces it.
+ */
 function grantPermission(
   state: AuthState,
   { role, type, key, rangeEnd }: Permission & { readonly role: string },

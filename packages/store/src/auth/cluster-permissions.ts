@@ -1,8 +1,9 @@
 /**
  * Permissions that concern the cluster instead of keys. They require cluster version 6.
  *
- * A role holds one as a permission on the empty range [quorate:NAME, quorate:NAME). Earlier versions refuse every empty range, so no
- * existing role gains anything by an upgrade. etcd's API and the stored formats carry such a permission like any other.
+ * A role holds one as a permission on the empty range [quorate:NAME, quorate:NAME). Earlier versions refuse every empty
+ * range, so no existing role gains anything by an upgrade. etcd's API and the stored formats carry such a permission
+ * like any other.
  */
 import type { AuthChange, Permission } from '../model/auth-types.js';
 
@@ -24,8 +25,8 @@ export function clusterPermissionOf({
 }
 
 /**
- * Returns the change that grants a key or cluster permission. They are separate changes, so that a grant of an empty range in an old log is
- * still rejected on replay.
+ * Returns the change that grants a key or cluster permission. They are separate changes, so that a grant of an empty
+ * range in an old log is still rejected on replay.
  */
 export function grantOf(role: string, permission: Permission): AuthChange {
   const change = clusterPermissionOf(permission) === undefined ? 'grant-permission' : 'grant-cluster-permission';

@@ -1,22 +1,30 @@
 /**
- * Caches the results of expensive permission checks on leases. Idempotency markers (`once`) must be checked one by one, and leases are
- * renewed often. Each member has its own cache, so a result is valid only while all its inputs are unchanged.
+ * Caches the results of expensive permission checks on leases. Idempotency markers (`once`) must be checked one by one,
+ * and leases are renewed often. Each member has its own cache, so a result is valid only while all its inputs are
+ * unchanged.
  */
 
 import type { LeaseKeysVersion } from '../model/types.js';
 import type { RoleRanges } from './unions.js';
 
-/** Minimum total length of the checked keys for a result to be cached. The quota counts those keys, and the cache is far smaller. */
+/**
+ * Minimum total length of the checked keys for a result to be cached. The quota counts those keys, and the cache is far
+ * smaller.
+ */
 export const COSTLY_CHECK_CHARS = 4_096;
 /**
- * A lease caches at most one result per this many characters of its keys, so that the results for many users stay smaller than the keys.
+ * A lease caches at most one result per this many characters of its keys, so that the results for many users stay
+ * smaller than the keys.
  */
 const KEY_CHARS_PER_RESULT = 256;
 
 interface CachedResults {
   readonly changes: number;
   readonly clusterVersion: number;
-  /** True if allowed. If denied, the count of lazy deletions: a later one can lift the denial with the same LeaseKeysVersion. */
+  /**
+   * True if allowed. If denied, the count of lazy deletions: a later one can lift the denial with the same
+   * LeaseKeysVersion.
+   */
   readonly byRanges: Map<RoleRanges, true | number>;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Some recipes (rate limits, queues and the like) keep their records below `quorate/`, where the lists and watches of an application's own
- * keys do not see them. A record belongs to the keys that its name contains, and a user who has a permission on those keys has the same
- * permission on the record.
+ * Some recipes (rate limits, queues and the like) keep their records below `quorate/`, where the lists and watches of
+ * an application's own keys do not see them. A record belongs to the keys that its name contains, and a user who has a
+ * permission on those keys has the same permission on the record.
  *
  *     quorate/limits/KEY          belongs to KEY
  *     quorate/schedules/KEY       belongs to KEY
@@ -21,7 +21,10 @@ export function inheritingPrefixesAt(clusterVersion: number): readonly Key[] {
   return clusterVersion < SINCE.queuePermissions ? V4_INHERITING_PREFIXES : INHERITING_PREFIXES;
 }
 
-/** Whether `range` has only one recipe's internal keys, and `predicate` accepts every range whose permissions they inherit. */
+/**
+ * Whether `range` has only one recipe's internal keys, and `predicate` accepts every range whose permissions they
+ * inherit.
+ */
 export function everyOwningRange(
   range: KeyRange,
   clusterVersion: number,
@@ -51,20 +54,24 @@ function isUnderPrefix(prefix: string, { key, rangeEnd }: KeyRange): boolean {
 }
 
 /**
- * Whether `predicate` is true for each key range in an idempotency marker's name. Parses one range at a time, because a caller without any
- * permission may send a name with a million ranges.
+ * Whether `predicate` is true for each key range in an idempotency marker's name. Parses one range at a time, because a
+ * caller without any permission may send a name with a million ranges.
  */
 function everyRangeInMarker(marker: Key, predicate: (owner: KeyRange) => boolean): boolean {
   const idAt = marker.lastIndexOf('#');
-  // A marker that is named after its id ends with a slash and a digest. Such a name has no key ranges to inherit permissions from.
+  // A marker that is named after its id ends with a slash and a digest. Such a name has no key ranges to inherit
+  // permissions from.
   if (idAt <= ONCE_MARKER_PREFIX.length || marker.includes('/', idAt)) return false;
   for (let from = ONCE_MARKER_PREFIX.length; from <= idAt; ) {
     const comma = marker.indexOf(',', from);
     const end = comma < 0 || comma > idAt ? idAt : comma;
     const text = marker.slice(from, end);
     const [key = '', rangeEnd] = text.includes('|') ? text.split('|', 2) : [text];
-    if (!predicate({ key: percentDecode(key), rangeEnd: rangeEnd === undefined ? undefined : percentDecode(rangeEnd) }))
+    if (
+      !predicate({ key: percentDecode(key), rangeEnd: rangeEnd === undefined ? undefined : percentDecode(rangeEnd) })
+    ) {
       return false;
+    }
     from = end + 1;
   }
   return true;
@@ -73,7 +80,10 @@ function everyRangeInMarker(marker: Key, predicate: (owner: KeyRange) => boolean
 const HEX_DIGITS = '0123456789abcdef';
 const CHUNK_CHARS = 4096;
 
-/** Decodes %xx escapes. A global replace() would collect all matches first, which takes a hundred times the memory of the text. */
+/**
+ * Decodes %xx escapes. A global replace() would collect all matches first, which takes a hundred times the memory of
+ * the text.
+ */
 function percentDecode(text: string): Key {
   if (!text.includes('%')) return text;
   let key = '';

@@ -1,7 +1,7 @@
 /**
- * Checks a key range against all of a user's roles. Each role's ranges are stored once, and the roles are searched one by one. Once a
- * user's searches have cost as much as merging the roles, their union is built and cached. Only the latest unions stay cached, because many
- * users may each combine a large role with another.
+ * Checks a key range against all of a user's roles. Each role's ranges are stored once, and the roles are searched one
+ * by one. Once a user's searches have cost as much as merging the roles, their union is built and cached. Only the
+ * latest unions stay cached, because many users may each combine a large role with another.
  */
 import { intervalOf, KeyRanges } from '../keyspace/key-ranges.js';
 import type { KeyRange } from '../model/types.js';

@@ -46,7 +46,9 @@ export interface Changes {
   readonly next: number | undefined;
 }
 
-/** Lists a key's changes. The oldest may be from before the last compaction, which keeps the version that was current. */
+/**
+ * Lists a key's changes. The oldest may be from before the last compaction, which keeps the version that was current.
+ */
 export function* changesOfKey(
   view: BrowseView,
   key: Key,
@@ -79,7 +81,8 @@ export function* changesUnderPrefix(view: BrowseView, prefix: Key, query: Change
   const newest = Math.min(query.through, view.revision);
   let keyBytes = 0;
   for (let revision = newest; revision > Math.max(1, view.compactRevision, query.after); revision--) {
-    // The limit counts revisions instead of work done, which would reveal the number of changes to keys that the user may not read.
+    // The limit counts revisions instead of work done, which would reveal the number of changes to keys that the user
+    // may not read.
     const isOver = (newest - revision) * LOOKUP_WORK >= query.workMax || (view.isPastDeadline && revision < newest);
     if (revisions.length === query.limit || keyBytes >= RESULT_KEY_BYTES_MAX || isOver) {
       return { revisions, next: revision };

@@ -1,4 +1,6 @@
-/** Shows keys as folders. A folder is the part of a key up to and including the first separator after the listed prefix. */
+/**
+ * Shows keys as folders. A folder is the part of a key up to and including the first separator after the listed prefix.
+ */
 import { keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
 import { NO_VERSION } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
@@ -68,7 +70,10 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Incremental
   return { children, next: walk.key };
 }
 
-/** Returns the key's folder, if any. Uses the separator that ends first, so that all keys in a folder give the same result. */
+/**
+ * Returns the key's folder, if any. Uses the separator that ends first, so that all keys in a folder give the same
+ * result.
+ */
 function folderOf(key: Key, { prefix, separators }: FolderQuery): Key | undefined {
   let end = Number.POSITIVE_INFINITY;
   for (const separator of separators) {

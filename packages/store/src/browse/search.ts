@@ -1,4 +1,7 @@
-/** Finds a text in keys and values. Keys and values are bytes, so the search looks for the text's UTF-8 bytes, in either case. */
+/**
+ * Finds a text in keys and values. Keys and values are bytes, so the search looks for the text's UTF-8 bytes, in either
+ * case.
+ */
 import { prefixInterval } from '../keyspace/key-ranges.js';
 import { NO_VERSION } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
@@ -10,7 +13,10 @@ import {
   RESULT_KEY_BYTES_MAX,
 } from './view.js';
 
-/** Bytes of a long key or value that are searched at once. A text of 256 bytes that nearly matches everywhere then takes a millisecond. */
+/**
+ * Bytes of a long key or value that are searched at once. A text of 256 bytes that nearly matches everywhere then takes
+ * a millisecond.
+ */
 const WINDOW_BYTES = 4096;
 const CHARACTER_BYTES_MAX = 4;
 

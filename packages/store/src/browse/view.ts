@@ -1,12 +1,12 @@
 /**
  * A frozen view for browsing: the store as one user may read it, with its history.
  *
- * A range read is refused unless the user may read all of it. A view instead skips the keys that the user may not read, so these keys
- * affect no result, count or cursor.
+ * A range read is refused unless the user may read all of it. A view instead skips the keys that the user may not read,
+ * so these keys affect no result, count or cursor.
  *
- * The functions in this folder are generators that yield after every slice of work, and the caller decides when to continue. They also end
- * after a bounded amount of work, and then return a cursor for the next call. A view is one of the store's readers (readers.ts), so it
- * must be released. Do not continue a generator once `isAborted` is true.
+ * The functions in this folder are generators that yield after every slice of work, and the caller decides when to
+ * continue. They also end after a bounded amount of work, and then return a cursor for the next call. A view is one of
+ * the store's readers (readers.ts), so it must be released. Do not continue a generator once `isAborted` is true.
  */
 import type { AuthStore } from '../auth/permissions.js';
 import type { History } from '../history/held-history.js';
@@ -31,8 +31,8 @@ export const BYTES_PER_WORK = 128;
 const VERSIONS_PER_WORK = 8;
 
 /**
- * Bytes of keys after which a call returns its cursor, however few results it has. A key can have a megabyte, and is copied to the heap for
- * each result that names it.
+ * Bytes of keys after which a call returns its cursor, however few results it has. A key can have a megabyte, and is
+ * copied to the heap for each result that names it.
  */
 export const RESULT_KEY_BYTES_MAX: number = 1024 * 1024;
 
@@ -108,7 +108,10 @@ export class BrowseView {
     return this.work >= workMax || (this.isPastDeadline && Number.isFinite(workMax));
   }
 
-  /** Returns the parts of the intervals that the view shows, from the key `from` on. The intervals must be sorted and must not overlap. */
+  /**
+   * Returns the parts of the intervals that the view shows, from the key `from` on. The intervals must be sorted and
+   * must not overlap.
+   */
   visibleIntervals(intervals: readonly Interval[], from: Key = ''): readonly Interval[] {
     // No key is empty, and a range that ends before the first key would read as a range without an end.
     const first = from === '' ? '\0' : from;
@@ -119,19 +122,24 @@ export class BrowseView {
   }
 
   /**
-   * Walks over the keys of intervals that visibleIntervals() has returned. The walk includes at least the keys that exist at `revision`.
+   * Walks over the keys of intervals that visibleIntervals() has returned. The walk includes at least the keys that
+   * exist at `revision`.
    */
   walk(shown: readonly Interval[], revision: number): KeyWalk {
     return new KeyWalk(this, shown, revision === this.revision);
   }
 
-  /** Returns the version at `revision` if that is `head` itself, which is the common case. Otherwise use versionAt(). */
+  /**
+   * Returns the version at `revision` if that is `head` itself, which is the common case. Otherwise use versionAt().
+   */
   headAt(head: Version, revision: number): Version | undefined {
     if (this.keyspace.versions.modRevision(head) > revision) return undefined;
     return isTombstone(head) ? NO_VERSION : head;
   }
 
-  /** Returns a key's version at `revision`, or NO_VERSION if the key did not exist. A key can have millions of versions. */
+  /**
+   * Returns a key's version at `revision`, or NO_VERSION if the key did not exist. A key can have millions of versions.
+   */
   *versionAt(head: Version, revision: number): IncrementalTask<Version> {
     const { versions } = this.keyspace;
     let version = head;
@@ -146,7 +154,9 @@ export class BrowseView {
     return this.keyspace.keyValue(this.keyspace.versions.key(version), version);
   }
 
-  /** Returns the user who wrote a revision, if that is known. Ask only for a revision that changed a key of this view. */
+  /**
+   * Returns the user who wrote a revision, if that is known. Ask only for a revision that changed a key of this view.
+   */
   userOf(revision: number): string | undefined {
     const { authors } = this.#authStore;
     // Charge extra work, because the lookup decodes a whole block of author entries.

@@ -1,8 +1,8 @@
 /**
  * Reading and writing of the store's byte formats: commands, responses and snapshot streams.
  *
- * Each value has exactly one encoding, and the store's hash relies on that. Reading is strict: malformed bytes throw a StoreCodecError.
- * The reader checks each length against the remaining input before it allocates memory.
+ * Each value has exactly one encoding, and the store's hash relies on that. Reading is strict: malformed bytes throw a
+ * StoreCodecError. The reader checks each length against the remaining input before it allocates memory.
  */
 
 import { ByteReader, type FormatErrors, view } from '@quorate/common/byte-reader';
@@ -48,8 +48,8 @@ export function unreachable(value: never): never {
 }
 
 /**
- * Returns true if the value is a Uint8Array, even one created in another JavaScript realm (such as a test runner's sandbox). Other typed
- * arrays are rejected, because copying their elements into bytes could lose data.
+ * Returns true if the value is a Uint8Array, even one created in another JavaScript realm (such as a test runner's
+ * sandbox). Other typed arrays are rejected, because copying their elements into bytes could lose data.
  */
 export function isBytes(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';

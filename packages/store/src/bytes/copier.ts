@@ -1,9 +1,11 @@
-/** Copies many short byte ranges out of large arrays, such as the store's memory blocks and the chunks of a snapshot. */
+/**
+ * Copies many short byte ranges out of large arrays, such as the store's memory blocks and the chunks of a snapshot.
+ */
 
 export class Copier {
   /**
-   * The most recent source array and its ArrayBuffer. The buffer is cached because reading `source.buffer` calls into C++, which costs as
-   * much as a short copy.
+   * The most recent source array and its ArrayBuffer. The buffer is cached because reading `source.buffer` calls into
+   * C++, which costs as much as a short copy.
    */
   #source: Uint8Array | undefined;
   #buffer: ArrayBufferLike = new ArrayBuffer(0);

@@ -1,8 +1,9 @@
 /**
  * Finds positive integers by a 32-bit hash, outside the JavaScript heap.
  *
- * The top bits of a hash choose one of many tables, which grow and shrink on their own, so no step rehashes more than a small part. A table
- * uses linear probing and stores each hash beside its value. A search for an absent value, and a rehash, thus read nothing but that table.
+ * The top bits of a hash choose one of many tables, which grow and shrink on their own, so no step rehashes more than a
+ * small part. A table uses linear probing and stores each hash beside its value. A search for an absent value, and a
+ * rehash, thus read nothing but that table.
  */
 
 const TABLE_BITS = 8;
@@ -79,7 +80,9 @@ export class HashIndex {
     return this.#tables.reduce((sum, { byteLength }) => sum + byteLength, 0);
   }
 
-  /** Changes a table's count of values, resizes the table if its load factor is out of bounds, and returns the table. */
+  /**
+   * Changes a table's count of values, resizes the table if its load factor is out of bounds, and returns the table.
+   */
   #resize(number: number, change: 1 | -1): Int32Array {
     const size = (this.#sizes[number] as number) + change;
     this.#sizes[number] = size;

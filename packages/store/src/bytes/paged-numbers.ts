@@ -1,4 +1,7 @@
-/** An array of numbers outside the JavaScript heap. It grows and shrinks by pages, so no change of its length copies the content. */
+/**
+ * An array of numbers outside the JavaScript heap. It grows and shrinks by pages, so no change of its length copies the
+ * content.
+ */
 
 const PAGE_BITS = 10;
 const PAGE_ITEMS: number = 1 << PAGE_BITS;

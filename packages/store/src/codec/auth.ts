@@ -6,8 +6,8 @@
  *     state   enabled u8 | revision varint | token key | users: count varint, each: name | hash | password's revision varint
  *             | roles: count varint and names | roles: count varint, each: name | permissions: count varint, each: type u8 | key | range end
  *
- * Names, hashes and keys are stored as a length (varint) followed by the bytes. A range end is the byte 1 followed by a key, or just the
- * byte 0 if there is no range end. Users and roles are sorted by name.
+ * Names, hashes and keys are stored as a length (varint) followed by the bytes. A range end is the byte 1 followed by a
+ * key, or just the byte 0 if there is no range end. Users and roles are sorted by name.
  */
 
 import { VARINT_BYTES_MAX } from '@quorate/common/integers';
@@ -201,7 +201,8 @@ export function readPermissions(reader: FieldReader, revision: number): LoadedPe
   try {
     return { state: decodeAuthState(platform, stateBytes), authors: Authors.load(platform, blocks, revision) };
   } catch (error) {
-    // Report truncated data as corruption. The whole section has already arrived, so waiting for more bytes would not help.
+    // Report truncated data as corruption. The whole section has already arrived, so waiting for more bytes would not
+    // help.
     throw error instanceof StoreTruncatedError ? new StoreCodecError('users are incomplete', { cause: error }) : error;
   }
 }

@@ -11,11 +11,12 @@
  *
  * The encoder rejects everything that the decoder would reject, so the log never contains an unreadable command.
  *
- * Each command has the lowest version that can express it (see versionOf()). Until the cluster is at that version, the command is rejected
- * by refusalOf() in core/src/versions/cluster-version.ts.
+ * Each command has the lowest version that can express it (see versionOf()). Until the cluster is at that version, the
+ * command is rejected by refusalOf() in core/src/versions/cluster-version.ts.
  *
- * Adding a new kind of command requires a new format version. A malformed entry of a known version produces the same error on every member.
- * An entry of an unknown version stops the member, because other members may be able to apply that entry.
+ * Adding a new kind of command requires a new format version. A malformed entry of a known version produces the same
+ * error on every member. An entry of an unknown version stops the member, because other members may be able to apply
+ * that entry.
  */
 
 import { INT64_BYTES, VARINT_BYTES_MAX } from '@quorate/common/integers';
@@ -78,7 +79,8 @@ function versionOf({ operation, author, ticket: requestId }: Command): number {
 }
 
 /**
- * Encodes a command. Throws a StoreCodecError for a command that the decoder would reject, such as one with an unsafe integer.
+ * Encodes a command. Throws a StoreCodecError for a command that the decoder would reject, such as one with an unsafe
+ * integer.
  *
  * Lease and alarm commands must not set `limits`, because the limits would shift the timestamp from its fixed offset.
  */
@@ -169,7 +171,10 @@ function readLimits(reader: FieldReader): WriteLimits {
   return { keyBytesMax: reader.varint(), valueBytesMax: reader.varint(), keysMax: reader.varint() };
 }
 
-/** Returns the change of users or roles in an encoded command, if any. Other commands are recognized without being decoded. */
+/**
+ * Returns the change of users or roles in an encoded command, if any. Other commands are recognized without being
+ * decoded.
+ */
 export function authChangeIn(platform: Platform, data: Uint8Array): AuthChange | undefined {
   const mayBeChange = data[0] === SINCE.users || data[0] === SINCE.clusterPermissions || data[0] === SINCE.sessions;
   if (!mayBeChange || data[COMMAND_HEAD_BYTES] !== KIND_AUTH) return undefined;
@@ -191,10 +196,11 @@ function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uin
 }
 
 /**
- * Returns a copy of an encoded command in format version 3 or later, with the author appended. The original must have no author.
+ * Returns a copy of an encoded command in format version 3 or later, with the author appended. The original must have
+ * no author.
  *
- * Converting an older command only requires rewriting its two header bytes. The remaining bytes already match a version 3 command without
- * the TIMED flag.
+ * Converting an older command only requires rewriting its two header bytes. The remaining bytes already match a version
+ * 3 command without the TIMED flag.
  */
 export function withAuthor(platform: Platform, command: Uint8Array, author: Author): Uint8Array {
   const suffix = author === SYSTEM ? [] : bytesOfAuthor(platform, author);
@@ -210,8 +216,9 @@ export function withAuthor(platform: Platform, command: Uint8Array, author: Auth
 function checkLimits({ operation, limits }: Command): void {
   if (limits === undefined) return;
   const { kind } = operation;
-  if (isControl(operation) || kind === 'raise-revision' || kind === 'auth')
+  if (isControl(operation) || kind === 'raise-revision' || kind === 'auth') {
     throw new StoreCodecError(`limits on a ${kind}`);
+  }
 }
 
 function bytesMaxOf(operation: Command['operation']): number {
@@ -239,13 +246,15 @@ function readOperation(reader: FieldReader): Command['operation'] {
 }
 
 /**
- * Decodes a command. Its values share memory with the input. Throws a StoreCodecError unless the input is valid output of encodeCommand().
+ * Decodes a command. Its values share memory with the input. Throws a StoreCodecError unless the input is valid output
+ * of encodeCommand().
  */
 export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();
-  if (version < COMMAND_FORMAT_VERSION || version > LATEST_CLUSTER_VERSION)
+  if (version < COMMAND_FORMAT_VERSION || version > LATEST_CLUSTER_VERSION) {
     throw new StoreVersionError('a command of version', version);
+  }
   const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED | USE_RESERVE | REQUEST_ID);
   const timeMs = (flags & TIMED) === 0 ? undefined : readTime(reader);
   const limits = (flags & LIMITS) === 0 ? undefined : readLimits(reader);
@@ -259,8 +268,9 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   if (requestId !== undefined) command.ticket = requestId;
   checkLimits(command);
   if (versionOf(command) !== version) throw new StoreCodecError(`this ${operation.kind} is not of version ${version}`);
-  if ((classifyPuts(operation) === 'timed') !== (timeMs !== undefined))
+  if ((classifyPuts(operation) === 'timed') !== (timeMs !== undefined)) {
     throw new StoreCodecError('a time without use, or none');
+  }
   return command;
 }
 
@@ -278,7 +288,8 @@ function readAnyAuthor(reader: FieldReader, flags: number): Author | undefined {
 /**
  * Decodes the command in a log entry.
  * - Returns undefined for a malformed entry, which no member can apply.
- * - Throws a StoreVersionError for an entry in a newer format. Such an entry must not be skipped, because other members may apply it.
+ * - Throws a StoreVersionError for an entry in a newer format. Such an entry must not be skipped, because other members
+ *   may apply it.
  */
 export function tryDecodeCommand(platform: Platform, data: Uint8Array): Command | undefined {
   try {

@@ -8,8 +8,9 @@
  *     lease-revoke  kind u8 | lease int64
  *     alarm         kind u8 | 0 activate, 1 deactivate | 1 no-space, 2 corrupt | member varint
  *
- * These commands never carry write limits, so the timestamp is always at TIME_OFFSET. This lets the leader stamp a forwarded command
- * without decoding it (stampTime). Key commands have a timestamp only if TIMED is set; it then follows the flags byte.
+ * These commands never carry write limits, so the timestamp is always at TIME_OFFSET. This lets the leader stamp a
+ * forwarded command without decoding it (stampTime). Key commands have a timestamp only if TIMED is set; it then
+ * follows the flags byte.
  */
 
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU64 } from '@quorate/common/integers';
@@ -30,14 +31,19 @@ const KIND_EXPIRE_WITH_WALL_CLOCK = 13;
 
 /** Flag in a command: the command carries WriteLimits, which bound the sizes and the number of keys. */
 export const LIMITS = 1;
-/** Flag in a command of version 3 or later: a cluster timestamp is present, because one of the command's puts has a TTL. */
+/**
+ * Flag in a command of version 3 or later: a cluster timestamp is present, because one of the command's puts has a TTL.
+ */
 export const TIMED = 8;
 /** Offset of the timestamp in a lease command: after the format version, the "no limits" byte and the kind. */
 const TIME_OFFSET = 3;
 /** Offset of the timestamp in a TIMED command: after the format version and the flags. */
 const FLAGGED_TIME_OFFSET = 2;
 
-/** Highest cluster time that a command may carry, in milliseconds. Adding the longest TTL to this time still gives a safe integer. */
+/**
+ * Highest cluster time that a command may carry, in milliseconds. Adding the longest TTL to this time still gives a
+ * safe integer.
+ */
 export const TIME_MS_MAX: number = 2 ** 52;
 /** Maximum lead of key time (the clock for key TTLs) over cluster time, so that deadlines stay safe integers. */
 export const SKIPPED_MS_MAX: number = 2 ** 51;
@@ -60,8 +66,8 @@ export function putsWithTtl(data: Uint8Array): boolean {
 }
 
 /**
- * Whether the entry's version allows the TIMED flag. Entries of version 6, and non-command entries such as an address, have no timestamp,
- * and their second byte need not be flags.
+ * Whether the entry's version allows the TIMED flag. Entries of version 6, and non-command entries such as an address,
+ * have no timestamp, and their second byte need not be flags.
  */
 function mayBeTimed(data: Uint8Array): boolean {
   const version = data[0] ?? 0;
@@ -74,7 +80,8 @@ export function hasTimestamp(data: Uint8Array): boolean {
   if (putsWithTtl(data)) return data.length >= FLAGGED_TIME_OFFSET + INT64_BYTES;
   const kind = data[TIME_OFFSET - 1] ?? 0;
   const isTimed = (kind >= KIND_LEASE_GRANT && kind <= KIND_LEASE_EXPIRE) || kind === KIND_EXPIRE_WITH_WALL_CLOCK;
-  // Lease commands have their timestamp at the same offset in every format version. A request id and an author come last.
+  // Lease commands have their timestamp at the same offset in every format version. A request id and an author come
+  // last.
   const isPlain = data[0] === COMMAND_FORMAT_VERSION && data[1] === 0;
   const isAuthored = mayBeTimed(data) && ((data[1] ?? 0) & LIMITS) === 0;
   return isTimed && (isPlain || isAuthored) && data.length >= TIME_OFFSET + INT64_BYTES;

@@ -52,7 +52,8 @@ const KIND_RANGE = 3;
 const KIND_TXN = 4;
 const KIND_COMPACT = 5;
 
-// Flag bits of operations and comparisons. UPDATE and RANGE_END can share a bit, because only a put has UPDATE, and a put has no range end.
+// Flag bits of operations and comparisons. UPDATE and RANGE_END can share a bit, because only a put has UPDATE, and a
+// put has no range end.
 export const RETURN_PREVIOUS = 1;
 const IGNORE_VALUE = 2;
 const IGNORE_LEASE = 4;
@@ -68,7 +69,9 @@ const COMPARE_TARGET_FACTOR = 32;
 const SORT_ORDERS: readonly SortOrder[] = ['none', 'ascending', 'descending'];
 const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value'];
 const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'not-equal'];
-/** The ways in which a put can compute its value. They are listed in the order of their binary codes, which start at 1. */
+/**
+ * The ways in which a put can compute its value. They are listed in the order of their binary codes, which start at 1.
+ */
 const COMPUTATIONS: readonly Computation[] = ['increment', 'append', 'merge'];
 /** Computation codes for the two kinds of rate limit check, and for a bounded increment. */
 const TAKE_SLOT = 4;
@@ -115,7 +118,10 @@ export function operationBytesMax(operation: Operation | CompactOperation): numb
   }
 }
 
-/** Returns a tight bound on a put's encoded size. Put commands make up most of the log, so oversized buffers would waste memory. */
+/**
+ * Returns a tight bound on a put's encoded size. Put commands make up most of the log, so oversized buffers would waste
+ * memory.
+ */
 function putBytes({ key, value, lease, update }: PutOperation): number {
   const leaseBytes = (lease === NO_LEASE ? 0 : INT64_BYTES) + (update === undefined ? 0 : updateBytesMax(update));
   const valueBytes = lengthOf(value);
@@ -335,8 +341,9 @@ function withUpdate(reader: FieldReader, operation: PutOperation): PutOperation 
   let update: PutUpdate = { computation, ttlMs };
   if (code === TAKE_SLOT) update = { computation, ttlMs, slots: reader.varint() };
   if (code === TAKE_TOKEN) update = { computation, ttlMs, tokens: reader.varint() };
-  if (code === BOUNDED_INCREMENT)
+  if (code === BOUNDED_INCREMENT) {
     update = { computation: 'increment', ttlMs, bounds: { min: reader.signed(), max: reader.signed() } };
+  }
   checkUpdate(operation, update);
   // A literal is several times faster than a spread that adds a field.
   const { key, value, lease, returnPrevious, ignoreValue, ignoreLease } = operation;

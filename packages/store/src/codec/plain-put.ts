@@ -1,6 +1,7 @@
 /**
- * In-place parser for the most common log entry, a plain put: a key and a value, and at most what Quorate's client adds, which is a request
- * for the previous key-value, a time to live and a request id. See codec/command.ts for the format.
+ * In-place parser for the most common log entry, a plain put: a key and a value, and at most what Quorate's client
+ * adds, which is a request for the previous key-value, a time to live and a request id. See codec/command.ts for the
+ * format.
  */
 import { INT64_BYTES, readInt64, readU64, readVarint, varintBytes } from '@quorate/common/integers';
 import { isValidRequestId } from '@quorate/proto/request-ids';
@@ -13,7 +14,8 @@ import { COMMAND_FORMAT_VERSION, isTime, TIMED } from './control.js';
 import { KIND_PUT, LEASE, RETURN_PREVIOUS, UPDATE } from './operation.js';
 
 /**
- * The bytes that start every `put` command without options: format version, 0 (no limits), kind, 0 (no flags). The key and value follow.
+ * The bytes that start every `put` command without options: format version, 0 (no limits), kind, 0 (no flags). The key
+ * and value follow.
  */
 export const PLAIN_PUT_HEAD: readonly number[] = [COMMAND_FORMAT_VERSION, 0, KIND_PUT, 0];
 
@@ -106,8 +108,8 @@ export class PlainPutReader {
     const start = this.#skip(length);
     const revision = this.#varint(bytes);
     if (this.#offset > this.#end) return undefined;
-    // If the author has not changed, reuse the previous object. V8 has already hashed that object's name string, which speeds up Map
-    // lookups.
+    // If the author has not changed, reuse the previous object. V8 has already hashed that object's name string, which
+    // speeds up Map lookups.
     const last = this.#lastAuthor;
     if (last?.revision === revision && last.user.length === length && matchesAt(bytes, start, last.user)) return last;
     this.#lastAuthor = { user: this.#platform.latin1(bytes, start, start + length), revision };

@@ -1,5 +1,6 @@
 /**
- * Binary encoding of responses, which the leader uses to respond to forwarded commands. Numbers without a type are varints.
+ * Binary encoding of responses, which the leader uses to respond to forwarded commands. Numbers without a type are
+ * varints.
  *
  *     format version u8 | response
  *     put      kind u8 | revision | flags u8: PREVIOUS, VALUE | the previous key-value, if PREVIOUS | the new value, if VALUE
@@ -119,7 +120,8 @@ export function writeWholeResponse(writer: ByteWriter, response: Response): void
 }
 
 /**
- * Decodes a response. The values in the result share memory with `bytes`. Throws a StoreCodecError if the input is not a valid encoding.
+ * Decodes a response. The values in the result share memory with `bytes`. Throws a StoreCodecError if the input is not
+ * a valid encoding.
  */
 export function decodeResponse(platform: Platform, bytes: Uint8Array): Response {
   const reader = new FieldReader(platform, bytes, 0, bytes.length);

@@ -7,17 +7,18 @@
  * - It moves keys out of mostly empty pages (key-table.ts).
  * - It removes keys that have only a compacted tombstone left.
  *
- * The pass runs in bounded slices, and any command may run in between. Its only state is the current key and, within a long chain, the
- * current version.
+ * The pass runs in bounded slices, and any command may run in between. Its only state is the current key and, within a
+ * long chain, the current version.
  *
- * A version is readable from the revision that created it up to the revision before its replacement, and at least in its own revision.
- * Freeing a version from the middle of a chain leaves a gap, which no reader crosses: a reader begins at the newest version in its frozen
- * tree, and stops at its first revision.
+ * A version is readable from the revision that created it up to the revision before its replacement, and at least in
+ * its own revision. Freeing a version from the middle of a chain leaves a gap, which no reader crosses: a reader begins
+ * at the newest version in its frozen tree, and stops at its first revision.
  *
  *     versions   9 -> 8 -> 6 -> 5 -> 3 -> 2        compacted at 8, with a reader of revision 4
  *     swept      9 -> 8 ----------> 3
  *
- * The frozen tree of a reader may still contain a removed key, so the key and its tombstone wait for the readers that saw the deletion.
+ * The frozen tree of a reader may still contain a removed key, so the key and its tombstone wait for the readers that
+ * saw the deletion.
  */
 import { Cursor, EVERY_KEY_FROM } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -25,9 +26,14 @@ import type { Readers } from '../keyspace/readers.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Key } from '../model/types.js';
 
-/** Garbage collection measures its work in keys visited. Moving this many bytes of records counts as visiting one key. */
+/**
+ * Garbage collection measures its work in keys visited. Moving this many bytes of records counts as visiting one key.
+ */
 const MOVED_BYTES_PER_KEY = 4096;
-/** Removing a key searches the tree twice, and counts as visiting this many more keys. A mass expiry leaves nothing but such keys. */
+/**
+ * Removing a key searches the tree twice, and counts as visiting this many more keys. A mass expiry leaves nothing but
+ * such keys.
+ */
 const REMOVAL_COST_KEYS = 3;
 
 /** The tombstones of keys that were removed from the tree together. */
@@ -135,7 +141,10 @@ export class Sweeper {
     return true;
   }
 
-  /** Garbage-collects a key's chain of versions, from new to old. Returns false if the work budget runs out before the end of the chain. */
+  /**
+   * Garbage-collects a key's chain of versions, from new to old. Returns false if the work budget runs out before the
+   * end of the chain.
+   */
   #sweepChain(pass: SweepPass, head: Version, compactRevision: number): boolean {
     const keyspace = this.#keyspace;
     const { versions } = keyspace;
@@ -185,8 +194,9 @@ export class Sweeper {
     }
     keyspace.pin(tombstone, true);
     const { openedTotal } = this.#readers;
-    if (this.#awaitingReaders.at(-1)?.openedTotal !== openedTotal)
+    if (this.#awaitingReaders.at(-1)?.openedTotal !== openedTotal) {
       this.#awaitingReaders.push({ tombstones: [], openedTotal, revision });
+    }
     const removed = this.#awaitingReaders.at(-1) as RemovedKeys;
     removed.tombstones.push(tombstone);
     removed.revision = Math.min(removed.revision, revision);

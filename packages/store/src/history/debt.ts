@@ -1,14 +1,21 @@
 /**
- * Paces the sweep (garbage collection of compacted versions). Writes add to a debt, counted in keys to visit, and each turn of the main
- * loop works some off, so writes cannot outrun the sweep. The debt resets whenever the sweep has nothing to do.
+ * Paces the sweep (garbage collection of compacted versions). Writes add to a debt, counted in keys to visit, and each
+ * turn of the main loop works some off, so writes cannot outrun the sweep. The debt resets whenever the sweep has
+ * nothing to do.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 
 /** Number of garbage collection passes over all keys for each time that the store's size is written. */
 const PASSES_PER_REWRITE = 16;
-/** The sweep visits one more key per this many written bytes, so that a store of a few large values is cleaned up promptly too. */
+/**
+ * The sweep visits one more key per this many written bytes, so that a store of a few large values is cleaned up
+ * promptly too.
+ */
 const BYTES_PER_KEY = 256;
-/** Bounds on the keys that one sweep step visits. A smaller step would not be worth starting, and a larger one would delay requests. */
+/**
+ * Bounds on the keys that one sweep step visits. A smaller step would not be worth starting, and a larger one would
+ * delay requests.
+ */
 const SLICE_KEYS_MIN = 2_000;
 const SLICE_KEYS_MAX = 16_000;
 

@@ -1,4 +1,6 @@
-/** A store's history, kept readable through later compactions. A watcher needs this while a large revision delays it. */
+/**
+ * A store's history, kept readable through later compactions. A watcher needs this while a large revision delays it.
+ */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { Reader, Readers } from '../keyspace/readers.js';
 

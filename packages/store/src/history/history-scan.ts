@@ -1,11 +1,12 @@
 /**
  * Reads the changes to a key range between two revisions, in order. Lagging watchers use a scan to catch up.
  *
- * A scan returns its events in batches. Between batches it remembers only the revision that it has reached. The store may therefore change
- * or be compacted between batches, and an abandoned scan needs no cleanup.
+ * A scan returns its events in batches. Between batches it remembers only the revision that it has reached. The store
+ * may therefore change or be compacted between batches, and an abandoned scan needs no cleanup.
  *
- * A batch consists of whole revisions, because a watcher must get all events of a revision together [E20]. A batch exceeds the requested
- * size only to finish a revision. revisionInSlices() reads a revision that is too large for one batch.
+ * A batch consists of whole revisions, because a watcher must get all events of a revision together [E20]. A batch
+ * exceeds the requested size only to finish a revision. revisionInSlices() reads a revision that is too large for one
+ * batch.
  */
 import { hasKeyInRange } from '../keyspace/cursor.js';
 import { RecordReader } from '../keyspace/record.js';
@@ -22,8 +23,8 @@ export interface HistoryScan {
   /** True if the scan has stopped before a revision that has more than `eventsPerRevisionMax` events. */
   readonly isAtOversized: boolean;
   /**
-   * Scans about `versionsMax` changes and returns the events within the key range, possibly none. Returns undefined when the scan is
-   * finished or its next revision has been compacted.
+   * Scans about `versionsMax` changes and returns the events within the key range, possibly none. Returns undefined
+   * when the scan is finished or its next revision has been compacted.
    */
   next(versionsMax: number): readonly StoreEvent[] | undefined;
 }
@@ -33,12 +34,16 @@ export interface HistoryScanOptions {
   readonly previous?: boolean;
   /** The scan stops before a revision with more events than this. Default: no limit. */
   readonly eventsPerRevisionMax?: number;
-  /** Filter that is called with the key of each change in the range. The scan returns no event for a key that the filter rejects. */
+  /**
+   * Filter that is called with the key of each change in the range. The scan returns no event for a key that the filter
+   * rejects.
+   */
   readonly isWanted?: (key: Key) => boolean;
 }
 
 /**
- * Scans the revisions from `fromRevision` (at least 1) to `toRevision`, inclusive. The scan never goes past the store's current revision.
+ * Scans the revisions from `fromRevision` (at least 1) to `toRevision`, inclusive. The scan never goes past the store's
+ * current revision.
  */
 export function historyScan(
   history: History,
@@ -141,7 +146,9 @@ class EventReader {
     this.#record = new RecordReader(history.keyspace.versions);
   }
 
-  /** Returns the event of the cursor's change, or undefined if the change is compacted, outside the range or unwanted. */
+  /**
+   * Returns the event of the cursor's change, or undefined if the change is compacted, outside the range or unwanted.
+   */
   eventAt(cursor: ChangeCursor): StoreEvent | undefined {
     const { keyspace, compactRevision } = this.#history;
     const { tree, versions } = keyspace;

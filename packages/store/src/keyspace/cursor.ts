@@ -1,4 +1,6 @@
-/** Iterates over the keys of a range in ascending order. If the tree changes, call seek() before using the cursor again. */
+/**
+ * Iterates over the keys of a range in ascending order. If the tree changes, call seek() before using the cursor again.
+ */
 
 import type { Key, KeyRange } from '../model/types.js';
 import { childIndex, materialize, Node } from './tree.js';
@@ -17,12 +19,15 @@ export class Cursor {
   #depth = 0;
   #leaf: Node;
   #index = 0;
-  /** Index of the leaf's first key after the range, or the leaf's size. Finding this index once per leaf saves a comparison per key. */
+  /**
+   * Index of the leaf's first key after the range, or the leaf's size. Finding this index once per leaf saves a
+   * comparison per key.
+   */
   #leafEnd = 0;
 
   /**
-   * Starts at the first key of the range. If `isLiveOnly` is true, the cursor skips subtrees that hold only deleted keys. It may still yield
-   * deleted keys from other subtrees.
+   * Starts at the first key of the range. If `isLiveOnly` is true, the cursor skips subtrees that hold only deleted
+   * keys. It may still yield deleted keys from other subtrees.
    */
   constructor(root: Node, versions: Versions, range: KeyRange, isLiveOnly = false) {
     this.#versions = versions;

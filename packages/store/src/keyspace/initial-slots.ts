@@ -1,6 +1,7 @@
 /**
- * The slots (one key per allowed call) that a rate limit had when its index was built (rate-limit-slots.ts). A limit may have a million, and the build
- * cannot pause. It therefore takes linear time, and creates no string or object for a slot.
+ * The slots (one key per allowed call) that a rate limit had when its index was built (rate-limit-slots.ts). A limit
+ * may have a million, and the build cannot pause. It therefore takes linear time, and creates no string or object for a
+ * slot.
  */
 import { countBelow } from '../model/search.js';
 import type { RecordReader } from './record.js';
@@ -18,7 +19,10 @@ export class InitialSlots {
   /** The revision and operation index of each slot's last write. */
   readonly #revisions: number[];
   readonly #orders: number[];
-  /** A tournament tree. Its second half has each slot's index, or REMOVED. Any other item `i` is the older of `2i` and `2i + 1`. */
+  /**
+   * A tournament tree. Its second half has each slot's index, or REMOVED. Any other item `i` is the older of `2i` and
+   * `2i + 1`.
+   */
   readonly #winners: number[];
 
   /** `heads` has the version of each slot in `numbers`. */
@@ -72,13 +76,18 @@ export class InitialSlots {
   }
 }
 
-/** Returns the number that follows the prefix in a version's key, or undefined if the key is not a rate limit's slot. */
+/**
+ * Returns the number that follows the prefix in a version's key, or undefined if the key is not a rate limit's slot.
+ */
 export function slotNumber(versions: Versions, head: Version, prefixBytes: number): number | undefined {
   const key = versions.keyHandle(head);
   return versions.keys.length(key) - prefixBytes > DIGITS_MAX ? undefined : versions.keys.numberFrom(key, prefixBytes);
 }
 
-/** Collects a rate limit's slots from keys in key order. Numbers with equally many digits then ascend, so no sort is needed. */
+/**
+ * Collects a rate limit's slots from keys in key order. Numbers with equally many digits then ascend, so no sort is
+ * needed.
+ */
 export class SlotCollector {
   readonly #record: RecordReader;
   readonly #prefixBytes: number;

@@ -18,7 +18,10 @@ interface MemoryTotals {
   readonly versions: Version[];
 }
 
-/** Throws an Error that names the first broken invariant. `removed` lists the tombstones that have left the tree but are not freed yet. */
+/**
+ * Throws an Error that names the first broken invariant. `removed` lists the tombstones that have left the tree but are
+ * not freed yet.
+ */
 export function checkKeyspace(
   keyspace: Keyspace,
   revision: number,
@@ -36,8 +39,8 @@ export function checkKeyspace(
   const keys: KeyHandle[] = removed.map((tombstone) => versions.keyHandle(tombstone));
   checkNode(keyspace.tree.root, versions, undefined, undefined, marked, (key, head) => {
     keys.push(versions.keyHandle(head));
-    // A lazily deleted key may still name a lease that has already ended. Treat the key as attached to that lease, so that checkLease()
-    // raises no false alarm.
+    // A lazily deleted key may still name a lease that has already ended. Treat the key as attached to that lease, so
+    // that checkLease() raises no false alarm.
     if (marked.length > 0 && !attached.has(key)) attached.set(key, leaseOf(head, record));
     checkChain(key, head, revision, compactRevision, totals);
     checkLease(key, head, attached, totals.record);
@@ -45,7 +48,8 @@ export function checkKeyspace(
   });
   assert(attached.size === 0, 'no lease holds a key that does not name it');
   keyspace.leases.check();
-  // Skip this check while lazy deletions are pending. Reading the change index would write their tombstones, which modifies the tree.
+  // Skip this check while lazy deletions are pending. Reading the change index would write their tombstones, which
+  // modifies the tree.
   if (marked.length === 0) checkChanges(keyspace, indexedRevision, changes);
   for (const tombstone of removed) checkChain(versions.key(tombstone), tombstone, revision, compactRevision, totals);
   assert(keyspace.pins.bytes >= 0 && keyspace.pins.bytes <= totals.historyBytes, 'only history is pinned');
@@ -60,8 +64,8 @@ export function checkKeyspace(
 }
 
 /**
- * Checks key order, leaf depth, node sizes and live key counts, and returns the subtree's height. Keys whose deletion is still pending
- * count as live, because the memory estimates and the leases still include those keys.
+ * Checks key order, leaf depth, node sizes and live key counts, and returns the subtree's height. Keys whose deletion
+ * is still pending count as live, because the memory estimates and the leases still include those keys.
  */
 function checkNode(
   node: Node,
@@ -131,8 +135,8 @@ function leaseOf(version: Version, record: RecordReader): LeaseId {
 }
 
 /**
- * Checks that `attached` maps the key to the lease stored in `head`, the key's newest version. Then removes the key from `attached`: once
- * the caller has checked all keys, any remaining entry is a key that a lease holds wrongly.
+ * Checks that `attached` maps the key to the lease stored in `head`, the key's newest version. Then removes the key
+ * from `attached`: once the caller has checked all keys, any remaining entry is a key that a lease holds wrongly.
  */
 function checkLease(key: Key, head: Version, attached: Map<Key, LeaseId>, record: RecordReader): void {
   record.read(head);

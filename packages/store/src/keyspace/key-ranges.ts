@@ -1,7 +1,7 @@
 /**
- * A set of key ranges with fast lookups: the ranges that a user's roles permit, or that a transaction deletes. The first lookup after a
- * change sorts and merges the ranges, so that lookups can use binary search. Speed matters because each put in a transaction is checked
- * against all ranges, and there may be thousands.
+ * A set of key ranges with fast lookups: the ranges that a user's roles permit, or that a transaction deletes. The
+ * first lookup after a change sorts and merges the ranges, so that lookups can use binary search. Speed matters because
+ * each put in a transaction is checked against all ranges, and there may be thousands.
  */
 
 import { countBelow } from '../model/search.js';
@@ -14,7 +14,9 @@ export interface Interval {
   readonly end: Key;
 }
 
-/** The end of a range without an upper bound. A key has one byte per character, so every key is less than this string. */
+/**
+ * The end of a range without an upper bound. A key has one byte per character, so every key is less than this string.
+ */
 const NO_END = '\u0100';
 
 /** Returns the interval of the keys that begin with `prefix`. */
@@ -110,7 +112,10 @@ export class KeyRanges {
     return range.key < end && (range.rangeEnd === undefined || (endOf(range) ?? NO_END) <= end);
   }
 
-  /** Returns the end of the last interval that starts at or before `key`, or '' if there is none. No other interval can contain the key. */
+  /**
+   * Returns the end of the last interval that starts at or before `key`, or '' if there is none. No other interval can
+   * contain the key.
+   */
   endAt(key: Key): Key {
     this.#merge();
     const intervals = this.#intervals;
@@ -125,10 +130,11 @@ export class KeyRanges {
 
   #merge(): void {
     if (this.#intervals.length === this.#mergedCount) return;
-    // Validating nested transactions alternates between adding and looking up, and a sort each time would take quadratic time.
-    if (this.#intervals.length < 2 * this.#mergedCount)
+    // Validating nested transactions alternates between adding and looking up, and a sort each time would take
+    // quadratic time.
+    if (this.#intervals.length < 2 * this.#mergedCount) {
       for (const added of this.#intervals.splice(this.#mergedCount)) this.#insert(added);
-    else this.#sort();
+    } else this.#sort();
     this.#mergedCount = this.#intervals.length;
   }
 

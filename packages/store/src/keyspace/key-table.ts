@@ -1,11 +1,13 @@
 /**
- * Stores each key once, outside the JavaScript heap. With a string per key, every full garbage collection would visit all keys, and writes
- * would slow down as the store grows.
+ * Stores each key once, outside the JavaScript heap. With a string per key, every full garbage collection would visit
+ * all keys, and writes would slow down as the store grows.
  *
- * Keys of the same length share pages, so a key takes exactly its own bytes. A KeyHandle names a page and a slot in that page. Readers get
- * copies of the bytes, so a freed slot can be reused. compaction.ts decides when a key is freed or moved.
+ * Keys of the same length share pages, so a key takes exactly its own bytes. A KeyHandle names a page and a slot in
+ * that page. Readers get copies of the bytes, so a freed slot can be reused. compaction.ts decides when a key is freed
+ * or moved.
  *
- * Keys longer than PACKED_BYTES_MAX stay strings, which all readers share. A copy for each reader could exhaust the heap.
+ * Keys longer than PACKED_BYTES_MAX stay strings, which all readers share. A copy for each reader could exhaust the
+ * heap.
  */
 
 import { Copier } from '../bytes/copier.js';
@@ -19,7 +21,9 @@ export const PACKED_BYTES_MAX = 128;
 
 const SLOT_BITS = 12;
 const SLOTS_MAX: number = 1 << SLOT_BITS;
-/** Slots in the first page for a key length. Each later page is as large as all existing pages for that length together. */
+/**
+ * Slots in the first page for a key length. Each later page is as large as all existing pages for that length together.
+ */
 const SLOTS_MIN = 16;
 /** Handles are limited to 31 bits, so that they fit into an Int32Array and V8 does not box them. */
 const PAGES_MAX: number = 1 << (31 - SLOT_BITS);
@@ -140,7 +144,10 @@ export class KeyTable {
     return this.#platform.latin1(bytes, start, start + keyBytes);
   }
 
-  /** Returns the rest of a key from `from` on, if that is a safe integer in decimal without leading zeros. Creates no string. */
+  /**
+   * Returns the rest of a key from `from` on, if that is a safe integer in decimal without leading zeros. Creates no
+   * string.
+   */
   numberFrom(handle: KeyHandle, from: number): number | undefined {
     const { keyBytes, bytes, strings } = this.#pageOf(handle);
     const text = keyBytes === STRING_PAGE ? (strings[slotOf(handle)] as Key) : undefined;
@@ -164,10 +171,11 @@ export class KeyTable {
   }
 
   /**
-   * Returns a negative number if the stored key is less than `key`, 0 if they are equal, and otherwise a positive number.
+   * Returns a negative number if the stored key is less than `key`, 0 if they are equal, and otherwise a positive
+   * number.
    *
-   * The comparison skips the first `equalBytes` bytes, which the caller knows to be equal. At least `Math.abs(result) - 1` leading bytes of
-   * unequal keys are equal.
+   * The comparison skips the first `equalBytes` bytes, which the caller knows to be equal. At least
+   * `Math.abs(result) - 1` leading bytes of unequal keys are equal.
    */
   compare(handle: KeyHandle, key: Key, equalBytes = 0): number {
     const { keyBytes, bytes, strings } = this.#pageOf(handle);
@@ -191,7 +199,10 @@ export class KeyTable {
     return this.#pages.reduce((sum, { bytes }) => sum + bytes.length, 0);
   }
 
-  /** Returns true if `handles` lists every key of the table exactly once, and the counts agree. Takes linear time; used by tests. */
+  /**
+   * Returns true if `handles` lists every key of the table exactly once, and the counts agree. Takes linear time; used
+   * by tests.
+   */
   holdsExactly(handles: readonly KeyHandle[]): boolean {
     const unseen = new Set<number>(handles);
     let stringBytes = 0;
@@ -215,8 +226,9 @@ export class KeyTable {
       group = new PageGroup();
       this.#groups.set(keyBytes, group);
     }
-    if (group.current.used === group.current.slots)
+    if (group.current.used === group.current.slots) {
       group.current = group.partialPages.pop() ?? this.#newPage(group, keyBytes);
+    }
     const page = group.current;
     // Without freed slots, the used slots are the first ones.
     const slot = page.freed.pop() ?? page.used;

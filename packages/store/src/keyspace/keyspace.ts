@@ -1,6 +1,6 @@
 /**
- * Owns the key tree, keys, versions, slabs, leases and change index, and keeps them and the memory estimates consistent. Callers are responsible
- * for validation and for assigning revisions.
+ * Owns the key tree, keys, versions, slabs, leases and change index, and keeps them and the memory estimates
+ * consistent. Callers are responsible for validation and for assigning revisions.
  */
 
 import { compareBytes } from '../bytes/bytes.js';
@@ -21,15 +21,18 @@ import { rank, Tree } from './tree.js';
 import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from './versions.js';
 
 /**
- * Estimated heap bytes per key. A key's slot in a leaf takes up to 20 bytes. The rest is room for a command that lists every key, such as a
- * deletion, or for the header of a long key's string.
+ * Estimated heap bytes per key. A key's slot in a leaf takes up to 20 bytes. The rest is room for a command that lists
+ * every key, such as a deletion, or for the header of a long key's string.
  */
 export const KEY_OVERHEAD_BYTES = 40;
-/** Size of one row of the version table, in bytes. Each version needs one row in addition to its record. Unused rows are not counted. */
+/**
+ * Size of one row of the version table, in bytes. Each version needs one row in addition to its record. Unused rows are
+ * not counted.
+ */
 export const VERSION_OVERHEAD_BYTES: number = ROW_BYTES;
 /**
- * Bytes per key to subtract from the memory estimate to get the size of a snapshot. This is the in-memory overhead of a key, less about
- * five bytes that a snapshot needs for the key's length and revision.
+ * Bytes per key to subtract from the memory estimate to get the size of a snapshot. This is the in-memory overhead of a
+ * key, less about five bytes that a snapshot needs for the key's length and revision.
  */
 const MEMORY_ONLY_BYTES_PER_KEY = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
 
@@ -45,8 +48,8 @@ export class Keyspace {
   /** Record reader shared by all callers. Each read overwrites the previous result. */
   readonly record: RecordReader;
   /**
-   * A second record reader, used only by createLazyTombstone() to write the tombstones of lazy deletions. createLazyTombstone() needs its
-   * own reader, because it can run while the shared reader is in use.
+   * A second record reader, used only by createLazyTombstone() to write the tombstones of lazy deletions.
+   * createLazyTombstone() needs its own reader, because it can run while the shared reader is in use.
    */
   readonly #lazyDeletionRecord: RecordReader;
   /** Estimated memory of keys, values and history, in bytes. */
@@ -54,8 +57,8 @@ export class Keyspace {
   /** The part of `bytes` for history: old versions and deleted keys. */
   historyBytes = 0;
   /**
-   * Total bytes that the tombstones of lazy deletions (see createLazyTombstone()) have added to the memory estimate. They are counted
-   * separately, because rolling back a transaction must not remove them from the estimate.
+   * Total bytes that the tombstones of lazy deletions (see createLazyTombstone()) have added to the memory estimate.
+   * They are counted separately, because rolling back a transaction must not remove them from the estimate.
    */
   lazyTombstoneBytes = 0;
   lazyHistoryBytes = 0;
@@ -97,8 +100,8 @@ export class Keyspace {
   }
 
   /**
-   * Writes the next version of `key`. `head` is the key's newest version, which the caller must get from tree.locate(key) immediately
-   * before this call.
+   * Writes the next version of `key`. `head` is the key's newest version, which the caller must get from
+   * tree.locate(key) immediately before this call.
    */
   put(key: Key, head: Version, value: Uint8Array, lease: LeaseId, revision: number, order: number): Version {
     const { record, versions } = this;
@@ -137,7 +140,9 @@ export class Keyspace {
     return next;
   }
 
-  /** Deletes `key` and returns the tombstone. `head` must be the live version that tree.locate(key) has just returned. */
+  /**
+   * Deletes `key` and returns the tombstone. `head` must be the live version that tree.locate(key) has just returned.
+   */
   delete(key: Key, head: Version, revision: number, order: number): Version {
     this.record.read(head);
     this.bytes += VERSION_OVERHEAD_BYTES;
@@ -152,11 +157,12 @@ export class Keyspace {
   }
 
   /**
-   * Ends each lease that was created for a key's TTL and lost its last key in this command (see `leases.detachedFrom`). Call this after
-   * every command, so that empty leases do not accumulate.
+   * Ends each lease that was created for a key's TTL and lost its last key in this command (see `leases.detachedFrom`).
+   * Call this after every command, so that empty leases do not accumulate.
    *
-   * Exception: a lease that a range deletion has emptied is not ended. Members detach the keys of a large range at different speeds, so
-   * they would disagree on when the lease ends. The leader ends such a lease with a command instead (Control.abandoned()).
+   * Exception: a lease that a range deletion has emptied is not ended. Members detach the keys of a large range at
+   * different speeds, so they would disagree on when the lease ends. The leader ends such a lease with a command
+   * instead (Control.abandoned()).
    */
   endEmptyLeases(): void {
     const { leases } = this;
@@ -169,8 +175,9 @@ export class Keyspace {
   }
 
   /**
-   * Whether the lease holds a live key other than `except`. A key that a lazy range deletion has deleted stays attached until it is looked
-   * up, so runs of such keys are skipped. The result does not depend on the progress of garbage collection.
+   * Whether the lease holds a live key other than `except`. A key that a lazy range deletion has deleted stays attached
+   * until it is looked up, so runs of such keys are skipped. The result does not depend on the progress of garbage
+   * collection.
    */
   holdsLiveKey(lease: LeaseId, except?: Key): boolean {
     for (const key of this.leases.attachedKeys(lease).except(this.#isDeleted)) {
@@ -185,7 +192,8 @@ export class Keyspace {
     rank(this.tree.root, this.versions, range.key) === rank(this.tree.root, this.versions, range.rangeEnd as Key);
 
   /**
-   * Creates the tombstone for a key that a lazy deletion has so far only marked as deleted. The caller inserts the tombstone into the tree.
+   * Creates the tombstone for a key that a lazy deletion has so far only marked as deleted. The caller inserts the
+   * tombstone into the tree.
    *
    * The memory estimates grow by the tombstone's size. Rolling back a later command does not undo that growth.
    */
@@ -214,7 +222,10 @@ export class Keyspace {
     this.versions.free(tombstone);
   }
 
-  /** Undoes the change that created `undone`, which must be its key's newest version. The caller must restore the memory estimates. */
+  /**
+   * Undoes the change that created `undone`, which must be its key's newest version. The caller must restore the memory
+   * estimates.
+   */
   undoChange(undone: Version): void {
     const head = this.versions.previous(undone);
     if (this.tree.locate(this.versions.key(undone)) !== undone) throw new Error('a change to be undone is not there');
@@ -250,7 +261,9 @@ export class Keyspace {
     this.pins.set(version, VERSION_OVERHEAD_BYTES + this.record.recordBytes + slotBytes + keyBytes, heapBytes);
   }
 
-  /** Frees a compacted version that no reader can reach. `withKey` is for the tombstone of a key that has left the tree. */
+  /**
+   * Frees a compacted version that no reader can reach. `withKey` is for the tombstone of a key that has left the tree.
+   */
   free(version: Version, withKey: boolean): void {
     let bytes = VERSION_OVERHEAD_BYTES + this.#releaseRecord(version);
     if (withKey) {
@@ -280,7 +293,8 @@ export class Keyspace {
   }
 
   /**
-   * Moves a version's record into another memory block (slab), and returns the record's length. Existing views of the old bytes stay valid.
+   * Moves a version's record into another memory block (slab), and returns the record's length. Existing views of the
+   * old bytes stay valid.
    */
   moveRecord(version: Version): number {
     this.record.read(version);
@@ -310,15 +324,17 @@ export class Keyspace {
   }
 
   /**
-   * Estimated bytes on the JavaScript heap. Values, versions and the bytes of short keys live outside the heap. The objects around their
-   * arrays take less than one byte per version.
+   * Estimated bytes on the JavaScript heap. Values, versions and the bytes of short keys live outside the heap. The
+   * objects around their arrays take less than one byte per version.
    */
   get heapBytes(): number {
     const keyBytes = this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes;
     return keyBytes + this.versions.count + this.slots.reservedBytes + this.changes.deletions * DELETION_HEAP_BYTES;
   }
 
-  /** Like streamBytes, but also leaves out the memory overhead of history, so the estimate may err in both directions. */
+  /**
+   * Like streamBytes, but also leaves out the memory overhead of history, so the estimate may err in both directions.
+   */
   get likelyStreamBytes(): number {
     const { liveCount } = this.tree;
     const deletedKeys = this.keys.count - liveCount;
@@ -333,13 +349,18 @@ export class Keyspace {
     return this.leases.bytesAt(SINCE.lightKeyLeases) + Math.max(0, bytes - this.pins.bytes);
   }
 
-  /** A long key is returned as the store's own string, so that a retained result does not keep the request's copy in memory too. */
+  /**
+   * A long key is returned as the store's own string, so that a retained result does not keep the request's copy in
+   * memory too.
+   */
   keyValue(key: Key, version: Version): KeyValue {
     return this.record.keyValue(key.length > PACKED_BYTES_MAX ? this.versions.key(version) : key, version, false);
   }
 }
 
-/** Returns how many bytes the history gains when a key is deleted. Counts the key, its last version and the tombstone. */
+/**
+ * Returns how many bytes the history gains when a key is deleted. Counts the key, its last version and the tombstone.
+ */
 function deletedBytes(keyBytes: number, recordBytes: number): number {
   return 2 * VERSION_OVERHEAD_BYTES + recordBytes + KEY_OVERHEAD_BYTES + keyBytes;
 }

@@ -1,8 +1,9 @@
 /**
  * Remembers at which index of its leaf a key was last found, so that the next search looks there first.
  *
- * Each step of a binary search in a leaf reads a version's row and then its key, and both reads usually miss the CPU's cache. A right
- * hint saves all steps but one. A wrong hint only moves the first step, so nothing needs to update the hints when the tree changes.
+ * Each step of a binary search in a leaf reads a version's row and then its key, and both reads usually miss the CPU's
+ * cache. A right hint saves all steps but one. A wrong hint only moves the first step, so nothing needs to update the
+ * hints when the tree changes.
  */
 import type { Key } from '../model/types.js';
 

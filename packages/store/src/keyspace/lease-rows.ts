@@ -1,11 +1,12 @@
 /**
  * Stores one row for each lease in typed arrays, in grant order, and finds a row by its lease id.
  *
- * Rows are appended to the last block of a list. Two neighbouring blocks are merged as soon as their rows fit into one, so the blocks stay
- * more than half full whichever leases remain. A merge gives rows new numbers: a Row is valid only until the next add() or remove().
+ * Rows are appended to the last block of a list. Two neighbouring blocks are merged as soon as their rows fit into one,
+ * so the blocks stay more than half full whichever leases remain. A merge gives rows new numbers: a Row is valid only
+ * until the next add() or remove().
  *
- * A frozen view shares the blocks' arrays. Ids are never overwritten, and a block copies its `times` and `extras` before the first change
- * that follows a freeze().
+ * A frozen view shares the blocks' arrays. Ids are never overwritten, and a block copies its `times` and `extras`
+ * before the first change that follows a freeze().
  */
 import { assert } from '@quorate/common/assert';
 import { HashIndex } from '../bytes/hash-index.js';
@@ -30,8 +31,8 @@ export const DEADLINE_POSITION_FIELD = 3;
 export const ABANDONED_POSITION_FIELD = 4;
 
 /**
- * Layout of a row's times. TTL is positive milliseconds for a lease created by a put with a TTL, negated seconds for a granted lease, and 0
- * in an unused slot.
+ * Layout of a row's times. TTL is positive milliseconds for a lease created by a put with a TTL, negated seconds for a
+ * granted lease, and 0 in an unused slot.
  */
 const ROW_TIMES = 2;
 const DEADLINE = 0;
@@ -126,7 +127,9 @@ export class LeaseRows<Extra extends RowExtra = RowExtra> {
   readonly #blocks: (Block<Extra> | undefined)[] = [undefined];
   readonly #freeBlockNumbers: number[] = [];
   #first: Block<Extra> | undefined;
-  /** The block that receives new rows. It is never merged, or a lease that comes and goes could cause a merge each time. */
+  /**
+   * The block that receives new rows. It is never merged, or a lease that comes and goes could cause a merge each time.
+   */
   #last: Block<Extra> | undefined;
   readonly #byId: HashIndex = new HashIndex();
   /** Whether a row has the id that is in ID_HALVES. */
@@ -218,8 +221,9 @@ export class LeaseRows<Extra extends RowExtra = RowExtra> {
   /** Yields the rows in grant order. The caller must not add or remove any meanwhile. */
   *[Symbol.iterator](): Generator<Row, void> {
     for (let block = this.#first; block !== undefined; block = block.next) {
-      for (let slot = 0; slot < block.used; slot++)
+      for (let slot = 0; slot < block.used; slot++) {
         if (ttlIn(block, slot) !== 0) yield (block.number << SLOT_BITS) | slot;
+      }
     }
   }
 

@@ -1,16 +1,18 @@
 /**
  * Stores leases and their attached keys, indexed by lease id and by deadline.
  *
- * A granted lease has its deadline in cluster time, and a key lease, which a put with a TTL creates, in key time (control.ts). Each kind
- * has a heap ordered by deadline. A renewal, the most frequent change, therefore takes O(log n), and finding expired leases needs no full
- * scan. Results are sorted, because a heap's internal order may differ between members.
+ * A granted lease has its deadline in cluster time, and a key lease, which a put with a TTL creates, in key time
+ * (control.ts). Each kind has a heap ordered by deadline. A renewal, the most frequent change, therefore takes O(log
+ * n), and finding expired leases needs no full scan. Results are sorted, because a heap's internal order may differ
+ * between members.
  *
- * Every lease has a row (lease-rows.ts). A key lease with at most one key is packed: it has nothing but its row, which holds the key's
- * handle. Any other lease also has a KeySet. The form follows from the lease's present keys alone, so a snapshot does not change it. The row
- * of a key lease with several keys holds the XOR of their handles, which is the handle of the last key when the others have left.
+ * Every lease has a row (lease-rows.ts). A key lease with at most one key is packed: it has nothing but its row, which
+ * holds the key's handle. Any other lease also has a KeySet. The form follows from the lease's present keys alone, so a
+ * snapshot does not change it. The row of a key lease with several keys holds the XOR of their handles, which is the
+ * handle of the last key when the others have left.
  *
- * Snapshots omit each lease's keys. The loader attaches the keys again, since their newest version names their lease. At run time,
- * keyspace.ts reports every change.
+ * Snapshots omit each lease's keys. The loader attaches the keys again, since their newest version names their lease.
+ * At run time, keyspace.ts reports every change.
  */
 import { assert } from '@quorate/common/assert';
 import { SINCE } from '../model/features.js';
@@ -40,20 +42,26 @@ export const LEASES_MAX = 1_000_000;
 export const LEASE_OVERHEAD_BYTES = 384;
 export const ATTACHMENT_OVERHEAD_BYTES = 24;
 /**
- * Maximum bytes of a packed lease (a row without a KeySet): 72 in a block that is half empty, 12 in its heap, 27 in the index of ids, and
- * the block's objects.
+ * Maximum bytes of a packed lease (a row without a KeySet): 72 in a block that is half empty, 12 in its heap, 27 in the
+ * index of ids, and the block's objects.
  */
 export const PACKED_LEASE_BYTES = 116;
 /** The part of PACKED_LEASE_BYTES that is on the heap. */
 export const PACKED_LEASE_HEAP_BYTES = 8;
 
-/** A listing may return one lease per this many bytes of the heap limit. Its objects then take about a quarter of the heap. */
+/**
+ * A listing may return one lease per this many bytes of the heap limit. Its objects then take about a quarter of the
+ * heap.
+ */
 const HEAP_BYTES_PER_LISTED_LEASE = 1000;
 
 /** No key has this handle. */
 const NO_KEY = 0;
 
-/** A read-only set of a lease's keys. It is outdated by the next change of the lease, including the lookup of a lazily deleted key. */
+/**
+ * A read-only set of a lease's keys. It is outdated by the next change of the lease, including the lookup of a lazily
+ * deleted key.
+ */
 type AttachedKeys = Omit<SortedKeys, 'add' | 'delete' | 'clear'>;
 
 const NO_KEYS: AttachedKeys = new SortedKeys();
@@ -62,7 +70,10 @@ const NO_KEYS: AttachedKeys = new SortedKeys();
 class KeySet {
   readonly keys: SortedKeys = new SortedKeys();
   readonly user: string | undefined;
-  /** Total length of the keys that are short. The key table keeps such keys outside the heap, so the set holds its own copy. */
+  /**
+   * Total length of the keys that are short. The key table keeps such keys outside the heap, so the set holds its own
+   * copy.
+   */
   copiedBytes = 0;
   /** Memory usage of the lease's idempotency markers (`once`). Set when a user's lease gets its first marker. */
   markers: MarkerUsageTracker | undefined;
@@ -78,7 +89,9 @@ export class LeaseTable {
   readonly #rows: LeaseRows<KeySet>;
   readonly #grantedDeadlines: RowHeap;
   readonly #keyTtlDeadlines: RowHeap;
-  /** Leases that were created for a key's TTL and have no key left. They all have priority 0, so each change takes O(1). */
+  /**
+   * Leases that were created for a key's TTL and have no key left. They all have priority 0, so each change takes O(1).
+   */
   readonly #abandoned: RowHeap;
   /** The lease count and marker memory of each user who has leases. All leases of a user share the string in `user`. */
   readonly #usageByUser: Map<string, { readonly user: string; leases: number; readonly markers: MarkerUsage }> =
@@ -90,15 +103,15 @@ export class LeaseTable {
   /** Total number of leases added to this table. Not replicated, so it differs between members. */
   grants = 0;
   /**
-   * Callback that detaches a key from its lease if a lazy range deletion (lazy-deletion.ts) has deleted the key. Undefined while no such
-   * deletion is pending.
+   * Callback that detaches a key from its lease if a lazy range deletion (lazy-deletion.ts) has deleted the key.
+   * Undefined while no such deletion is pending.
    */
   detachIfDeleted: ((key: Key) => void) | undefined;
   /** Number of lazy range deletions so far. Not replicated, so it differs between members. */
   lazyDeletions = 0;
   /**
-   * Leases from which the current command has detached a key. Lists only the leases that the store created itself, for puts with `ttlMs`.
-   * After the command, Keyspace.endEmptyLeases() ends each listed lease that is empty.
+   * Leases from which the current command has detached a key. Lists only the leases that the store created itself, for
+   * puts with `ttlMs`. After the command, Keyspace.endEmptyLeases() ends each listed lease that is empty.
    */
   readonly detachedFrom: LeaseId[] = [];
 
@@ -123,7 +136,10 @@ export class LeaseTable {
     return clusterVersion < SINCE.lightKeyLeases ? this.size : this.#grantedDeadlines.size;
   }
 
-  /** Returns the bytes charged to the quota. Earlier cluster versions charge more: their releases keep an object per lease. */
+  /**
+   * Returns the bytes charged to the quota. Earlier cluster versions charge more: their releases keep an object per
+   * lease.
+   */
   bytesAt(clusterVersion: number): number {
     return this.#quotaBytes(clusterVersion, PACKED_LEASE_BYTES);
   }
@@ -163,7 +179,10 @@ export class LeaseTable {
     return this.attachedKeys(lease);
   }
 
-  /** Like keysOf(), but does no work for the keys after the caller stops. Calls `onVisit` for each key, even a deleted one. */
+  /**
+   * Like keysOf(), but does no work for the keys after the caller stops. Calls `onVisit` for each key, even a deleted
+   * one.
+   */
   *visitKeys(
     lease: LeaseId,
     onVisit: (key: Key) => void,
@@ -200,7 +219,10 @@ export class LeaseTable {
     return first === undefined ? undefined : { key: first, rangeEnd: `${last}\0` };
   }
 
-  /** Yields the leases for a listing. A long listing omits the leases of key TTLs, because the quota reserves no heap for their objects. */
+  /**
+   * Yields the leases for a listing. A long listing omits the leases of key TTLs, because the quota reserves no heap
+   * for their objects.
+   */
   *listed(): Generator<LeaseInfo, void> {
     if (this.size > this.#listedMax) yield* this.findExpired(Infinity, -Infinity, Infinity);
     else for (const row of this.#rows) yield this.#rows.info(row);
@@ -227,10 +249,11 @@ export class LeaseTable {
   }
 
   /**
-   * Returns granted leases that have expired by `timeMs`, and leases of key TTLs that have expired by `keyTimeMs`, in no particular order.
+   * Returns granted leases that have expired by `timeMs`, and leases of key TTLs that have expired by `keyTimeMs`, in
+   * no particular order.
    *
-   * `max` limits the size of the result: each lease counts as one, plus one for each of its keys. A limited result has at least one lease,
-   * but not necessarily the leases that expired first.
+   * `max` limits the size of the result: each lease counts as one, plus one for each of its keys. A limited result has
+   * at least one lease, but not necessarily the leases that expired first.
    */
   findExpired(timeMs: number, keyTimeMs: number, max: number): LeaseInfo[] {
     const found: LeaseInfo[] = [];
@@ -246,7 +269,10 @@ export class LeaseTable {
     return found;
   }
 
-  /** Returns up to `max` leases that were created for a key's TTL and have no key. A lazy deletion adds to them as it detaches its keys. */
+  /**
+   * Returns up to `max` leases that were created for a key's TTL and have no key. A lazy deletion adds to them as it
+   * detaches its keys.
+   */
   abandoned(max: number): LeaseId[] {
     const found: LeaseId[] = [];
     if (max > 0) this.#abandoned.visitUpTo(0, (row) => found.push(this.#rows.id(row)) < max);
@@ -285,9 +311,9 @@ export class LeaseTable {
     const row = this.#rows.add(info);
     this.grants++;
     this.#heapOf(row).add(row, info.deadlineMs);
-    if (info.ttlMs === undefined)
+    if (info.ttlMs === undefined) {
       this.#addSet(row, info.user === undefined ? undefined : this.#adjustLeaseCount(info.user, 1));
-    else this.#abandoned.add(row, 0);
+    } else this.#abandoned.add(row, 0);
   }
 
   /** Replaces the TTL and deadline of an existing lease. */
@@ -336,7 +362,10 @@ export class LeaseTable {
     if (row !== NO_ROW) this.#detach(key, row);
   }
 
-  /** Moves `key` from one lease to another; either may be NO_LEASE, and both may be the same. `recordBytes` is the key's new size. */
+  /**
+   * Moves `key` from one lease to another; either may be NO_LEASE, and both may be the same. `recordBytes` is the key's
+   * new size.
+   */
   move(key: KeyHandle, from: LeaseId, to: LeaseId, recordBytes: number): void {
     const left = from === NO_LEASE ? NO_ROW : this.#rows.find(from);
     if (from === to) {

@@ -1,8 +1,10 @@
 /**
- * Counts the memory that each user's idempotency markers (`once`) take. A marker belongs to the user who asked for its lease.
+ * Counts the memory that each user's idempotency markers (`once`) take. A marker belongs to the user who asked for its
+ * lease.
  *
- * The count follows from the store's state, so every member has it, also after loading a snapshot. It may still include markers that a
- * range deletion has not detached yet. Members therefore differ, and the count must never affect a command's result.
+ * The count follows from the store's state, so every member has it, also after loading a snapshot. It may still include
+ * markers that a range deletion has not detached yet. Members therefore differ, and the count must never affect a
+ * command's result.
  */
 import type { Key } from '../model/types.js';
 
@@ -12,7 +14,10 @@ export const ONCE_MARKER_PREFIX = 'quorate/once/';
 const MARKER_BYTES = 128;
 /** The part of MARKER_BYTES that is on the heap. */
 const MARKER_HEAP_BYTES = 64;
-/** Longest record (a value and its header) that MARKER_BYTES covers. Most markers have such a record, and need no entry in a map. */
+/**
+ * Longest record (a value and its header) that MARKER_BYTES covers. Most markers have such a record, and need no entry
+ * in a map.
+ */
 const SMALL_RECORD_BYTES = 48;
 
 export interface MarkerUsage {
@@ -25,7 +30,10 @@ export function markerUsageOf(key: Key, recordBytes: number): MarkerUsage {
   return { bytes: MARKER_BYTES + key.length + largeBytes, heapBytes: MARKER_HEAP_BYTES + key.length };
 }
 
-/** Tracks the memory of one lease's idempotency markers. Each change also updates `total`, which all leases of the user share. */
+/**
+ * Tracks the memory of one lease's idempotency markers. Each change also updates `total`, which all leases of the user
+ * share.
+ */
 export class MarkerUsageTracker {
   readonly #userUsage: MarkerUsage;
   readonly #leaseUsage: MarkerUsage = { bytes: 0, heapBytes: 0 };

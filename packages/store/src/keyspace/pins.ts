@@ -1,4 +1,7 @@
-/** Counts the memory of pinned versions: compacted versions that the sweep has kept only because a reader can read them (readers.ts). */
+/**
+ * Counts the memory of pinned versions: compacted versions that the sweep has kept only because a reader can read them
+ * (readers.ts).
+ */
 import type { Version } from './versions.js';
 
 const PAGE_BITS = 12;
@@ -10,7 +13,10 @@ export class Pins {
   heapBytes = 0;
   /** Bytes of compacted entries that the change index retains for readers. Not part of `bytes`. */
   indexBytes = 0;
-  /** Two integers for each row of the table of versions: the row's part of `bytes` and of `heapBytes`. Grouped in pages, on demand. */
+  /**
+   * Two integers for each row of the table of versions: the row's part of `bytes` and of `heapBytes`. Grouped in pages,
+   * on demand.
+   */
   #pages: (Int32Array | undefined)[] = [];
 
   /** Sets the bytes that a version pins. Zero unpins the version. */

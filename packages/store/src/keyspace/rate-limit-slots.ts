@@ -1,11 +1,13 @@
 /**
  * Finds the slots of a rate limit without visiting them all.
  *
- * A slot records one allowed call in a sliding window. Its key consists of the limit's prefix and a number. The keys are the only state:
- * clients without this operation read and write the same keys, and snapshots contain nothing else. A SlotIndex is derived from the keys,
- * and gives the same results whether it was just built or has followed many writes. Members may therefore keep different indexes.
+ * A slot records one allowed call in a sliding window. Its key consists of the limit's prefix and a number. The keys
+ * are the only state: clients without this operation read and write the same keys, and snapshots contain nothing else.
+ * A SlotIndex is derived from the keys, and gives the same results whether it was just built or has followed many
+ * writes. Members may therefore keep different indexes.
  *
- * A limit with few keys gets a new index for each check. Any other limit keeps its index, so that a check takes O(log n).
+ * A limit with few keys gets a new index for each check. Any other limit keeps its index, so that a check takes O(log
+ * n).
  */
 import { Heap } from '@quorate/common/heap';
 import type { Key, KeyRange } from '../model/types.js';
@@ -21,24 +23,31 @@ export const LIMITS_PREFIX = 'quorate/limits/';
 const LIMITS_END = `${LIMITS_PREFIX.slice(0, -1)}0`;
 /** A rate limit with at most this many keys is scanned on each check instead of caching an index. */
 const VISITED_MAX = 8;
-/** Maximum number of keys that the leader visits to pre-check a rate limit before proposing the command. That work cannot pause. */
+/**
+ * Maximum number of keys that the leader visits to pre-check a rate limit before proposing the command. That work
+ * cannot pause.
+ */
 const PRECHECK_VISITS_MAX = 64;
 /** Maximum number of cached indexes. Beyond it all are dropped, and the next checks build those that they need. */
 const INDEXES_MAX = 131_072;
 /**
- * Maximum bytes, excluding slots, of the indexes that are cached only because other rate limits' keys crowd their range. Beyond it those
- * indexes are dropped. No stored key accounts for such an index in the quota, and even a rejected check builds one.
+ * Maximum bytes, excluding slots, of the indexes that are cached only because other rate limits' keys crowd their
+ * range. Beyond it those indexes are dropped. No stored key accounts for such an index in the quota, and even a
+ * rejected check builds one.
  */
 const CROWDED_BYTES_MAX = 4 * 1024 * 1024;
 /** An index is dropped once it remembers this many free slots for each taken one, beyond FREE_SLOTS_ALLOWANCE. */
 const FREE_PER_TAKEN_MAX = 4;
 const FREE_SLOTS_ALLOWANCE = 64;
-/** Cost of indexing one key, in equivalent bytes of log (write/cost.ts). Starting a build counts as VISITED_MAX keys. */
+/**
+ * Cost of indexing one key, in equivalent bytes of log (write/cost.ts). Starting a build counts as VISITED_MAX keys.
+ */
 export const INDEXING_WORK_BYTES = 16;
 /** Skipping this many deleted keys takes as long as visiting one live key. */
 const DELETED_PER_VISIT = 8;
 /**
- * Maximum number of indexes that invalidate() examines before it drops them all, because one transaction may call it thousands of times.
+ * Maximum number of indexes that invalidate() examines before it drops them all, because one transaction may call it
+ * thousands of times.
  */
 const INVALIDATION_SCANS_MAX = 2 * INDEXES_MAX;
 /** Estimated heap bytes of an index, and of each slot in it. */
@@ -46,12 +55,18 @@ const INDEX_BYTES = 896;
 export const SLOT_BYTES = 112;
 const INITIAL_SLOT_BYTES = 40;
 
-/** The keys that have a digit after the prefix. The range also contains the slots of limits with a longer name, such as `a/1` in `a`. */
+/**
+ * The keys that have a digit after the prefix. The range also contains the slots of limits with a longer name, such as
+ * `a/1` in `a`.
+ */
 export function slotRange(prefix: Key): KeyRange {
   return { key: `${prefix}0`, rangeEnd: `${prefix}:` };
 }
 
-/** Returns the number that follows the first `at` characters of a key, or undefined if the key is not a rate limit's slot. */
+/**
+ * Returns the number that follows the first `at` characters of a key, or undefined if the key is not a rate limit's
+ * slot.
+ */
 function slotOf(key: Key, at: number): number | undefined {
   if (key.length - at > DIGITS_MAX) return undefined;
   const digits = key.slice(at);
@@ -89,9 +104,14 @@ export class SlotIndex {
   readonly #free = new Heap<Slot>(isBefore);
   #nextUnused = 0;
   #writes = 0;
-  /** True if the limit's range has so many other keys that building the index is costly, however few slots are taken. */
+  /**
+   * True if the limit's range has so many other keys that building the index is costly, however few slots are taken.
+   */
   isCrowded = false;
-  /** Cache of whether this rate limit's name may have keys for other periods (limit-periods.ts). Reset when such a key changes. */
+  /**
+   * Cache of whether this rate limit's name may have keys for other periods (limit-periods.ts). Reset when such a key
+   * changes.
+   */
   hasPeriods: boolean | undefined;
   /** The period of the oldest slot, once limit-periods.ts has read it. Undefined after a change of that slot. */
   periodMs: number | undefined;
@@ -165,7 +185,10 @@ export class SlotIndexes {
   readonly #byPrefix = new Map<Key, SlotIndex>();
   /** Estimated heap bytes of the cached indexes. */
   bytes = 0;
-  /** The prefixes of the indexes with `isCrowded`, and their share of CROWDED_BYTES_MAX. Some of these indexes may already be dropped. */
+  /**
+   * The prefixes of the indexes with `isCrowded`, and their share of CROWDED_BYTES_MAX. Some of these indexes may
+   * already be dropped.
+   */
   #crowdedPrefixes: Key[] = [];
   #crowdedBytes = 0;
   #invalidationScans = 0;
@@ -184,7 +207,8 @@ export class SlotIndexes {
   }
 
   /**
-   * The heap bytes that the quota counts. Any key of a rate limit may get into an index, and the check that builds one cannot be refused.
+   * The heap bytes that the quota counts. Any key of a rate limit may get into an index, and the check that builds one
+   * cannot be refused.
    */
   get reservedBytes(): number {
     return Math.max(this.bytes, SLOT_BYTES * this.keyCount);
@@ -204,7 +228,10 @@ export class SlotIndexes {
     return this.#byPrefix.get(prefix) ?? this.#build(prefix, PRECHECK_VISITS_MAX);
   }
 
-  /** Returns the version of any taken slot. Without a cached index, gives up after PRECHECK_VISITS_MAX keys of nested limits. */
+  /**
+   * Returns the version of any taken slot. Without a cached index, gives up after PRECHECK_VISITS_MAX keys of nested
+   * limits.
+   */
   anySlot(prefix: Key): Version | undefined {
     const { tree, record } = this.#deps;
     const index = this.#byPrefix.get(prefix);
@@ -257,7 +284,10 @@ export class SlotIndexes {
     this.#byPrefix.delete(prefix);
   }
 
-  /** Call this for every change of a single key. An `undone` change drops the index, because a rollback restores an earlier write order. */
+  /**
+   * Call this for every change of a single key. An `undone` change drops the index, because a rollback restores an
+   * earlier write order.
+   */
   onKeyChanged(key: Key, change: 'written' | 'deleted' | 'undone'): void {
     if (!key.startsWith(LIMITS_PREFIX)) return;
     this.#keyCount = undefined;

@@ -1,10 +1,10 @@
 /**
- * The registry of readers: everything that reads the store over several turns of the main loop, such as a list, a snapshot, a hash or a
- * delayed watch.
+ * The registry of readers: everything that reads the store over several turns of the main loop, such as a list, a
+ * snapshot, a hash or a delayed watch.
  *
- * Each reader states the revisions that it can read. The sweep (compaction.ts) frees every compacted version that none of them can read,
- * and pins the others (pins.ts). Pinned versions do not count towards the quota. They have a limit of their own, and one rule enforces it:
- * while the readers hold too much, the costliest reader is aborted.
+ * Each reader states the revisions that it can read. The sweep (compaction.ts) frees every compacted version that none
+ * of them can read, and pins the others (pins.ts). Pinned versions do not count towards the quota. They have a limit of
+ * their own, and one rule enforces it: while the readers hold too much, the costliest reader is aborted.
  */
 
 import { countBelow } from '../model/search.js';
@@ -26,10 +26,13 @@ export interface Reader {
   from: number;
   /** Last revision that the reader can read; Infinity if the reader follows new revisions. */
   readonly to: number;
-  /** Callback for an abort, after which the reader must not be used. A reader without this callback is never aborted. */
+  /**
+   * Callback for an abort, after which the reader must not be used. A reader without this callback is never aborted.
+   */
   onAbort: (() => void) | undefined;
   /**
-   * Whether the store has tried to abort the reader to free memory. A reader that cannot be aborted should then finish as fast as it can.
+   * Whether the store has tried to abort the reader to free memory. A reader that cannot be aborted should then finish
+   * as fast as it can.
    */
   isOverLimit: boolean;
   /** Ends the reader. A second call does nothing. */
@@ -125,7 +128,8 @@ export class Readers {
       tos: Float64Array.from(this.#readers.keys(), ({ to }) => to).toSorted(),
     };
     const { froms, tos } = this.#bounds;
-    // Every reader that ends before `first` also begins before `last`, so the difference counts the readers that overlap.
+    // Every reader that ends before `first` also begins before `last`, so the difference counts the readers that
+    // overlap.
     const begun = countBelow(froms.length, (at) => (froms[at] as number) <= last);
     return begun > countBelow(tos.length, (at) => (tos[at] as number) < first);
   }
@@ -139,7 +143,9 @@ export class Readers {
     return false;
   }
 
-  /** Aborts readers, the costliest first, until the others are within the limits. Returns true if any reader has ended. */
+  /**
+   * Aborts readers, the costliest first, until the others are within the limits. Returns true if any reader has ended.
+   */
   enforceLimits(compactRevision: number): boolean {
     const { size } = this;
     if (size === 0) return false;
@@ -148,8 +154,8 @@ export class Readers {
     const costs = this.#costs(compactRevision);
     let pinnedBytes = costs.reduce((sum, cost) => sum + cost.pinnedBytes, 0);
     let treeBytes = costs.reduce((sum, cost) => sum + cost.treeBytes, 0);
-    // Use the lower of two estimates. `pins` is exact, but drops only at the next garbage collection pass. The sum of the readers' costs
-    // drops at once, but counts shared versions repeatedly.
+    // Use the lower of two estimates. `pins` is exact, but drops only at the next garbage collection pass. The sum of
+    // the readers' costs drops at once, but counts shared versions repeatedly.
     const isOver = (): boolean =>
       Math.min(pins.bytes + pins.indexBytes, pinnedBytes) + treeBytes > limits.bytes ||
       Math.min(pins.heapBytes, pinnedBytes) + treeBytes > limits.heapBytes;
@@ -164,7 +170,10 @@ export class Readers {
     return this.size < size;
   }
 
-  /** Aborts all readers. Call this when a snapshot replaces the store, because any reader would keep the whole old store in memory. */
+  /**
+   * Aborts all readers. Call this when a snapshot replaces the store, because any reader would keep the whole old store
+   * in memory.
+   */
   abortAll(): void {
     for (const reader of this.#readers.keys()) abort(reader);
   }

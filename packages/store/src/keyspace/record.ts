@@ -1,12 +1,13 @@
 /**
- * Encodes one version of a key as a record. Records are stored in large memory blocks (slabs.ts) and copied into snapshots. A record holds
- * all of the version's data except two fields that versions.ts keeps: the revision, and the link to the previous version.
+ * Encodes one version of a key as a record. Records are stored in large memory blocks (slabs.ts) and copied into
+ * snapshots. A record holds all of the version's data except two fields that versions.ts keeps: the revision, and the
+ * link to the previous version.
  *
  *     flags u8 | lease int64, if LEASE | order varint, if ORDER | modRevision - createRevision varint | version varint
  *              | length of the value varint | value
  *
- * `order` is the index of the operation in its transaction, and is omitted when it is 0. This index distinguishes versions within a
- * revision and determines the order of events.
+ * `order` is the index of the operation in its transaction, and is omitted when it is 0. This index distinguishes
+ * versions within a revision and determines the order of events.
  */
 
 import { view } from '@quorate/common/byte-reader';
@@ -33,7 +34,10 @@ export const RECORD_HEADER_BYTES_MAX: number = 1 + INT64_BYTES + 4 * VARINT_BYTE
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-/** Writes a record at `offset` and returns the offset after it. There must be room for RECORD_HEADER_BYTES_MAX and the value. */
+/**
+ * Writes a record at `offset` and returns the offset after it. There must be room for RECORD_HEADER_BYTES_MAX and the
+ * value.
+ */
 export function writeRecord(
   bytes: Uint8Array,
   offset: number,

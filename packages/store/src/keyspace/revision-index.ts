@@ -1,15 +1,17 @@
 /**
- * An ordered index of all changes since the last compaction. A lagging watcher finds its start revision here by binary search, instead of
- * scanning every key's versions.
+ * An ordered index of all changes since the last compaction. A lagging watcher finds its start revision here by binary
+ * search, instead of scanning every key's versions.
  *
- * Each entry holds a revision and a Version, which is an integer handle to a row in versions.ts. Entries are stored in chunks of typed
- * arrays. They are sorted as commands make changes: by modRevision, then by `order` (the operation's index in its transaction), then by key.
+ * Each entry holds a revision and a Version, which is an integer handle to a row in versions.ts. Entries are stored in
+ * chunks of typed arrays. They are sorted as commands make changes: by modRevision, then by `order` (the operation's
+ * index in its transaction), then by key.
  *
- * A lazy deletion (lazy-deletion.ts) takes one entry for all its keys. The entry holds the deletion's negated id in place of a Version, and
- * cursors ask the deletion for its tombstones.
+ * A lazy deletion (lazy-deletion.ts) takes one entry for all its keys. The entry holds the deletion's negated id in
+ * place of a Version, and cursors ask the deletion for its tombstones.
  *
- * Compaction at revision R removes the entries below R, so that they do not pin memory. The entries at R stay until the next compaction.
- * If a key changed several times in R, readers must see only its last change: use isCurrentAt() to skip the earlier ones.
+ * Compaction at revision R removes the entries below R, so that they do not pin memory. The entries at R stay until the
+ * next compaction. If a key changed several times in R, readers must see only its last change: use isCurrentAt() to
+ * skip the earlier ones.
  */
 
 import { countBelow } from '../model/search.js';
@@ -19,9 +21,14 @@ import type { Tree } from './tree.js';
 import { NO_VERSION, type Version, type Versions } from './versions.js';
 
 export const CHUNK_CHANGES = 1024;
-/** Estimated bytes per change. An entry takes 8 bytes, and building the index from a snapshot takes about twice as much. */
+/**
+ * Estimated bytes per change. An entry takes 8 bytes, and building the index from a snapshot takes about twice as much.
+ */
 export const CHANGE_BYTES = 16;
-/** Estimated heap bytes of a lazy deletion, including its marks on tree nodes, which stay until its tombstones are written. */
+/**
+ * Estimated heap bytes of a lazy deletion, including its marks on tree nodes, which stay until its tombstones are
+ * written.
+ */
 export const DELETION_HEAP_BYTES = 1_200;
 
 /** Maximum difference between a change's revision and the first revision in its chunk. */
@@ -44,8 +51,8 @@ export class Chunk {
    */
   readonly #ints: Int32Array;
   /**
-   * Number of changes in this chunk. A chunk built from a snapshot may exceed CHUNK_CHANGES, so that no revision is split across two
-   * chunks.
+   * Number of changes in this chunk. A chunk built from a snapshot may exceed CHUNK_CHANGES, so that no revision is
+   * split across two chunks.
    */
   length = 0;
 
@@ -167,10 +174,11 @@ export class RevisionIndex {
   }
 
   /**
-   * Returns a cursor over the changes from `revision` to `through`. The cursor survives a trim() only if `through` is a past revision.
+   * Returns a cursor over the changes from `revision` to `through`. The cursor survives a trim() only if `through` is a
+   * past revision.
    *
-   * `within` applies only to large range deletions, whose keys outside that range are skipped. The cursor returns all other changes
-   * unfiltered.
+   * `within` applies only to large range deletions, whose keys outside that range are skipped. The cursor returns all
+   * other changes unfiltered.
    */
   cursor(revision: number, within: KeyRange = EVERY_KEY, through: number = Number.POSITIVE_INFINITY): ChangeCursor {
     const { chunk, index } = this.#find(revision);
@@ -180,7 +188,8 @@ export class RevisionIndex {
   }
 
   #find(revision: number): { readonly chunk: number; readonly index: number } {
-    // Find the last chunk that starts before `revision`. The target is either in that chunk or at the start of the next.
+    // Find the last chunk that starts before `revision`. The target is either in that chunk or at the start of the
+    // next.
     const chunks = this.#chunks;
     const chunk = Math.max(0, countBelow(chunks.length, (at) => (chunks[at] as Chunk).firstRevision < revision) - 1);
     const found = chunks[chunk];
@@ -191,7 +200,10 @@ export class RevisionIndex {
   }
 }
 
-/** Whether a change is still visible after compaction. At the compacted revision, only the last change of each key stays visible. */
+/**
+ * Whether a change is still visible after compaction. At the compacted revision, only the last change of each key stays
+ * visible.
+ */
 export function isCurrentAt(
   tree: Tree,
   versions: Versions,

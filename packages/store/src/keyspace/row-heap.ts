@@ -1,7 +1,8 @@
 /**
  * A binary min-heap of lease rows. Each row keeps its position in a field, so any row can be removed in O(log n).
  *
- * The common Heap would need an object for each lease. These typed arrays stay outside the JavaScript heap and its garbage collection.
+ * The common Heap would need an object for each lease. These typed arrays stay outside the JavaScript heap and its
+ * garbage collection.
  */
 import { assert } from '@quorate/common/assert';
 import { PagedNumbers } from '../bytes/paged-numbers.js';

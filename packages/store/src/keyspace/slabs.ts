@@ -1,13 +1,14 @@
 /**
- * Allocates memory for records (record.ts). Records are packed one after another into slabs of up to 1 MiB, so the garbage collector sees
- * only a few hundred objects for a million values.
+ * Allocates memory for records (record.ts). Records are packed one after another into slabs of up to 1 MiB, so the
+ * garbage collector sees only a few hundred objects for a million values.
  *
- * Written bytes are never overwritten. Responses, events and frozen views may therefore point directly into a slab. The garbage collector
- * frees the slab once nothing points into it. Copy any data that you keep for long, because one reference keeps the whole slab in memory.
+ * Written bytes are never overwritten. Responses, events and frozen views may therefore point directly into a slab. The
+ * garbage collector frees the slab once nothing points into it. Copy any data that you keep for long, because one
+ * reference keeps the whole slab in memory.
  *
- * Each slab counts its live bytes: those that the current state or its history still needs. A slab without live bytes is dropped. A slab
- * that is at most half live is called sparse. A background pass (compaction.ts) moves records from sparse slabs into fresh ones, a few at a
- * time, so no command waits for a defragmentation.
+ * Each slab counts its live bytes: those that the current state or its history still needs. A slab without live bytes
+ * is dropped. A slab that is at most half live is called sparse. A background pass (compaction.ts) moves records from
+ * sparse slabs into fresh ones, a few at a time, so no command waits for a defragmentation.
  *
  * Total slab memory stays below twice the live bytes, plus a margin. The margin is 1/RECLAIM_SHARE of all slab memory.
  */
@@ -15,18 +16,21 @@ import type { Platform } from '../model/platform.js';
 
 export const SLAB_BYTES_DEFAULT: number = 1024 * 1024;
 /**
- * Size of the first slab, kept low so that a small store uses little memory. Each new slab is as large as all existing slabs together, up
- * to the full slab size.
+ * Size of the first slab, kept low so that a small store uses little memory. Each new slab is as large as all existing
+ * slabs together, up to the full slab size.
  */
 const FIRST_SLAB_BYTES = 64 * 1024;
 /**
- * Threshold for a dedicated slab, as a fraction of the slab size: one eighth. A larger record gets its own slab if it does not fit into the
- * current one. This limits the space wasted at the end of shared slabs.
+ * Threshold for a dedicated slab, as a fraction of the slab size: one eighth. A larger record gets its own slab if it
+ * does not fit into the current one. This limits the space wasted at the end of shared slabs.
  */
 const DEDICATED_SLAB_DIVISOR = 8;
 /** Defragmentation starts only when half-empty (sparse) slabs waste at least an eighth of all slab memory. */
 const RECLAIM_SHARE = 8;
-/** Minimum wasted memory at which defragmentation starts, in full-size slabs. The RECLAIM_SHARE threshold must be reached too. */
+/**
+ * Minimum wasted memory at which defragmentation starts, in full-size slabs. The RECLAIM_SHARE threshold must be
+ * reached too.
+ */
 const RECLAIM_SLABS_MIN = 2;
 
 export class Slab {
@@ -52,7 +56,10 @@ export const NO_SLAB: Slab = new Slab(new Uint8Array(0), 0);
 export class Slabs {
   readonly #platform: Platform;
   readonly slabBytes: number;
-  /** All slabs, indexed by number. Reusing a number is safe, because a slab is dropped only when no version refers to it. */
+  /**
+   * All slabs, indexed by number. Reusing a number is safe, because a slab is dropped only when no version refers to
+   * it.
+   */
   readonly byNumber: Slab[] = [NO_SLAB];
   readonly #freeSlabNumbers: number[] = [];
   #current: Slab = NO_SLAB;
@@ -72,8 +79,8 @@ export class Slabs {
   }
 
   /**
-   * Preallocates slabs for this many bytes of records, before a snapshot is loaded. V8 runs a full garbage collection after every 64 MB of
-   * new arrays. These collections are much cheaper before the key tree is on the heap.
+   * Preallocates slabs for this many bytes of records, before a snapshot is loaded. V8 runs a full garbage collection
+   * after every 64 MB of new arrays. These collections are much cheaper before the key tree is on the heap.
    *
    * Unused buffers cost only address space, because the OS commits memory on first write.
    */
@@ -88,7 +95,9 @@ export class Slabs {
     this.#spareBuffers.splice(Math.floor(keptBytes / this.slabBytes));
   }
 
-  /** Returns a slab with at least `bytesMax` free bytes, starting at offset `usedBytes`. Call commit() after writing. */
+  /**
+   * Returns a slab with at least `bytesMax` free bytes, starting at offset `usedBytes`. Call commit() after writing.
+   */
   reserve(bytesMax: number): Slab {
     const current = this.#current;
     if (current.usedBytes + bytesMax <= current.bytes.length) return current;
@@ -116,8 +125,8 @@ export class Slabs {
   }
 
   /**
-   * Returns true if half-empty (sparse) slabs waste enough memory to justify defragmentation, which visits all keys. Takes time linear in
-   * the number of slabs.
+   * Returns true if half-empty (sparse) slabs waste enough memory to justify defragmentation, which visits all keys.
+   * Takes time linear in the number of slabs.
    */
   worthEvacuating(): boolean {
     let deadBytes = 0;
@@ -128,8 +137,8 @@ export class Slabs {
   }
 
   /**
-   * Marks all half-empty (sparse) slabs for defragmentation. The next garbage collection pass over the keys moves the records out of those
-   * slabs.
+   * Marks all half-empty (sparse) slabs for defragmentation. The next garbage collection pass over the keys moves the
+   * records out of those slabs.
    */
   beginEvacuation(): void {
     for (const slab of this.byNumber) slab.evacuating = this.#isSparse(slab);
@@ -154,8 +163,8 @@ export class Slabs {
   }
 
   /**
-   * Releases as much preallocated memory as a slab of another size has taken. Otherwise a store of large values would need twice its
-   * address space, which `ulimit` may not allow.
+   * Releases as much preallocated memory as a slab of another size has taken. Otherwise a store of large values would
+   * need twice its address space, which `ulimit` may not allow.
    */
   #shrinkPreallocation(bytes: number): void {
     this.#unmatchedBytes += bytes;

@@ -1,8 +1,8 @@
 /**
  * The keys of one lease: a set that stays sorted, so that ending a large lease needs no sort (lazy-deletion.ts).
  *
- * The set is split into short sorted arrays (blocks), so an insertion moves only a few keys. A Tree would also work, but most leases have
- * just one key, and a Tree needs several times as much memory to hold a single key.
+ * The set is split into short sorted arrays (blocks), so an insertion moves only a few keys. A Tree would also work,
+ * but most leases have just one key, and a Tree needs several times as much memory to hold a single key.
  */
 
 import type { Key, KeyRange } from '../model/types.js';
@@ -57,7 +57,8 @@ export class SortedKeys {
     if (block === undefined) return false;
     const index = lowerBound(block, key);
     if (block[index] !== key) return false;
-    // Copy the block without the key. splice() would remove the key in place, but would not release the array's unused memory.
+    // Copy the block without the key. splice() would remove the key in place, but would not release the array's unused
+    // memory.
     if (block.length === 1) this.#blocks.splice(at, 1);
     else this.#blocks[at] = block.toSpliced(index, 1);
     this.size--;
@@ -78,12 +79,17 @@ export class SortedKeys {
     return keys;
   }
 
-  /** Yields the keys in ascending order. Deleting keys during iteration is safe, but a deleted key may still be yielded. */
+  /**
+   * Yields the keys in ascending order. Deleting keys during iteration is safe, but a deleted key may still be yielded.
+   */
   *[Symbol.iterator](): Generator<Key, void> {
     for (const block of this.#blocks.slice()) yield* block;
   }
 
-  /** Yields the keys, except for runs whose range `isSkipped` accepts. Runs are bisected, so a few ranges take few calls. */
+  /**
+   * Yields the keys, except for runs whose range `isSkipped` accepts. Runs are bisected, so a few ranges take few
+   * calls.
+   */
   except(isSkipped: (range: KeyRange) => boolean): Generator<Key, void> {
     const blocks = this.#blocks.slice();
     function* visit(from: number, end: number): Generator<Key, void> {

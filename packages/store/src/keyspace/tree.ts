@@ -1,8 +1,9 @@
 /**
  * The ordered map from keys to their newest versions: a B+tree that can be frozen in O(1).
  *
- * Each node is tagged with the generation in which it was created. freeze() returns the root and starts a new generation. A write copies
- * the older nodes on its path (copy-on-write) and modifies current nodes in place, so nothing is copied unless the tree is frozen.
+ * Each node is tagged with the generation in which it was created. freeze() returns the root and starts a new
+ * generation. A write copies the older nodes on its path (copy-on-write) and modifies current nodes in place, so
+ * nothing is copied unless the tree is frozen.
  *
  *                     [ m ]                 inner: children[i] has the keys in [separators[i-1], separators[i])
  *                    /     \
@@ -10,30 +11,37 @@
  *           /   |    \      /    \                so that counting a range is O(log n)
  *        abc   dfg   hkl  mnp    qrs        leaves: each key's newest version, which may be a tombstone. A version knows its key.
  *
- * To modify the tree, call locate(), which saves the path, and then replace(), insert() or remove(). A node with more than NODE_ITEMS_MAX
- * items is split. A node with fewer than NODE_ITEMS_MIN is merged with a neighbour if both fit into one node.
+ * To modify the tree, call locate(), which saves the path, and then replace(), insert() or remove(). A node with more
+ * than NODE_ITEMS_MAX items is split. A node with fewer than NODE_ITEMS_MIN is merged with a neighbour if both fit into
+ * one node.
  */
 import type { Key } from '../model/types.js';
 import { PACKED_BYTES_MAX } from './key-table.js';
 import { isTombstone, NO_VERSION, type Version, type Versions } from './versions.js';
 
 /**
- * Maximum number of items (keys or children) in a node. Larger nodes would slow down the first write after freeze(), which copies one node
- * per level.
+ * Maximum number of items (keys or children) in a node. Larger nodes would slow down the first write after freeze(),
+ * which copies one node per level.
  */
 export const NODE_ITEMS_MAX = 64;
 export const NODE_ITEMS_MIN = 16;
 /**
- * Items per node when a tree is loaded from a snapshot. Nodes are left partly empty, because otherwise the first insert into each leaf
- * would split that leaf.
+ * Items per node when a tree is loaded from a snapshot. Nodes are left partly empty, because otherwise the first insert
+ * into each leaf would split that leaf.
  */
 const NODE_ITEMS_LOADED = 56;
 
 /** A deletion that is recorded for a whole subtree (lazy-deletion.ts). */
 export interface DeletionMark {
-  /** Pushes the deletion down one level. In a leaf, it writes the tombstones. In an inner node, it records the deletion on the children. */
+  /**
+   * Pushes the deletion down one level. In a leaf, it writes the tombstones. In an inner node, it records the deletion
+   * on the children.
+   */
   apply(): void;
-  /** The node as it was before this deletion was recorded on it. That earlier node may have a pending deletion of its own. */
+  /**
+   * The node as it was before this deletion was recorded on it. That earlier node may have a pending deletion of its
+   * own.
+   */
   readonly source: Node;
 }
 
@@ -50,7 +58,10 @@ export class Node {
   children: Node[] | undefined;
   /** The newest version of each key in a leaf. Empty in an inner node. */
   versions: Version[];
-  /** A deletion that has not been applied to this subtree yet. If this field is set, call materialize() on the node before reading it. */
+  /**
+   * A deletion that has not been applied to this subtree yet. If this field is set, call materialize() on the node
+   * before reading it.
+   */
   deletionMark: DeletionMark | undefined;
 
   constructor(
@@ -187,7 +198,8 @@ export class Tree {
   #root: Node;
   /** Number of leaves that writes have copied because a frozen view may share them. */
   copiedLeaves = 0;
-  // The path that the last locate() took: each inner node with the chosen child's index, then the leaf with the key's index.
+  // The path that the last locate() took: each inner node with the chosen child's index, then the leaf with the key's
+  // index.
   readonly #pathNodes: Node[] = [];
   readonly #pathIndexes: number[] = [];
   #depth = 0;
@@ -221,8 +233,8 @@ export class Tree {
   }
 
   /**
-   * Replaces the root with the result of `change`. The callback receives the current copy-on-write generation. New nodes must belong to
-   * that generation.
+   * Replaces the root with the result of `change`. The callback receives the current copy-on-write generation. New
+   * nodes must belong to that generation.
    */
   edit(change: (root: Node, generation: number) => Node): void {
     this.#root = change(materialize(this.#root), this.#generation);
@@ -233,7 +245,10 @@ export class Tree {
     return newestVersion(this.#root, this.#versions, key);
   }
 
-  /** Like find(), but also saves the key's position in the tree for one following call of replace(), insert() or remove(). */
+  /**
+   * Like find(), but also saves the key's position in the tree for one following call of replace(), insert() or
+   * remove().
+   */
   locate(key: Key): Version {
     let node = materialize(this.#root);
     let depth = 0;
@@ -247,7 +262,8 @@ export class Tree {
       children = node.children;
     }
     this.#depth = depth;
-    // Ascending keys, as in an import or a queue, follow the last located key at the end of its leaf. One comparison finds their position.
+    // Ascending keys, as in an import or a queue, follow the last located key at the end of its leaf. One comparison
+    // finds their position.
     const isAtEnd = node === this.#leaf && this.#index === node.versions.length - 1;
     this.#leaf = node;
     const index = isAtEnd
@@ -266,7 +282,10 @@ export class Tree {
     this.#addLive((isTombstone(version) ? 0 : 1) - (isTombstone(before) ? 0 : 1));
   }
 
-  /** Inserts a version at the position that locate() saved. That call must have searched for the version's key without finding it. */
+  /**
+   * Inserts a version at the position that locate() saved. That call must have searched for the version's key without
+   * finding it.
+   */
   insert(version: Version): void {
     this.#makePathWritable();
     insertAt(this.#leaf.versions, this.#index, version);
@@ -281,8 +300,8 @@ export class Tree {
     if (before === undefined) throw new Error('there is no located key to remove');
     this.#addLive(isTombstone(before) ? 0 : -1);
     removeAt(this.#leaf.versions, this.#index);
-    // Copy the array now and then, because V8 does not shrink an array when items are removed. Without the copies, a tree that has lost
-    // many keys would take twice its estimated memory.
+    // Copy the array now and then, because V8 does not shrink an array when items are removed. Without the copies, a
+    // tree that has lost many keys would take twice its estimated memory.
     if (this.#leaf.versions.length % NODE_ITEMS_MIN === 0) this.#leaf.versions = this.#leaf.versions.slice();
     const separator = this.#index === 0 ? this.#separatorBefore() : '';
     this.#shrink();
@@ -299,8 +318,9 @@ export class Tree {
   }
 
   /**
-   * Replaces a separator, if it is still there, by the first key after it. A long separator is thus always the string of a stored key, and
-   * takes no memory that the quota does not count. Its node is on the path of the removal, and so is writable.
+   * Replaces a separator, if it is still there, by the first key after it. A long separator is thus always the string
+   * of a stored key, and takes no memory that the quota does not count. Its node is on the path of the removal, and so
+   * is writable.
    */
   #replaceSeparator(separator: Key): void {
     for (let node = materialize(this.#root); node.children !== undefined; ) {
@@ -320,8 +340,8 @@ export class Tree {
   }
 
   /**
-   * Makes the path that locate() saved writable, by copying each node that a frozen view may share. If a node is already writable, so are
-   * its ancestors.
+   * Makes the path that locate() saved writable, by copying each node that a frozen view may share. If a node is
+   * already writable, so are its ancestors.
    */
   #makePathWritable(): void {
     const generation = this.#generation;
@@ -358,7 +378,8 @@ export class Tree {
   }
 
   #split(): void {
-    // If keys are being inserted in ascending order, split at the end of the node. A split in the middle would leave every node half full.
+    // If keys are being inserted in ascending order, split at the end of the node. A split in the middle would leave
+    // every node half full.
     const ascending = this.#index === NODE_ITEMS_MAX && this.#isRightEdge();
     const leaf = this.#leaf;
     const at = ascending ? NODE_ITEMS_MAX : NODE_ITEMS_MAX >> 1;
@@ -409,7 +430,8 @@ export class Tree {
   }
 
   /**
-   * Merges children `index` and `index + 1` of `parent` into a new node if they fit. The originals may be frozen, so they are not modified.
+   * Merges children `index` and `index + 1` of `parent` into a new node if they fit. The originals may be frozen, so
+   * they are not modified.
    */
   #merge(parent: Node, index: number): void {
     const children = parent.children as Node[];
@@ -428,7 +450,9 @@ export class Tree {
   }
 }
 
-/** Builds a tree from versions in ascending order of keys: the leaves from left to right, then the levels above them. */
+/**
+ * Builds a tree from versions in ascending order of keys: the leaves from left to right, then the levels above them.
+ */
 export class TreeBuilder {
   readonly #versions: Versions;
   readonly #leaves: Node[] = [];

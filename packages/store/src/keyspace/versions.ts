@@ -1,17 +1,18 @@
 /**
- * Stores every version of every key in a table of typed arrays. A million versions take only 245 arrays (pages), and V8's garbage collector
- * neither scans nor copies their contents.
+ * Stores every version of every key in a table of typed arrays. A million versions take only 245 arrays (pages), and
+ * V8's garbage collector neither scans nor copies their contents.
  *
  * A Version is a handle: a small integer that names a row of the table. Rows are grouped in pages.
  *
  *     handle    number of the page | row in the page, 12 bits | 1 if it is a tombstone
  *     row       modRevision | key (key-table.ts) | number of the record's slab | offset of the record there | previous, each an i32
  *
- * A key's versions are linked through `previous`, newest first. A read at revision r uses the first version at or below r. A version's
- * other fields are in its record (record.ts). A delete leaves a tombstone, which has no record and stores its `order` in the offset field.
+ * A key's versions are linked through `previous`, newest first. A read at revision r uses the first version at or below
+ * r. A version's other fields are in its record (record.ts). A delete leaves a tombstone, which has no record and
+ * stores its `order` in the offset field.
  *
- * The store frees obsolete versions in a background pass called the sweep (compaction.ts). Only the sweep modifies a version, in three
- * ways:
+ * The store frees obsolete versions in a background pass called the sweep (compaction.ts). Only the sweep modifies a
+ * version, in three ways:
  *
  * - It moves the version's record to another slab.
  * - It moves the version's key to another page of the key table.
@@ -19,13 +20,14 @@
  *
  * **Freeing rows.** A freed row is reused, so a stale handle would refer to another version. Two callers free rows:
  *
- * - Keyspace.undoChange() undoes a transaction and frees the versions that the transaction created. No other code can hold their handles.
- *   No sweep runs during a command, and the postponed reads of an undone transaction are dropped. Responses and events contain bytes
- *   rather than handles.
+ * - Keyspace.undoChange() undoes a transaction and frees the versions that the transaction created. No other code can
+ *   hold their handles. No sweep runs during a command, and the postponed reads of an undone transaction are dropped.
+ *   Responses and events contain bytes rather than handles.
  * - The sweep frees versions that no reader can reach.
  *
- * Code may keep a handle beyond one call only if the row cannot be freed meanwhile. That is true of the versions that a registered reader
- * can read (readers.ts), of those in the change index, and of the version at which a sweep has paused.
+ * Code may keep a handle beyond one call only if the row cannot be freed meanwhile. That is true of the versions that a
+ * registered reader can read (readers.ts), of those in the change index, and of the version at which a sweep has
+ * paused.
  */
 import { assert } from '@quorate/common/assert';
 import type { Key } from '../model/types.js';
@@ -46,7 +48,10 @@ const PAGE_SHIFT: number = ROW_BITS + 1;
 /** Handles are limited to 31 bits, so that they fit into an Int32Array and V8 does not box them. */
 const PAGES_MAX: number = 1 << (31 - PAGE_SHIFT);
 
-/** Number of integers per row. A version's fields are stored together rather than in parallel arrays, because most reads need several. */
+/**
+ * Number of integers per row. A version's fields are stored together rather than in parallel arrays, because most reads
+ * need several.
+ */
 const ROW_INTS = 5;
 export const ROW_BYTES: number = ROW_INTS * Int32Array.BYTES_PER_ELEMENT;
 /** Field offsets within a row. In a free row, modRevision is 0 and `previous` links to the next free row. */
@@ -55,7 +60,10 @@ const KEY = 1;
 const SLAB = 2;
 const OFFSET = 3;
 const PREVIOUS = 4;
-/** Revisions from this one on overflow a row. The row holds their low 31 bits and the sign bit, and Page.revisionHighBits the rest. */
+/**
+ * Revisions from this one on overflow a row. The row holds their low 31 bits and the sign bit, and
+ * Page.revisionHighBits the rest.
+ */
 const LARGE_REVISION = 2 ** 31;
 const NO_ROW = -1;
 
@@ -99,11 +107,17 @@ const NO_PAGE: Page = new Page(0, 0);
 export class Versions {
   readonly #slabs: Slabs;
   readonly keys: KeyTable;
-  /** Pages, indexed by page number. #ints lists the pages' typed arrays in the same order, so that a read need not load the Page object. */
+  /**
+   * Pages, indexed by page number. #ints lists the pages' typed arrays in the same order, so that a read need not load
+   * the Page object.
+   */
   readonly #pages: Page[] = [NO_PAGE];
   readonly #ints: Int32Array[] = [NO_PAGE.ints];
   readonly #freePageNumbers: number[] = [];
-  /** The page from which new versions are allocated. This page is never freed, even if rolling back a put leaves it empty. */
+  /**
+   * The page from which new versions are allocated. This page is never freed, even if rolling back a put leaves it
+   * empty.
+   */
   #current: Page = NO_PAGE;
   /** Partly filled pages, excluding the current page. */
   readonly #partialPages: Page[] = [];
@@ -139,14 +153,15 @@ export class Versions {
   }
 
   /**
-   * Searches versions that are sorted by key. Returns the index of the version with `key`. If there is none, returns the bitwise
-   * complement of the index at which the key belongs. The search begins at the index `guess`, if `sorted` has that index.
+   * Searches versions that are sorted by key. Returns the index of the version with `key`. If there is none, returns
+   * the bitwise complement of the index at which the key belongs. The search begins at the index `guess`, if `sorted`
+   * has that index.
    */
   search(sorted: readonly Version[], key: Key, guess = -1): number {
     let low = 0;
     let high = sorted.length;
-    // Neighbouring keys tend to share a long prefix. Every key between the two bounds begins with the bytes that both bounds share with
-    // `key`, so the comparisons skip those bytes.
+    // Neighbouring keys tend to share a long prefix. Every key between the two bounds begins with the bytes that both
+    // bounds share with `key`, so the comparisons skip those bytes.
     let lowBytes = 0;
     let highBytes = 0;
     for (let middle = guess >= 0 && guess < high ? guess : high >>> 1; low < high; middle = (low + high) >>> 1) {
@@ -185,8 +200,8 @@ export class Versions {
   }
 
   /**
-   * Returns the offset of the version's record in its slab. A tombstone has no record; for a tombstone, returns `order`, the index of the
-   * delete operation in its transaction.
+   * Returns the offset of the version's record in its slab. A tombstone has no record; for a tombstone, returns
+   * `order`, the index of the delete operation in its transaction.
    */
   offset(version: Version): number {
     return this.#intsOf(version)[rowOffsetOf(version) + OFFSET] as number;
@@ -226,7 +241,10 @@ export class Versions {
     return (this.#write(key, modRevision, 0, order, previous) | 1) as Version;
   }
 
-  /** Frees the version's row. Call this only when no reader can hold the version: see "Freeing rows" at the top of this file. */
+  /**
+   * Frees the version's row. Call this only when no reader can hold the version: see "Freeing rows" at the top of this
+   * file.
+   */
   free(version: Version): void {
     if (!this.#isUsed(version)) throw new Error('a version was freed that is not there');
     const page = this.#pages[version >>> PAGE_SHIFT] as Page;
@@ -253,10 +271,11 @@ export class Versions {
   }
 
   /**
-   * Returns the next older version that survives a compaction at `compactRevision`, or NO_VERSION. A compaction hides every version that
-   * was replaced at or before that revision.
+   * Returns the next older version that survives a compaction at `compactRevision`, or NO_VERSION. A compaction hides
+   * every version that was replaced at or before that revision.
    *
-   * Hidden versions are freed only later. All code that reads history uses this method, so that no result depends on when they are freed.
+   * Hidden versions are freed only later. All code that reads history uses this method, so that no result depends on
+   * when they are freed.
    */
   visibleBelow(version: Version, compactRevision: number): Version {
     return this.modRevision(version) <= compactRevision
@@ -265,8 +284,9 @@ export class Versions {
   }
 
   /**
-   * Returns NO_VERSION if `version` is a tombstone older than `compactRevision`; otherwise returns `version`. A tombstone at exactly that
-   * revision stays visible, because a watch that starts there must see the delete (as in etcd 3.6 and later) [B76].
+   * Returns NO_VERSION if `version` is a tombstone older than `compactRevision`; otherwise returns `version`. A
+   * tombstone at exactly that revision stays visible, because a watch that starts there must see the delete (as in etcd
+   * 3.6 and later) [B76].
    */
   visible(version: Version, compactRevision: number): Version {
     return isTombstone(version) && this.modRevision(version) < compactRevision ? NO_VERSION : version;
@@ -277,7 +297,9 @@ export class Versions {
     return (this.#pages.length - 1 - this.#freePageNumbers.length) * PAGE_ROWS * ROW_BYTES;
   }
 
-  /** Throws unless `versions` lists every row in use exactly once, and no other row. Takes linear time; used by tests. */
+  /**
+   * Throws unless `versions` lists every row in use exactly once, and no other row. Takes linear time; used by tests.
+   */
   check(versions: Iterable<Version>): void {
     const rows = new Set<number>();
     for (const version of versions) {

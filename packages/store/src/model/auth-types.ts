@@ -17,7 +17,10 @@ export interface User {
   readonly name: string;
   /** Password hash as text. If it is empty, the user cannot log in with a password. */
   readonly passwordHash: string;
-  /** Auth revision at which the password was last set. Tokens include this revision, so changing the password invalidates them. */
+  /**
+   * Auth revision at which the password was last set. Tokens include this revision, so changing the password
+   * invalidates them.
+   */
   readonly passwordRevision: number;
   /** Names of the user's roles, sorted. */
   readonly roles: readonly string[];
@@ -60,7 +63,10 @@ export interface NamedAuthor {
   readonly revision: number;
 }
 
-/** The author of commands that a member issues itself, and of in-process calls. This author has all permissions and no user name. */
+/**
+ * The author of commands that a member issues itself, and of in-process calls. This author has all permissions and no
+ * user name.
+ */
 export const SYSTEM = 'system';
 
 export type Author = NamedAuthor | typeof SYSTEM;
@@ -95,7 +101,10 @@ export type AuthOperation = { readonly kind: 'auth' } & AuthChange;
 export type AuthErrorCode =
   | 'user-empty'
   | 'role-empty'
-  /** A permission's key range is empty, or the change would remove the root user or its root role while authentication is enabled. */
+  /**
+   * A permission's key range is empty, or the change would remove the root user or its root role while authentication
+   * is enabled.
+   */
   | 'auth-invalid'
   /** Users or roles have changed since the caller was authenticated. */
   | 'auth-old'

@@ -1,8 +1,9 @@
 /**
  * The first cluster version of each feature. Code asks by name, as in `clusterVersion >= SINCE.sessions`.
  *
- * The same numbers are the versions of the protocol between members, and the first byte of a log entry that uses the feature. They are
- * stored and sent, so a released row never changes. transport/src/wire/versions.ts in @quorate/replica says how to add a version.
+ * The same numbers are the versions of the protocol between members, and the first byte of a log entry that uses the
+ * feature. They are stored and sent, so a released row never changes. transport/src/wire/versions.ts
+ * in @quorate/replica says how to add a version.
  */
 export const SINCE = {
   /** The operation `raise-revision`. */
@@ -21,7 +22,10 @@ export const SINCE = {
   leaseUsers: 4,
   /** Early expiry of a key TTL's lease that has lost all its keys. */
   abandonedLeases: 4,
-  /** The internal keys of rate limits, schedules and `once` inherit permissions from the user's keys (auth/recipe-keys.ts). */
+  /**
+   * The internal keys of rate limits, schedules and `once` inherit permissions from the user's keys
+   * (auth/recipe-keys.ts).
+   */
   recipePermissions: 4,
   /** The caller in a request to change the membership. */
   membershipCallers: 4,

@@ -6,8 +6,8 @@ export interface StoreOptions {
   /** Size of each slab (a memory block for values), in bytes; default 1 MiB. It affects only memory layout. */
   readonly slabBytes?: number;
   /**
-   * Maximum number of operations in a transaction [E10]; default TXN_OPERATIONS_MAX. Only tests may set this option, because all members
-   * need the same limit.
+   * Maximum number of operations in a transaction [E10]; default TXN_OPERATIONS_MAX. Only tests may set this option,
+   * because all members need the same limit.
    */
   readonly txnOperationsMax?: number;
   /** Bytes that readers may hold (readers.ts); default 256 MiB. A replica derives this limit from its quota instead. */
@@ -15,8 +15,8 @@ export interface StoreOptions {
   /** If true (the default), apply() returns events. Turn this off while there are no watchers. */
   readonly collectEvents?: boolean;
   /**
-   * A deletion of at least this many keys may be lazy: it marks the keys as deleted and writes their tombstones later (lazy-deletion.ts).
-   * Responses do not depend on this option.
+   * A deletion of at least this many keys may be lazy: it marks the keys as deleted and writes their tombstones later
+   * (lazy-deletion.ts). Responses do not depend on this option.
    */
   readonly markedKeysMin?: number;
 }
@@ -24,7 +24,8 @@ export interface StoreOptions {
 /** Cost of each key that a deletion removes individually, in equivalent bytes of log. */
 export const DELETE_WORK_BYTES = 64;
 /**
- * Cost of each tombstone of a lazy deletion, in equivalent bytes of log. A later put of one key may write the tombstones of a whole leaf.
+ * Cost of each tombstone of a lazy deletion, in equivalent bytes of log. A later put of one key may write the
+ * tombstones of a whole leaf.
  */
 export const LAZY_TOMBSTONE_WORK_BYTES = 8;
 /** Cost of each key that a range comparison visits, in equivalent bytes of log. */

@@ -1,7 +1,8 @@
 /**
  * Binary search in a sorted list of `length` items. Returns the number of leading items for which `isBelow` is true.
  *
- * The searches that gets and puts run have their own loops (tree.ts, versions.ts, sorted-keys.ts), because a callback per step is slower.
+ * The searches that gets and puts run have their own loops (tree.ts, versions.ts, sorted-keys.ts), because a callback
+ * per step is slower.
  */
 export function countBelow(length: number, isBelow: (index: number) => boolean): number {
   let low = 0;

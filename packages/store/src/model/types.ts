@@ -1,6 +1,6 @@
 /**
- * The store's data types: operations (requests), commands (operations as the log carries them), responses and events. Operations and fields
- * mean what they mean in etcd v3 (docs/internals/etcd-contract.md).
+ * The store's data types: operations (requests), commands (operations as the log carries them), responses and events.
+ * Operations and fields mean what they mean in etcd v3 (docs/internals/etcd-contract.md).
  *
  * Keys are latin1 strings with one char per byte: compact, hashable, and `<` compares their bytes.
  */
@@ -48,28 +48,32 @@ export interface KeyRange {
 /** Extends a put with a computed value or a TTL. Requires cluster version 3. */
 export interface PutUpdate {
   /**
-   * How to compute the new value from the key's current value and the operation's `value`. If set, an existing key keeps its lease. If
-   * undefined, `value` is stored as is.
+   * How to compute the new value from the key's current value and the operation's `value`. If set, an existing key
+   * keeps its lease. If undefined, `value` is stored as is.
    */
   readonly computation: Computation | undefined;
   /**
-   * The key's TTL in milliseconds, or 0 for none. The store implements the TTL with a lease for this key alone. If the key already has such
-   * a lease, the store renews it. Otherwise the store grants one, taking the id from the operation's `lease` field.
+   * The key's TTL in milliseconds, or 0 for none. The store implements the TTL with a lease for this key alone. If the
+   * key already has such a lease, the store renews it. Otherwise the store grants one, taking the id from the
+   * operation's `lease` field.
    *
    * A computed put (`computation`) on an existing key ignores this TTL, and the key keeps its deadline.
    */
   readonly ttlMs: number;
   /**
-   * Makes the put a check of a rate limit with this many slots. `key` is then the limit's prefix, and the put writes a free slot below it,
-   * if there is one. Requires a TTL, no `computation`, and cluster version 5.
+   * Makes the put a check of a rate limit with this many slots. `key` is then the limit's prefix, and the put writes a
+   * free slot below it, if there is one. Requires a TTL, no `computation`, and cluster version 5.
    */
   readonly slots?: number | undefined;
   /**
-   * Makes the put a check of the token bucket at `key`, which holds this many tokens and refills in `ttlMs`. Requires a TTL, neither
-   * `computation` nor `slots`, and cluster version 7.
+   * Makes the put a check of the token bucket at `key`, which holds this many tokens and refills in `ttlMs`. Requires a
+   * TTL, neither `computation` nor `slots`, and cluster version 7.
    */
   readonly tokens?: number | undefined;
-  /** The values that an increment may store. Any other result fails the whole command as `out-of-bounds`. Requires cluster version 9. */
+  /**
+   * The values that an increment may store. Any other result fails the whole command as `out-of-bounds`. Requires
+   * cluster version 9.
+   */
   readonly bounds?: CounterBounds | undefined;
 }
 
@@ -129,7 +133,10 @@ export interface RangeOperation extends KeyRange {
   readonly maxModRevision: number;
   readonly minCreateRevision: number;
   readonly maxCreateRevision: number;
-  /** Exclusion prefixes: `key` + X is omitted if PREFIX + X exists for any of them. The log cannot encode this filter. @internal */
+  /**
+   * Exclusion prefixes: `key` + X is omitted if PREFIX + X exists for any of them. The log cannot encode this
+   * filter. @internal
+   */
   readonly unlessUnder?: readonly Key[];
 }
 
@@ -155,8 +162,8 @@ export function rangeOf(key: Key, rangeEnd: Key | undefined, options: Partial<Ra
 export type CompareResult = 'equal' | 'greater' | 'less' | 'not-equal';
 
 /**
- * A condition of a transaction, which compares one field of every key in the range with an operand. The operand is a number for `version`,
- * `create` and `mod`, bytes for `value`, and a lease id for `lease`.
+ * A condition of a transaction, which compares one field of every key in the range with an operand. The operand is a
+ * number for `version`, `create` and `mod`, bytes for `value`, and a lease id for `lease`.
  */
 export type Compare = KeyRange & { readonly result: CompareResult } & (
     | { readonly target: 'version' | 'create' | 'mod'; readonly operand: number }
@@ -170,8 +177,8 @@ export interface TxnOperation {
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
   /**
-   * Lets the write bypass the `no-space` alarm; the leader bounds such writes. Has effect only in the outermost transaction. Requires
-   * cluster version 5.
+   * Lets the write bypass the `no-space` alarm; the leader bounds such writes. Has effect only in the outermost
+   * transaction. Requires cluster version 5.
    */
   readonly useReserve?: true;
 }
@@ -183,10 +190,11 @@ export interface CompactOperation {
 }
 
 /**
- * Raises the store's revision above the given one, and marks all earlier history as compacted. Requires cluster version 2.
+ * Raises the store's revision above the given one, and marks all earlier history as compacted. Requires cluster
+ * version 2.
  *
- * Use this operation when a new cluster replaces an old one. Clients may have seen revisions in the old cluster that the new cluster has
- * not reached.
+ * Use this operation when a new cluster replaces an old one. Clients may have seen revisions in the old cluster that
+ * the new cluster has not reached.
  */
 export interface RaiseRevisionOperation {
   readonly kind: 'raise-revision';
@@ -196,13 +204,14 @@ export interface RaiseRevisionOperation {
 export type Operation = PutOperation | DeleteOperation | RangeOperation | TxnOperation;
 
 /**
- * Grants a lease. Lease deadlines use cluster time, which is a replicated monotonic clock. Only the timestamps in commands move this
- * clock, so a leader change neither extends nor shortens a lease.
+ * Grants a lease. Lease deadlines use cluster time, which is a replicated monotonic clock. Only the timestamps in
+ * commands move this clock, so a leader change neither extends nor shortens a lease.
  */
 export interface LeaseGrantOperation {
   readonly kind: 'lease-grant';
   /**
-   * The lease's id, which is never 0. If the client does not choose an id, the server picks a random one before proposing the operation.
+   * The lease's id, which is never 0. If the client does not choose an id, the server picks a random one before
+   * proposing the operation.
    */
   readonly lease: LeaseId;
   readonly ttlSeconds: number;
@@ -226,8 +235,9 @@ export interface LeaseRevokeOperation {
 }
 
 /**
- * Expires the listed leases, except those whose deadline is after `timeMs`. A listed lease may have been renewed just before, for example.
- * Each expired lease has its keys deleted in a revision of its own. With an empty list, the operation only advances cluster time.
+ * Expires the listed leases, except those whose deadline is after `timeMs`. A listed lease may have been renewed just
+ * before, for example. Each expired lease has its keys deleted in a revision of its own. With an empty list, the
+ * operation only advances cluster time.
  *
  * From cluster version 4 on, a listed lease that was created for a key's TTL also ends if it has no key left.
  */
@@ -235,7 +245,10 @@ export interface LeaseExpireOperation {
   readonly kind: 'lease-expire';
   readonly leases: readonly LeaseId[];
   readonly timeMs: number;
-  /** A wall-clock update, which takes effect before the leases expire. Only the leader sets this field, from cluster version 5 on. */
+  /**
+   * A wall-clock update, which takes effect before the leases expire. Only the leader sets this field, from cluster
+   * version 5 on.
+   */
   readonly date?: DateMark | undefined;
 }
 
@@ -243,7 +256,10 @@ export interface LeaseExpireOperation {
 export interface DateMark {
   /** Wall-clock time in milliseconds since 1970, minus the cluster time at that moment. 0 if unknown. */
   readonly epochMs: number;
-  /** Milliseconds that have passed while cluster time was stopped, as in an outage. Every key with a TTL loses that much time. */
+  /**
+   * Milliseconds that have passed while cluster time was stopped, as in an outage. Every key with a TTL loses that much
+   * time.
+   */
   readonly skippedMs: number;
 }
 
@@ -252,7 +268,8 @@ export type LeaseOperation = LeaseGrantOperation | LeaseRenewOperation | LeaseRe
 export type AlarmKind = 'no-space' | 'corrupt';
 
 /**
- * Raises or clears an alarm. While `no-space` is raised, the store rejects puts, transactions that contain a put, and new leases [E38].
+ * Raises or clears an alarm. While `no-space` is raised, the store rejects puts, transactions that contain a put, and
+ * new leases [E38].
  */
 export interface AlarmOperation {
   readonly kind: 'alarm';
@@ -266,7 +283,10 @@ export interface Alarm {
   readonly alarm: AlarmKind;
 }
 
-/** Limits on key size, value size and key count. Each command carries its limits, so that all members reject the same commands. */
+/**
+ * Limits on key size, value size and key count. Each command carries its limits, so that all members reject the same
+ * commands.
+ */
 export interface WriteLimits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
@@ -287,9 +307,13 @@ export interface Command {
     | AuthOperation;
   /** Limits to enforce for this command. If undefined, only the store's built-in limits apply. */
   readonly limits: WriteLimits | undefined;
-  /** The user whose permissions are checked. While authentication is enabled, a command without an author is rejected. */
+  /**
+   * The user whose permissions are checked. While authentication is enabled, a command without an author is rejected.
+   */
   readonly author?: Author | undefined;
-  /** Cluster time in milliseconds, as in LeaseGrantOperation. Present only if the operation contains a put with a TTL. */
+  /**
+   * Cluster time in milliseconds, as in LeaseGrantOperation. Present only if the operation contains a put with a TTL.
+   */
   readonly timeMs?: number | undefined;
   /** The request id, which makes the store apply the command only once (write/sessions.ts). @internal */
   readonly ticket?: RequestId | undefined;
@@ -299,7 +323,10 @@ export interface PutResponse {
   readonly kind: 'put';
   readonly revision: number;
   readonly previous: KeyValue | undefined;
-  /** The new value, if the store computed it. For a check of a rate limit: the calls left, or the negated milliseconds to wait. */
+  /**
+   * The new value, if the store computed it. For a check of a rate limit: the calls left, or the negated milliseconds
+   * to wait.
+   */
   readonly value?: Uint8Array | undefined;
 }
 
@@ -364,11 +391,15 @@ export interface AuthResponse {
 export interface LeaseInfo {
   readonly lease: LeaseId;
   readonly ttlSeconds: number;
-  /** Exact TTL in milliseconds, set only on a lease created by a put with a TTL. `ttlSeconds` is this value rounded up. */
+  /**
+   * Exact TTL in milliseconds, set only on a lease created by a put with a TTL. `ttlSeconds` is this value rounded up.
+   */
   readonly ttlMs?: number;
   /** End of the lease, in milliseconds of cluster time. */
   readonly deadlineMs: number;
-  /** The user who asked for the lease. Set from cluster version 4 on, and never on a lease created by a put with a TTL. */
+  /**
+   * The user who asked for the lease. Set from cluster version 4 on, and never on a lease created by a put with a TTL.
+   */
   readonly user?: string;
 }
 
@@ -378,7 +409,10 @@ export interface ErrorResponse {
   readonly code: StoreErrorCode;
   /** With `out-of-bounds`, the number of bounded increments before the refused one, in all branches of the command. */
   readonly position?: number;
-  /** Set if the error is recorded under the command's request id, so that no other attempt at this write is ever applied. @internal */
+  /**
+   * Set if the error is recorded under the command's request id, so that no other attempt at this write is ever
+   * applied. @internal
+   */
   readonly isFinal?: true;
 }
 
@@ -406,7 +440,8 @@ export type StoreErrorCode =
   /** The log entry holds no valid command. */
   | 'no-command'
   /**
-   * The store does not know the request id's session or sequence number. This attempt was not applied, but an earlier one may have been.
+   * The store does not know the request id's session or sequence number. This attempt was not applied, but an earlier
+   * one may have been.
    */
   | 'session-lost'
   /** An earlier attempt was applied, and its response was too large to keep. */
@@ -440,15 +475,22 @@ export interface StoreEvent {
 export interface LeaseKeys {
   /** Returns the lease's keys. May omit the keys of any range for which `isSkipped` returns true. */
   keysOf(lease: LeaseId, isSkipped?: (range: KeyRange) => boolean): Iterable<Key>;
-  /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
+  /**
+   * Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys.
+   */
   span(lease: LeaseId): KeyRange | undefined;
   ids(): Iterable<LeaseId>;
   keysVersionOf?(lease: LeaseId): LeaseKeysVersion;
-  /** Number of lazy range deletions so far. They detach their keys later, so a LeaseKeysVersion does not reflect them at once. */
+  /**
+   * Number of lazy range deletions so far. They detach their keys later, so a LeaseKeysVersion does not reflect them at
+   * once.
+   */
   lazyDeletions?(): number;
 }
 
-/** A cache validator: a lease's keys are unchanged while this object's identity and its `changes` counter are unchanged. */
+/**
+ * A cache validator: a lease's keys are unchanged while this object's identity and its `changes` counter are unchanged.
+ */
 export interface LeaseKeysVersion {
   readonly changes: number;
 }

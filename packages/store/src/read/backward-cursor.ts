@@ -1,4 +1,7 @@
-/** Iterates over the keys of a range in descending order, as keyspace/cursor.ts does in ascending order. The tree must not change meanwhile. */
+/**
+ * Iterates over the keys of a range in descending order, as keyspace/cursor.ts does in ascending order. The tree must
+ * not change meanwhile.
+ */
 import { endOf } from '../keyspace/cursor.js';
 import { childIndex, materialize, type Node } from '../keyspace/tree.js';
 import { NO_VERSION, type Version, type Versions } from '../keyspace/versions.js';

@@ -1,12 +1,13 @@
 /**
- * Postpones the large reads of a command: the ranges in a transaction, and the previous key-values of a range deletion. Collecting a million
- * results takes seconds, and no other request would be served meanwhile.
+ * Postpones the large reads of a command: the ranges in a transaction, and the previous key-values of a range deletion.
+ * Collecting a million results takes seconds, and no other request would be served meanwhile.
  *
- * A postponed read leaves its list of key-values empty, and gets a RangeWalk instead. The walk reads a frozen tree, so it sees the
- * transaction's earlier writes but not its later ones. Postponing changes no state, so each member decides for itself.
+ * A postponed read leaves its list of key-values empty, and gets a RangeWalk instead. The walk reads a frozen tree, so
+ * it sees the transaction's earlier writes but not its later ones. Postponing changes no state, so each member decides
+ * for itself.
  *
- * A response that is not postponed is limited by the heap, where each 256 bytes of a key count as one more result. Its reads may pass a
- * million keys and versions beside those of the longest.
+ * A response that is not postponed is limited by the heap, where each 256 bytes of a key count as one more result. Its
+ * reads may pass a million keys and versions beside those of the longest.
  */
 
 import type { Operation, RangeOperation, RangeResponse, Response } from '../model/types.js';
@@ -18,21 +19,24 @@ import type { ReadView } from './read-view.js';
 export interface LongResponse {
   readonly response: Response;
   /**
-   * The walk that returns the missing key-values, for `response` itself or for each nested response that lacks them. The walk of a range
-   * also gives its `count` and `more`. Call retain() on every walk before the store changes again, and release() when done.
+   * The walk that returns the missing key-values, for `response` itself or for each nested response that lacks them.
+   * The walk of a range also gives its `count` and `more`. Call retain() on every walk before the store changes again,
+   * and release() when done.
    */
   readonly walks: ReadonlyMap<Response, RangeWalk>;
 }
 
-/** Starts a walk of the tree as it is now, in the middle of a command. `revision` includes the command's changes so far. */
+/**
+ * Starts a walk of the tree as it is now, in the middle of a command. `revision` includes the command's changes so far.
+ */
 export type StartWalk = (operation: RangeOperation, revision: number) => RangeWalk;
 
 /** Reading this many bytes counts as one step. */
 const STEP_BYTES: number = SLICE_BYTES / SLICE_STEPS;
 
 /**
- * A command with more operations than this postpones nothing. Its responses and walks would stay on the heap for as long as its client
- * takes to read them, and nested transactions allow tens of thousands.
+ * A command with more operations than this postpones nothing. Its responses and walks would stay on the heap for as
+ * long as its client takes to read them, and nested transactions allow tens of thousands.
  */
 export const POSTPONING_OPERATIONS_MAX = 1024;
 
@@ -61,7 +65,10 @@ export class CommandReads {
     this.#startWalk = startWalk;
   }
 
-  /** Returns the range's response if the read is short, and otherwise a walk. The caller must have validated the operation's revision. */
+  /**
+   * Returns the range's response if the read is short, and otherwise a walk. The caller must have validated the
+   * operation's revision.
+   */
   read(view: ReadView, operation: RangeOperation): RangeResponse | RangeWalk {
     const { revision } = view;
     const trial = new RangeWalk(view, operation);

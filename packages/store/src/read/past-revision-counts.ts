@@ -1,13 +1,14 @@
 /**
- * Counts the keys that a range had at an earlier revision, without visiting each key. Paginating clients need this count: they read every
- * page at the revision of the first page, and each response includes the number of remaining keys.
+ * Counts the keys that a range had at an earlier revision, without visiting each key. Paginating clients need this
+ * count: they read every page at the revision of the first page, and each response includes the number of remaining
+ * keys.
  *
- * The tree only has counts for the latest revision. For each recently read revision, this cache tracks the keys that were created or
- * deleted since then. The earlier count is the latest count, corrected by those keys. Each change is processed once, and each read
- * processes a bounded number of changes.
+ * The tree only has counts for the latest revision. For each recently read revision, this cache tracks the keys that
+ * were created or deleted since then. The earlier count is the latest count, corrected by those keys. Each change is
+ * processed once, and each read processes a bounded number of changes.
  *
- * After a million changes, that would take a thousand reads, each of which visits all remaining keys. So each page also caches the count
- * for the next page.
+ * After a million changes, that would take a thousand reads, each of which visits all remaining keys. So each page also
+ * caches the count for the next page.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { ChangeCursor } from '../keyspace/revision-index.js';
@@ -42,8 +43,8 @@ export class PastRevisionCounts {
   }
 
   /**
-   * Counts the range's keys at the requested revision, which must not be compacted. Returns undefined if there are too many later changes
-   * to process in one call.
+   * Counts the range's keys at the requested revision, which must not be compacted. Returns undefined if there are too
+   * many later changes to process in one call.
    */
   count(operation: RangeOperation): number | undefined {
     const known = this.#pageCounts.get(pageCacheKey(operation));
@@ -89,8 +90,8 @@ export class PastRevisionCounts {
 class KeySetDelta {
   readonly #keyspace: Keyspace;
   readonly #revision: number;
-  // Each tree serves as a set of keys, and holds one live version per key. The sweep cannot free these versions before #revision is
-  // compacted, because each was live at #revision or later.
+  // Each tree serves as a set of keys, and holds one live version per key. The sweep cannot free these versions before
+  // #revision is compacted, because each was live at #revision or later.
   readonly #created: Tree;
   readonly #deleted: Tree;
   /** Cursor at the first unprocessed change. A compaction resets it to undefined. */
@@ -117,8 +118,8 @@ class KeySetDelta {
   /** Processes up to `changesMax` more changes. Returns true if none remain. */
   update(changesMax: number): boolean {
     const { changes, versions } = this.#keyspace;
-    // A new cursor starts at the beginning of a revision, so it may return changes that were already processed. Processing a change twice
-    // is harmless.
+    // A new cursor starts at the beginning of a revision, so it may return changes that were already processed.
+    // Processing a change twice is harmless.
     this.#next ??= changes.cursor(this.#seenRevision);
     const next = this.#next;
     for (let seen = 0; next.version !== NO_VERSION; seen++) {

@@ -1,10 +1,11 @@
 /**
  * Iterates over the results of a range request without allocating an object per result. Implements rules [E1] to [E6].
  *
- * Each step() visits one key or sorts one result, and `work` accumulates the cost. The caller can pause after any step. To resume in a
- * later event loop turn, call retain() in the turn that created the walk.
+ * Each step() visits one key or sorts one result, and `work` accumulates the cost. The caller can pause after any step.
+ * To resume in a later event loop turn, call retain() in the turn that created the walk.
  *
- * After retain(), the walk reads from a frozen view, as one of the store's readers (readers.ts). The store may abort it: see `isAborted`.
+ * After retain(), the walk reads from a frozen view, as one of the store's readers (readers.ts). The store may abort
+ * it: see `isAborted`.
  *
  * The steps depend on the requested order:
  * - Key order, ascending or descending: visit keys until the limit is reached, then count the remaining keys.
@@ -27,7 +28,10 @@ const VERSIONS_PER_STEP = 16;
 const LOOKUP_WORK = 3;
 /** Bytes of a key whose copy counts as one unit of work. */
 const BYTES_PER_WORK = 256;
-/** Maximum number of prefixes that the `unlessUnder` filter uses. The filter is only a hint, which etcd ignores altogether. */
+/**
+ * Maximum number of prefixes that the `unlessUnder` filter uses. The filter is only a hint, which etcd ignores
+ * altogether.
+ */
 const EXCLUSION_PREFIXES_MAX = 32;
 /** Maximum length of a key or prefix to which the `unlessUnder` filter applies, so that one step stays short. */
 const EXCLUSION_BYTES_MAX = 2048;
@@ -46,7 +50,10 @@ export class RangeWalk {
   /** True if the range has more keys than `limit`. Valid once `isDone` is true. */
   more = false;
   count = 0;
-  /** True if the store has aborted this range read, because it held too much memory. The consumer must then stop reading. */
+  /**
+   * True if the store has aborted this range read, because it held too much memory. The consumer must then stop
+   * reading.
+   */
   isAborted = false;
   /** Total work so far. A typical step adds 1 and takes about half a microsecond. */
   work = 0;
@@ -65,7 +72,9 @@ export class RangeWalk {
   #key = 0 as KeyHandle;
   /** Number of keys in the range; undefined until it is known. */
   #knownCount: number | undefined;
-  /** #visited counts the keys visited in the range. #passed counts the visited keys that passed the request's filters. */
+  /**
+   * #visited counts the keys visited in the range. #passed counts the visited keys that passed the request's filters.
+   */
   #visited = 0;
   #passed = 0;
   /** The last key of a full page at an earlier revision. */
@@ -75,15 +84,17 @@ export class RangeWalk {
   #isFinished = false;
   /** True if release() was called before the last result was found. */
   #isCancelled = false;
-  /** The version at which #versionAt() resumes, if its search of a key's history did not finish in the previous step. */
+  /**
+   * The version at which #versionAt() resumes, if its search of a key's history did not finish in the previous step.
+   */
   #resumeVersion: Version = NO_VERSION;
   #isSelecting: boolean;
   /** Number of sorted results returned so far. */
   #returned = 0;
 
   /**
-   * The caller must have validated the operation's revision. `register` keeps `view` valid beyond the current event loop turn. Without
-   * `register`, the walk must end in this turn.
+   * The caller must have validated the operation's revision. `register` keeps `view` valid beyond the current event
+   * loop turn. Without `register`, the walk must end in this turn.
    */
   constructor(view: ReadView, operation: RangeOperation, register: () => Reader = throwNotRetainable) {
     const { countOnly, limit, revision, sortOrder, sortTarget } = operation;
@@ -97,8 +108,8 @@ export class RangeWalk {
     this.#cursor = this.#newCursor();
     if (!this.#isLatest && (countOnly || limit > 0)) this.#knownCount = view.earlier?.count(operation);
     this.#isSelecting = !countOnly && sortTarget !== 'key';
-    // Match etcd for a request that has a `sortTarget` but no `sortOrder`: take only the first `limit` + 1 keys in key order, and then sort
-    // those keys by the target.
+    // Match etcd for a request that has a `sortTarget` but no `sortOrder`: take only the first `limit` + 1 keys in key
+    // order, and then sort those keys by the target.
     const isCutFirst = sortOrder === 'none' && !this.#hasFilters;
     this.#sortCandidatesMax = isCutFirst ? this.#limit + 1 : Number.POSITIVE_INFINITY;
     const selectedMax = isCutFirst ? this.#sortCandidatesMax : this.#limit;
@@ -106,7 +117,9 @@ export class RangeWalk {
     if (countOnly && this.#canCount) this.#end();
   }
 
-  /** The key of the result that step() has found. `keyBytes` and copyKey() are faster, because they create no string. */
+  /**
+   * The key of the result that step() has found. `keyBytes` and copyKey() are faster, because they create no string.
+   */
   get key(): Key {
     return this.record.versions.keys.text(this.#key);
   }
@@ -126,7 +139,8 @@ export class RangeWalk {
   }
 
   /**
-   * Keeps this range read valid across event loop turns. Call this in the turn that created the read, and call release() when done.
+   * Keeps this range read valid across event loop turns. Call this in the turn that created the read, and call
+   * release() when done.
    *
    * Set `mustFinish` if the consumer never waits and cannot handle an abort.
    */
@@ -155,7 +169,10 @@ export class RangeWalk {
     this.record = DROPPED;
   }
 
-  /** Restarts the range read at its first result, reusing the key count and any sorted results. Call this only when `isDone` is true. */
+  /**
+   * Restarts the range read at its first result, reusing the key count and any sorted results. Call this only when
+   * `isDone` is true.
+   */
   rewind(): void {
     this.#isFinished = false;
     this.#returned = 0;
@@ -181,10 +198,11 @@ export class RangeWalk {
 
   /** Does a small amount of work. Returns true if it found the next result. */
   step(): boolean {
-    if (this.#isCancelled)
+    if (this.#isCancelled) {
       throw this.isAborted
         ? new AbortedRead('a slow range read was aborted')
         : new Error('a released view of the store was read');
+    }
     if (this.#isFinished) return false;
     this.work++;
     if (this.#selection === undefined) return this.#visitNext();
@@ -272,7 +290,10 @@ export class RangeWalk {
     });
   }
 
-  /** Finds the current key's version at the requested revision. Returns undefined if the search must continue in the next step. */
+  /**
+   * Finds the current key's version at the requested revision. Returns undefined if the search must continue in the
+   * next step.
+   */
   #versionAt(newest: Version): Version | undefined {
     const { versions } = this.record;
     const { revision } = this.operation;
@@ -295,12 +316,16 @@ export class RangeWalk {
     this.count =
       this.#knownCount ?? (this.#isLatest ? countLatest(root, record.versions, this.operation) : this.#visited);
     this.more = !this.operation.countOnly && this.#passed > this.#limit;
-    if (this.#lastKey !== undefined)
+    if (this.#lastKey !== undefined) {
       this.#view.earlier?.pageEnded(this.operation, this.#lastKey, this.count - this.#limit);
+    }
   }
 }
 
-/** Adds the filter `unlessUnder` to a read that is not part of a transaction. A read of one key or of a past revision ignores it. */
+/**
+ * Adds the filter `unlessUnder` to a read that is not part of a transaction. A read of one key or of a past revision
+ * ignores it.
+ */
 export function withExclusionPrefixes(
   operation: RangeOperation,
   prefixes: readonly Uint8Array[],

@@ -14,8 +14,8 @@ export function checkRevision(revision: number, current: number, compactRevision
 }
 
 /**
- * Reads a range synchronously, in one call. Reading stops after `resultsMax` key-values, so treat a response with that many as incomplete.
- * `onScan` gets the number of steps that have returned no key-value.
+ * Reads a range synchronously, in one call. Reading stops after `resultsMax` key-values, so treat a response with that
+ * many as incomplete. `onScan` gets the number of steps that have returned no key-value.
  */
 export function readRange(
   view: ReadView,
@@ -40,15 +40,16 @@ export function readRange(
 }
 
 /**
- * Whether the read takes one search of the tree, as most do. Reading one key at an earlier revision may have to skip a million versions.
+ * Whether the read takes one search of the tree, as most do. Reading one key at an earlier revision may have to skip a
+ * million versions.
  */
 export function isPointLookup({ rangeEnd, revision }: RangeOperation): boolean {
   return rangeEnd === undefined && revision <= 0;
 }
 
 /**
- * Maximum number of steps in one batch of a range read. Visiting a key, sorting a result and returning a result each count as one step.
- * Together with the size limit SLICE_BYTES, this limit keeps a batch to about a millisecond.
+ * Maximum number of steps in one batch of a range read. Visiting a key, sorting a result and returning a result each
+ * count as one step. Together with the size limit SLICE_BYTES, this limit keeps a batch to about a millisecond.
  */
 export const SLICE_STEPS = 1000;
 /** A range read of at most this many steps counts as cheap: it costs no more than an ordinary request. */
@@ -70,7 +71,10 @@ export function nextSlice(walk: RangeWalk, stepsMax: number = SLICE_STEPS): read
 
 /** A range read that returns its results in batches, from a frozen view of the store. */
 export interface RangeInSlices {
-  /** Returns the next batch of key-values, which may be empty. Call repeatedly until `isDone`. Throws if the read was aborted. */
+  /**
+   * Returns the next batch of key-values, which may be empty. Call repeatedly until `isDone`. Throws if the read was
+   * aborted.
+   */
   next(): readonly KeyValue[];
   readonly isDone: boolean;
   /** True if the range has more keys than `limit`. Valid once `isDone` is true. */

@@ -14,7 +14,10 @@ export interface ReadView {
   readonly compactRevision: number;
   /** Compares two values. The default compares them byte by byte. */
   readonly compare?: ((left: Uint8Array, right: Uint8Array) => number) | undefined;
-  /** Counts keys at past revisions without a scan (PastRevisionCounts). A count of undefined means that the caller must scan the range. */
+  /**
+   * Counts keys at past revisions without a scan (PastRevisionCounts). A count of undefined means that the caller must
+   * scan the range.
+   */
   readonly earlier?:
     | {
         count(operation: RangeOperation): number | undefined;
@@ -30,7 +33,10 @@ export function countLatest(root: Node, versions: Versions, range: KeyRange): nu
   return range.key < end ? rank(root, versions, end) - rank(root, versions, range.key) : 0;
 }
 
-/** Number of keys, live or deleted, that a Cursor for live keys passes in the range. Visits each leaf, but only the keys at the range's ends. */
+/**
+ * Number of keys, live or deleted, that a Cursor for live keys passes in the range. Visits each leaf, but only the keys
+ * at the range's ends.
+ */
 export function countEntries(root: Node, versions: Versions, range: KeyRange): number {
   const count = (from: Node, start: Key | undefined, end: Key | undefined): number => {
     if (from.live === 0) return 0;
@@ -43,8 +49,9 @@ export function countEntries(root: Node, versions: Versions, range: KeyRange): n
     const first = start === undefined ? 0 : childIndex(separators, start);
     const last = end === undefined ? children.length - 1 : childIndex(separators, end);
     let sum = 0;
-    for (let at = first; at <= last; at++)
+    for (let at = first; at <= last; at++) {
       sum += count(children[at] as Node, at === first ? start : undefined, at === last ? end : undefined);
+    }
     return sum;
   };
   return Math.max(0, count(root, range.key, endOf(range)));

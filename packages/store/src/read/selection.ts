@@ -1,9 +1,10 @@
 /**
  * Selects the first N results of a range request with a custom sort order (anything but ascending keys).
  *
- * Only N results are kept in memory, in a heap whose root is the result that sorts last. A new key replaces the root if it sorts earlier.
- * The work is split into small steps: each call either offers one key to the heap, or runs one step of the final sort.
- * The heap is a typed array that is sorted in place, because the common Heap would need an object for each result.
+ * Only N results are kept in memory, in a heap whose root is the result that sorts last. A new key replaces the root if
+ * it sorts earlier. The work is split into small steps: each call either offers one key to the heap, or runs one step
+ * of the final sort. The heap is a typed array that is sorted in place, because the common Heap would need an object
+ * for each result.
  */
 import { compareBytes, unreachable } from '../bytes/bytes.js';
 import type { RecordReader } from '../keyspace/record.js';
@@ -13,7 +14,8 @@ import type { ReadView } from './read-view.js';
 
 const INITIAL_SLOTS = 64;
 /**
- * Number of leading bytes of each value that are cached as one integer. Comparing these integers usually decides the order of two values.
+ * Number of leading bytes of each value that are cached as one integer. Comparing these integers usually decides the
+ * order of two values.
  */
 const PREFIX_BYTES = 6;
 /** Number of compared value bytes that count as one step in a range read's work budget. */
@@ -30,11 +32,16 @@ export class TopResults {
   readonly #target: RangeOperation['sortTarget'];
   /** 1 for ascending order, -1 for descending. */
   readonly #sign: number;
-  /** Parallel arrays indexed by slot: each result's version, sort value, and position in key order (the tie-breaker). */
+  /**
+   * Parallel arrays indexed by slot: each result's version, sort value, and position in key order (the tie-breaker).
+   */
   #versions: Int32Array = new Int32Array(INITIAL_SLOTS);
   #sortValues: Float64Array = new Float64Array(INITIAL_SLOTS);
   #positions: Uint32Array = new Uint32Array(INITIAL_SLOTS);
-  /** Slot numbers of the results. The first `#heapSize` entries form the heap, and the remaining entries are already sorted. */
+  /**
+   * Slot numbers of the results. The first `#heapSize` entries form the heap, and the remaining entries are already
+   * sorted.
+   */
   #heap: Uint32Array = new Uint32Array(INITIAL_SLOTS);
   #heapSize = 0;
   /** The unused slot in which the next offer() will store its key. */
@@ -49,8 +56,8 @@ export class TopResults {
   }
 
   /**
-   * Adds a key to the selection if the key is among the first N results so far, in sort order. `position` is the key's position in key order.
-   * The shared RecordReader must be at the key's record.
+   * Adds a key to the selection if the key is among the first N results so far, in sort order. `position` is the key's
+   * position in key order. The shared RecordReader must be at the key's record.
    */
   offer(version: Version, position: number): void {
     const slot = this.#spareSlot;
@@ -115,8 +122,8 @@ export class TopResults {
   }
 
   /**
-   * Returns true if the first result sorts before the second. Equal results are ordered by key. etcd does the same when it sorts up to 12
-   * results.
+   * Returns true if the first result sorts before the second. Equal results are ordered by key. etcd does the same when
+   * it sorts up to 12 results.
    */
   #isBefore(slot: number, other: number): boolean {
     let order = (this.#sortValues[slot] as number) - (this.#sortValues[other] as number);

@@ -1,4 +1,7 @@
-/** Formats the results of the store and of its reference model (store-model.ts) in one way, so that tests can compare them. */
+/**
+ * Formats the results of the store and of its reference model (store-model.ts) in one way, so that tests can compare
+ * them.
+ */
 import type { KeyValue, LeaseId, Response, StoreEvent } from '../model/types.js';
 
 export interface ModelValue {
@@ -21,8 +24,9 @@ export interface ModelEvent {
 export function text(value: Uint8Array): string {
   let result = '';
   // A call takes a limited number of arguments, so convert in pieces.
-  for (let at = 0; at < value.length; at += 8192)
+  for (let at = 0; at < value.length; at += 8192) {
     result += Reflect.apply(String.fromCharCode, undefined, value.subarray(at, at + 8192));
+  }
   return result;
 }
 

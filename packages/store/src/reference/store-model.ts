@@ -1,6 +1,6 @@
 /**
- * A naive reference model for testing the store. It keeps a full copy of the map for every readable revision and scans it for each request.
- * Responses use the format of comparable().
+ * A naive reference model for testing the store. It keeps a full copy of the map for every readable revision and scans
+ * it for each request. Responses use the format of comparable().
  */
 import { updatedValue } from '@quorate/proto/updates';
 import { LEASE_TTL_SECONDS_MAX } from '../keyspace/leases.js';
@@ -195,7 +195,8 @@ export class StoreModel {
         return this.#extendLease(operation.lease, Math.max(1, operation.ttlSeconds));
       case 'lease-renew': {
         const { ttlSeconds, ttlMs } = this.#lease(operation.lease);
-        // From cluster version 3 on, a renewal grants extra time on top of the TTL: 10% of the TTL, but at most one second.
+        // From cluster version 3 on, a renewal grants extra time on top of the TTL: 10% of the TTL, but at most one
+        // second.
         const slackMs = this.clusterVersion < 3 ? 0 : Math.min(1_000, 100 * ttlSeconds);
         return this.#extendLease(operation.lease, ttlSeconds, slackMs, ttlMs);
       }
@@ -269,8 +270,8 @@ export class StoreModel {
     }
     const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = operation;
     const filtered = minModRevision + maxModRevision + minCreateRevision + maxCreateRevision !== 0;
-    // etcd normally sorts before applying the limit. But if a request has no sort order and no revision filter, etcd takes the first `limit
-    // + 1` keys in key order and sorts only those by the sort target.
+    // etcd normally sorts before applying the limit. But if a request has no sort order and no revision filter, etcd
+    // takes the first `limit + 1` keys in key order and sorts only those by the sort target.
     const cutFirst = operation.sortOrder === 'none' && operation.limit > 0 && !filtered;
     const chosen = (cutFirst ? all.slice(0, operation.limit + 1) : all)
       .filter(([, { mod }]) => maxModRevision === 0 || mod <= maxModRevision)
@@ -290,8 +291,8 @@ export class StoreModel {
   }
 
   /**
-   * Checks the revision of a read in a transaction. Revision -1 is accepted until the first compaction. In all other cases, a negative
-   * revision is refused as compacted.
+   * Checks the revision of a read in a transaction. Revision -1 is accepted until the first compaction. In all other
+   * cases, a negative revision is refused as compacted.
    */
   checkNestedRevision(operation: RangeOperation): void {
     if (operation.revision < (this.compactRevision === 0 ? -1 : 0)) {
@@ -379,7 +380,8 @@ export class StoreModel {
   }
 
   #writes(branch: readonly Operation[]): { puts: string[]; deletes: KeyRange[] } {
-    // Skip deletes of ranges that have no upper bound, because etcd ignores them when it checks a transaction for duplicate keys.
+    // Skip deletes of ranges that have no upper bound, because etcd ignores them when it checks a transaction for
+    // duplicate keys.
     const deletes: KeyRange[] = branch
       .filter((operation) => operation.kind === 'delete')
       .filter(({ rangeEnd }) => rangeEnd !== '\0');
@@ -475,8 +477,8 @@ class CommandExecution {
     const hasLease = this.#model.leases.has(operation.lease);
     const lacksLease = update === undefined && operation.lease !== 0n && !hasLease;
     const lacksKey = (operation.ignoreValue || operation.ignoreLease) && !this.#model.latest.has(operation.key);
-    // Decide which error wins if both the key and the lease are missing: 'key-not-found' inside a transaction, and 'lease-not-found'
-    // outside.
+    // Decide which error wins if both the key and the lease are missing: 'key-not-found' inside a transaction, and
+    // 'lease-not-found' outside.
     if (lacksKey && (depth > 0 || !lacksLease)) {
       throw new Refusal('key-not-found');
     }
@@ -624,8 +626,9 @@ class CommandExecution {
     const revision = this.#model.revision + 1;
     const value = operation.ignoreValue ? (before?.value ?? '') : this.#computeValue(operation, before);
     const { min = -Infinity, max = Infinity } = operation.update?.bounds ?? {};
-    if (Number(value) < min || Number(value) > max)
+    if (Number(value) < min || Number(value) > max) {
       throw new Refusal('out-of-bounds', this.#boundedIncrements.indexOf(operation));
+    }
     const lease = this.#leaseOf(operation, before);
     if (before !== undefined && before.lease !== lease) this.detachedFrom.add(before.lease);
     // The map keeps its keys in the order of their last writes, which identifies the oldest slot of a rate limit.

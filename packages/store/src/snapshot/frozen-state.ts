@@ -8,6 +8,9 @@ export interface FrozenStoreState {
   readonly versions: Versions;
   readonly revision: number;
   readonly compactRevision: number;
-  /** Whether the view has been released. Reading a released view is an error, because its version handles may have been reused. */
+  /**
+   * Whether the view has been released. Reading a released view is an error, because its version handles may have been
+   * reused.
+   */
   readonly isReleased: () => boolean;
 }

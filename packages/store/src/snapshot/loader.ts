@@ -53,8 +53,8 @@ export class StoreLoader<Store> {
   }
 
   /**
-   * Preallocates memory for a snapshot stream of about `bytes` bytes, and `laterBytes` for writes to the loaded store. After those writes,
-   * call Store.releasePreallocated().
+   * Preallocates memory for a snapshot stream of about `bytes` bytes, and `laterBytes` for writes to the loaded store.
+   * After those writes, call Store.releasePreallocated().
    */
   preallocate(bytes: number, laterBytes = 0): void {
     this.#keyspace.slabs.preallocate(bytes + laterBytes);
@@ -72,8 +72,8 @@ export class StoreLoader<Store> {
   }
 
   /**
-   * Builds part of the change index, so that finish() has less to do. Call this after the whole stream has been pushed. Returns true if
-   * work remains.
+   * Builds part of the change index, so that finish() has less to do. Call this after the whole stream has been pushed.
+   * Returns true if work remains.
    */
   prepare(): boolean {
     return this.#reader.isDone && this.#indexChanges().step();

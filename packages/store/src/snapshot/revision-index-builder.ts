@@ -1,6 +1,7 @@
 /**
- * Builds the index of changes by revision after a snapshot has been loaded. The builder visits all keys and puts each change into a bucket
- * of consecutive revisions (a RevisionSpan). It then sorts each bucket, unless every revision in the bucket has exactly one change.
+ * Builds the index of changes by revision after a snapshot has been loaded. The builder visits all keys and puts each
+ * change into a bucket of consecutive revisions (a RevisionSpan). It then sorts each bucket, unless every revision in
+ * the bucket has exactly one change.
  */
 import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -14,8 +15,8 @@ const SLICE_CHANGES = 8 * 1024;
 const CHUNK_WORK = 64;
 
 /**
- * Layout of one change in a RevisionSpan's list: CHANGE_INTS integers, at the offsets below. SLOT is the change's revision minus the first
- * revision of the RevisionSpan.
+ * Layout of one change in a RevisionSpan's list: CHANGE_INTS integers, at the offsets below. SLOT is the change's
+ * revision minus the first revision of the RevisionSpan.
  */
 const CHANGE_INTS = 3;
 const VERSION = 0;
@@ -28,13 +29,13 @@ class RevisionSpan {
   readonly #firstRevision: number;
   readonly #record: RecordReader;
   /**
-   * The changes, in one slot per revision. Once a revision gets a second change, all changes move to a list (#ints) and this
-   * field becomes undefined.
+   * The changes, in one slot per revision. Once a revision gets a second change, all changes move to a list (#ints) and
+   * this field becomes undefined.
    */
   #slots: Chunk | undefined;
   /**
-   * The list of changes, stored as integers to save memory. With one object per change, a store that has reached its storage quota would
-   * run out of heap while loading.
+   * The list of changes, stored as integers to save memory. With one object per change, a store that has reached its
+   * storage quota would run out of heap while loading.
    */
   #ints: Int32Array = NO_INTS;
   #listLength = 0;
@@ -61,13 +62,14 @@ class RevisionSpan {
   }
 
   /**
-   * Returns all changes in order, and pauses (yields) after each batch of work. Skips the sort if every revision has exactly one change.
+   * Returns all changes in order, and pauses (yields) after each batch of work. Skips the sort if every revision has
+   * exactly one change.
    */
   *inOrder(): Generator<void, Chunk> {
     if (this.#slots?.length === this.changes) return this.#slots;
     this.#moveSlotsToList();
-    // Order the changes by revision, then operation index, then key. They arrive in key order, so two stable sorts are enough: first by
-    // operation index, and then by revision.
+    // Order the changes by revision, then operation index, then key. They arrive in key order, so two stable sorts are
+    // enough: first by operation index, and then by revision.
     const byOrder = yield* this.#countingSort(undefined, ORDER, this.#orderMax + 1);
     const sorted = yield* this.#countingSort(byOrder, SLOT, CHUNK_CHANGES);
     const chunk = new Chunk(this.#firstRevision, Math.max(CHUNK_CHANGES, this.changes));
@@ -80,8 +82,9 @@ class RevisionSpan {
   }
 
   /**
-   * Sorts changes by `field` with a stable counting sort. The field's values must be below `bound`. The argument `changes` and the result
-   * identify each change by its index in this bucket's list. Pass undefined to sort the whole list.
+   * Sorts changes by `field` with a stable counting sort. The field's values must be below `bound`. The argument
+   * `changes` and the result identify each change by its index in this bucket's list. Pass undefined to sort the whole
+   * list.
    */
   *#countingSort(changes: Uint32Array | undefined, field: number, bound: number): Generator<void, Uint32Array> {
     const starts = new Uint32Array(bound + 1);
@@ -108,7 +111,8 @@ class RevisionSpan {
   }
 
   /**
-   * Moves all changes from the one-per-revision array (#slots) to the list (#ints), which allows several changes per revision.
+   * Moves all changes from the one-per-revision array (#slots) to the list (#ints), which allows several changes per
+   * revision.
    */
   #moveSlotsToList(): void {
     const slots = this.#slots;
@@ -126,8 +130,8 @@ class RevisionSpan {
       grown.set(this.#ints);
       this.#ints = grown;
     }
-    // Read the record's `order` field now rather than during the sort. Records lie in memory in key order, which is also the current
-    // visiting order. Reading them later in revision order would miss the CPU cache.
+    // Read the record's `order` field now rather than during the sort. Records lie in memory in key order, which is
+    // also the current visiting order. Reading them later in revision order would miss the CPU cache.
     this.#record.read(version);
     const { order } = this.#record;
     this.#listLength++;

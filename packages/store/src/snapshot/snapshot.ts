@@ -15,13 +15,15 @@
  *               each: modRevision varint | record as in record.ts, with the flags TOMBSTONE and MORE set as they apply
  *     trailer   0 | entries varint | live keys varint | CRC-32 of all bytes before, u32
  *
- * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, version 3 format 4, version 4
- * format 5, version 5 format 6, version 6 format 7, and later versions use format 8.
+ * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, version 3 format 4,
+ * version 4 format 5, version 5 format 6, version 6 format 7, and later versions use format 8.
  *
- * The encoding is canonical: equal states give equal bytes. Every number has only one encoding, and compacted versions are left out even
- * if the sweep has not freed them yet. A lease's keys are not written, because each key's newest version names its lease.
+ * The encoding is canonical: equal states give equal bytes. Every number has only one encoding, and compacted versions
+ * are left out even if the sweep has not freed them yet. A lease's keys are not written, because each key's newest
+ * version names its lease.
  *
- * A chunk may end after any version. This bounds the work per chunk, even with long histories, large values or many compacted keys.
+ * A chunk may end after any version. This bounds the work per chunk, even with long histories, large values or many
+ * compacted keys.
  */
 
 import { view } from '@quorate/common/byte-reader';
@@ -46,7 +48,10 @@ import type { FrozenStoreState } from './frozen-state.js';
 import { type OrderedVersions, orderVersions } from './version-order.js';
 
 export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
-/** The number of each format, by what it adds to the one before. A store writes the latest format that its cluster version allows. */
+/**
+ * The number of each format, by what it adds to the one before. A store writes the latest format that its cluster
+ * version allows.
+ */
 export const SNAPSHOT_FORMATS = {
   /** Release 0.1.0 reads no other format. */
   initial: 2,
@@ -66,15 +71,15 @@ const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX + WALL
 const LEASE_BYTES_MAX = INT64_BYTES + 2 + 3 * VARINT_BYTES_MAX;
 const TRAILER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 /**
- * Maximum number of bytes that a version takes in a snapshot in addition to its record. Every version adds its revision. A tombstone also
- * adds its flags and its `order` field.
+ * Maximum number of bytes that a version takes in a snapshot in addition to its record. Every version adds its
+ * revision. A tombstone also adds its flags and its `order` field.
  */
 const VERSION_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 /** Bytes hashed per step: about half a millisecond of work. */
 const HASH_SLICE_BYTES = 256 * 1024;
 /**
- * Maximum number of keys and versions to visit in one step of writing or hashing a snapshot. Skipped keys and versions count too. A step
- * then takes one to two milliseconds.
+ * Maximum number of keys and versions to visit in one step of writing or hashing a snapshot. Skipped keys and versions
+ * count too. A step then takes one to two milliseconds.
  */
 const SLICE_ITEMS_MAX = 8192;
 
@@ -89,9 +94,13 @@ class EntryStream {
   readonly #cursor: Cursor;
   /** Whether the key of #version has yet to be written. */
   #isAtKey = false;
-  /** The next version to write. NO_VERSION while #search() is looking for the next key, and at the end of the stream. */
+  /**
+   * The next version to write. NO_VERSION while #search() is looking for the next key, and at the end of the stream.
+   */
   #version: Version = NO_VERSION;
-  /** Position at which #search() resumes among the current key's versions. NO_VERSION means the key's newest version. */
+  /**
+   * Position at which #search() resumes among the current key's versions. NO_VERSION means the key's newest version.
+   */
   #resumeVersion: Version = NO_VERSION;
   isDone = false;
   entries = 0;
@@ -109,12 +118,16 @@ class EntryStream {
     const version = this.#version;
     if (version === NO_VERSION) return 0;
     this.#record.read(version);
-    // A key and its newest version are one item, as for StateReader, which must copy a chunk that begins within an item.
+    // A key and its newest version are one item, as for StateReader, which must copy a chunk that begins within an
+    // item.
     const keyBytes = this.#isAtKey ? VARINT_BYTES_MAX + versions.keys.length(versions.keyHandle(version)) : 0;
     return keyBytes + VERSION_BYTES_MAX + this.#record.recordBytes;
   }
 
-  /** Writes items starting at `offset` until the buffer is full or the work budget runs out. Returns the offset after the last item. */
+  /**
+   * Writes items starting at `offset` until the buffer is full or the work budget runs out. Returns the offset after
+   * the last item.
+   */
   fill(into: Uint8Array, offset: number): number {
     let position = offset;
     for (let steps = 0; steps < SLICE_ITEMS_MAX && !this.isDone; steps++) {
@@ -163,8 +176,8 @@ class EntryStream {
   }
 
   /**
-   * Takes one step in the search for the next key to write to the snapshot. A step skips one key, or one version that is newer than the
-   * snapshot's revision.
+   * Takes one step in the search for the next key to write to the snapshot. A step skips one key, or one version that
+   * is newer than the snapshot's revision.
    */
   #search(): void {
     const { versions, revision, compactRevision } = this.#state;
@@ -289,8 +302,8 @@ export class SnapshotChunks {
   }
 
   /**
-   * Returns the next chunk of at most `maxBytes`, or undefined at the end. A chunk may be empty, because each call does only a limited
-   * amount of work.
+   * Returns the next chunk of at most `maxBytes`, or undefined at the end. A chunk may be empty, because each call does
+   * only a limited amount of work.
    *
    * `into` is an optional buffer of at least `maxBytes`. If you pass one, the returned chunk may point into it.
    */
@@ -330,8 +343,8 @@ export class SnapshotChunks {
   }
 
   /**
-   * Returns the next chunk of encoded entries. If the next item is the trailer or is too large for a chunk, stores the item in #largeItem
-   * and returns undefined.
+   * Returns the next chunk of encoded entries. If the next item is the trailer or is too large for a chunk, stores the
+   * item in #largeItem and returns undefined.
    */
   #nextChunkOfEntries(maxBytes: number, into: Uint8Array | undefined): Uint8Array | undefined {
     assertNotReleased(this.#state);
@@ -408,7 +421,9 @@ export class SnapshotChunks {
   }
 }
 
-/** A hash of the store's data. Two stores that have the same data at a revision have the same hash for that revision. */
+/**
+ * A hash of the store's data. Two stores that have the same data at a revision have the same hash for that revision.
+ */
 export interface StoreHash {
   readonly kind: 'hash';
   /** CRC-32, unsigned. */
@@ -418,11 +433,12 @@ export interface StoreHash {
 }
 
 /**
- * Incrementally computes a CRC-32 of the key-values at a revision. The hash covers only the entries that would survive a compaction at that
- * revision. Members with equal data thus get the same hash, even if they have compacted at different revisions.
+ * Incrementally computes a CRC-32 of the key-values at a revision. The hash covers only the entries that would survive
+ * a compaction at that revision. Members with equal data thus get the same hash, even if they have compacted at
+ * different revisions.
  *
- * If hashing takes more than one event loop turn, `state` must come from a frozen view. The view stays in memory until finish() or
- * release() is called.
+ * If hashing takes more than one event loop turn, `state` must come from a frozen view. The view stays in memory until
+ * finish() or release() is called.
  */
 export class StateHasher {
   readonly #platform: Platform;
@@ -443,7 +459,9 @@ export class StateHasher {
     this.#buffer = platform.allocate(HASH_SLICE_BYTES);
   }
 
-  /** Hashes about HASH_SLICE_BYTES more bytes, or one whole item if that item is larger. Returns true if work remains. */
+  /**
+   * Hashes about HASH_SLICE_BYTES more bytes, or one whole item if that item is larger. Returns true if work remains.
+   */
   step(): boolean {
     assertNotReleased(this.#state);
     const entries = this.#entries;
@@ -469,14 +487,19 @@ export class StateHasher {
   }
 }
 
-/** Checksum of the whole state: the CRC-32 of its snapshot, excluding the trailer's checksum field. Takes linear time. */
+/**
+ * Checksum of the whole state: the CRC-32 of its snapshot, excluding the trailer's checksum field. Takes linear time.
+ */
 export function hashSnapshot(platform: Platform, state: SnapshotState): number {
   const chunks = new SnapshotChunks(platform, state);
   while (chunks.next(HASH_SLICE_BYTES) !== undefined);
   return chunks.checksum;
 }
 
-/** A point-in-time view of the store, unaffected by later writes. The versions that it can read stay until release() is called. */
+/**
+ * A point-in-time view of the store, unaffected by later writes. The versions that it can read stay until release() is
+ * called.
+ */
 export class FrozenStore {
   readonly revision: number;
   readonly compactRevision: number;
@@ -526,7 +549,10 @@ export class FrozenStore {
     return readRange({ ...state, record: new RecordReader(state.versions) }, operation);
   }
 
-  /** Returns an incremental hasher for the data at `revision`, which the caller must validate. The hasher releases this view. */
+  /**
+   * Returns an incremental hasher for the data at `revision`, which the caller must validate. The hasher releases this
+   * view.
+   */
   hasher(revision: number): StateHasher {
     return new StateHasher(this.#platform, this.#state(), revision, () => this.release());
   }

@@ -1,6 +1,6 @@
 /**
- * Reads a snapshot stream without building a store from it. StateSummary hashes the state, and StateCopy writes a copy of the stream. Both
- * need little memory, even for a large state.
+ * Reads a snapshot stream without building a store from it. StateSummary hashes the state, and StateCopy writes a copy
+ * of the stream. Both need little memory, even for a large state.
  */
 
 import { view } from '@quorate/common/byte-reader';
@@ -114,7 +114,10 @@ export class StateSummary extends EntrySink {
   }
 }
 
-/** Copies a snapshot stream for a new cluster: without the alarm CORRUPT, and optionally with its revision raised as by Store.raiseRevision(). */
+/**
+ * Copies a snapshot stream for a new cluster: without the alarm CORRUPT, and optionally with its revision raised as by
+ * Store.raiseRevision().
+ */
 export class StateCopy extends EntrySink {
   readonly #platform: Platform;
   readonly #raiseBy: number;

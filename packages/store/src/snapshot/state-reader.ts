@@ -1,8 +1,9 @@
 /**
- * Reads a snapshot stream (snapshot.ts) that arrives in chunks of any size, checks it, and passes its items to a StateSink.
+ * Reads a snapshot stream (snapshot.ts) that arrives in chunks of any size, checks it, and passes its items to a
+ * StateSink.
  *
- * Every entry must be one that a store could have written, and the trailer's counts and checksum must match. Otherwise the reader throws a
- * StoreCodecError and cannot be used any more.
+ * Every entry must be one that a store could have written, and the trailer's counts and checksum must match. Otherwise
+ * the reader throws a StoreCodecError and cannot be used any more.
  */
 
 import { view } from '@quorate/common/byte-reader';
@@ -41,7 +42,10 @@ export interface PlainEntry {
   recordStart: number;
 }
 
-/** Receives a snapshot's items in stream order. Byte arrays and entries passed to a method are valid only during that call. */
+/**
+ * Receives a snapshot's items in stream order. Byte arrays and entries passed to a method are valid only during that
+ * call.
+ */
 export interface StateSink {
   /** Receives the header, encoded in source[start, end). `auth` is undefined if the snapshot has no auth section. */
   header(
@@ -55,13 +59,13 @@ export interface StateSink {
   lease(lease: LeaseInfo, source: Uint8Array, start: number, end: number): void;
   hasLease(lease: LeaseId): boolean;
   /**
-   * Receives a version, encoded in source[start, end). For a key's newest version, these bytes begin with the key. The version's record
-   * (record.ts) begins at `recordStart`.
+   * Receives a version, encoded in source[start, end). For a key's newest version, these bytes begin with the key. The
+   * version's record (record.ts) begins at `recordStart`.
    */
   version(version: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void;
   /**
-   * Receives a key and its only version in one call. This shortcut covers the most common entry, which has no lease. The entry is encoded
-   * in source[start, end).
+   * Receives a key and its only version in one call. This shortcut covers the most common entry, which has no lease.
+   * The entry is encoded in source[start, end).
    */
   plain(entry: PlainEntry, source: Uint8Array, start: number, end: number): void;
   /** Called before the reader reuses the buffer that it passed as `source`. */
@@ -74,9 +78,9 @@ export interface StateSink {
 type ExpectedItem = 'header' | 'lease' | 'key' | 'older-version' | 'nothing';
 
 /**
- * Limit on a version's `order`, the index of its operation within a transaction. Valid snapshots never reach the limit, because no log
- * entry can hold this many operations. The limit bounds memory use: sorting the change index allocates one counter for each value of
- * `order`.
+ * Limit on a version's `order`, the index of its operation within a transaction. Valid snapshots never reach the limit,
+ * because no log entry can hold this many operations. The limit bounds memory use: sorting the change index allocates
+ * one counter for each value of `order`.
  */
 const ORDER_MAX = 2 ** 24;
 
@@ -98,8 +102,8 @@ export class StateReader {
   /** The last entry that #plainEntry() read from the current chunk. `keyEnd` is 0 if #key is up to date. */
   readonly #plain: PlainEntry = { keyStart: 0, keyEnd: 0, modRevision: 0, recordStart: 0 };
   /**
-   * Fields of the version that was just read, kept to validate the key's next version, which is older. `#newerNumber` is the version
-   * number, or 0 for a tombstone.
+   * Fields of the version that was just read, kept to validate the key's next version, which is older. `#newerNumber`
+   * is the version number, or 0 for a tombstone.
    */
   #newerModRevision = 0;
   #newerCreateRevision = 0;
@@ -110,8 +114,8 @@ export class StateReader {
   /** CRC-32 of all bytes that have arrived. */
   #checksum = 0;
   /**
-   * Buffer for a snapshot item that has only partly arrived. `#partialEnd` is the number of bytes buffered so far. Parsing resumes when
-   * `#partialEnd` reaches `#neededBytes`.
+   * Buffer for a snapshot item that has only partly arrived. `#partialEnd` is the number of bytes buffered so far.
+   * Parsing resumes when `#partialEnd` reaches `#neededBytes`.
    */
   #partial: Uint8Array = EMPTY;
   #partialEnd = 0;
@@ -127,7 +131,10 @@ export class StateReader {
     return this.#expected === 'nothing';
   }
 
-  /** Takes the next bytes of the stream. The caller may reuse the array. A caller that knows the chunk's CRC-32 saves a pass over it. */
+  /**
+   * Takes the next bytes of the stream. The caller may reuse the array. A caller that knows the chunk's CRC-32 saves a
+   * pass over it.
+   */
   push(chunk: Uint8Array, checksum?: number): void {
     if (chunk.length === 0) return;
     this.#checksum =
@@ -328,8 +335,8 @@ export class StateReader {
   }
 
   /**
-   * Fast path that parses the most common entry: a key with one version and no lease. Returns the offset after the entry.
-   * For any other entry, even a malformed one, returns -1 and leaves the parsing to #item().
+   * Fast path that parses the most common entry: a key with one version and no lease. Returns the offset after the
+   * entry. For any other entry, even a malformed one, returns -1 and leaves the parsing to #item().
    */
   #plainEntry(bytes: Uint8Array, at: number, end: number): number {
     const keyLength = readVarint(bytes, at, end);
@@ -426,8 +433,9 @@ export class StateReader {
   }
 
   /**
-   * Checks that this version can directly precede the key's newer version, which was just read. The two versions may have the same revision
-   * only if one is a put and the other a delete. In that case, the older version must have the lower operation index (`order`).
+   * Checks that this version can directly precede the key's newer version, which was just read. The two versions may
+   * have the same revision only if one is a put and the other a delete. In that case, the older version must have the
+   * lower operation index (`order`).
    */
   #checkOrder(modRevision: number, createRevision: number, number: number, order: number, isNewest: boolean): void {
     if (modRevision > this.#revision || createRevision < 2) {
@@ -447,9 +455,11 @@ export class StateReader {
   }
 
   /**
-   * Throws if the snapshot contains a version that compaction should have dropped (see Versions.visibleBelow()). There are two cases:
+   * Throws if the snapshot contains a version that compaction should have dropped (see Versions.visibleBelow()). There
+   * are two cases:
    * - This version is a delete from before the compacted revision.
-   * - An older version of the key follows (`more`), although this version replaced it at or before the compacted revision.
+   * - An older version of the key follows (`more`), although this version replaced it at or before the compacted
+   *   revision.
    */
   #checkVisible(modRevision: number, isDelete: boolean, more: boolean): void {
     if ((isDelete && modRevision < this.#compactRevision) || (more && modRevision <= this.#compactRevision)) {

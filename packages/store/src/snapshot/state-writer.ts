@@ -1,4 +1,7 @@
-/** Writes a snapshot stream (snapshot.ts) from external data, such as an etcd database. Validation is left to StateReader. */
+/**
+ * Writes a snapshot stream (snapshot.ts) from external data, such as an etcd database. Validation is left to
+ * StateReader.
+ */
 import { view } from '@quorate/common/byte-reader';
 import { INT64_BYTES, VARINT_BYTES_MAX, writeInt64, writeVarint } from '@quorate/common/integers';
 import {
@@ -23,7 +26,10 @@ export interface WrittenVersion extends Omit<KeyValue, 'key'> {
   readonly order: number;
 }
 
-/** Call header() or copy(), then lease() or copy() for each lease, then key() and its versions for each key in order, then finish(). */
+/**
+ * Call header() or copy(), then lease() or copy() for each lease, then key() and its versions for each key in order,
+ * then finish().
+ */
 export class StateWriter {
   /** Finished chunks, which the caller takes. */
   readonly chunks: Uint8Array[] = [];

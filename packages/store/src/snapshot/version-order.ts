@@ -1,6 +1,7 @@
 /**
- * Lists the versions of a frozen store in the order in which they were written: by revision, then by operation, then by key. The store's
- * own index of changes cannot be used, because it is not frozen and lacks the versions from before the last compaction.
+ * Lists the versions of a frozen store in the order in which they were written: by revision, then by operation, then by
+ * key. The store's own index of changes cannot be used, because it is not frozen and lacks the versions from before the
+ * last compaction.
  */
 import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
 import { RecordReader } from '../keyspace/record.js';
@@ -31,7 +32,10 @@ export class OrderedVersions {
     this.#sortedIndexes = indexes;
   }
 
-  /** Loads a version into the fields. They are valid only until the store changes, because garbage collection moves records. */
+  /**
+   * Loads a version into the fields. They are valid only until the store changes, because garbage collection moves
+   * records.
+   */
   read(at: number): void {
     const { versions } = this.#state;
     const version = this.#versions[this.#sortedIndexes[at] as number] as Version;
@@ -47,7 +51,10 @@ export class OrderedVersions {
   }
 }
 
-/** Sorts the visible versions, and pauses after each slice of work. The view must not be released before the last use of the result. */
+/**
+ * Sorts the visible versions, and pauses after each slice of work. The view must not be released before the last use of
+ * the result.
+ */
 export function* orderVersions(state: FrozenStoreState): Generator<void, OrderedVersions> {
   // The first walk only counts, because growing the arrays would copy them without yielding.
   let count = 0;
@@ -74,8 +81,8 @@ export function* orderVersions(state: FrozenStoreState): Generator<void, Ordered
 }
 
 /**
- * Radix-sorts the indexes of `count` rows off the heap, and yields periodically. Each column comes with its largest value. The last column
- * is the most significant.
+ * Radix-sorts the indexes of `count` rows off the heap, and yields periodically. Each column comes with its largest
+ * value. The last column is the most significant.
  */
 export function* sortRowIndexes(
   count: number,

@@ -1,25 +1,29 @@
 /**
  * Catching up: watchers that are behind read the store's history in slices until they are synced.
  *
- * Watchers that lag by a similar amount form a *cohort* and share each history read. Cohorts are served round-robin, so a cohort that is
- * far behind does not delay the others. Events are buffered only until all of the cohort's watchers have received them.
+ * Watchers that lag by a similar amount form a *cohort* and share each history read. Cohorts are served round-robin, so
+ * a cohort that is far behind does not delay the others. Events are buffered only until all of the cohort's watchers
+ * have received them.
  *
- * Cohorts merge when they get close. The cohort that is ahead joins the one behind, and on a tie the newer joins the older, so at least one
- * cohort always makes progress. Thanks to merging, all cohorts together read only about three times as much history as the slowest cohort
- * alone.
+ * Cohorts merge when they get close. The cohort that is ahead joins the one behind, and on a tie the newer joins the
+ * older, so at least one cohort always makes progress. Thanks to merging, all cohorts together read only about three
+ * times as much history as the slowest cohort alone.
  *
- * A revision with many events takes many turns of the main loop (large-revision.ts). Only one cohort at a time reads such a revision, which
- * bounds the memory for events. Up-to-date watchers that wait for a large deletion form a cohort that holds the history until it has caught
- * up, so that a compaction does not end them. Neither kind of cohort merges with another.
+ * A revision with many events takes many turns of the main loop (large-revision.ts). Only one cohort at a time reads
+ * such a revision, which bounds the memory for events. Up-to-date watchers that wait for a large deletion form a cohort
+ * that holds the history until it has caught up, so that a compaction does not end them. Neither kind of cohort merges
+ * with another.
  *
  * Why no event is lost or repeated [B73] [B74] [B79]:
  *
  * - A watcher belongs to at most one WatcherSet: the synced set or a cohort. A paused watcher belongs to none.
- * - A watcher never joins a set that is ahead of it. If the set is behind, the watcher skips the events before its own `next` revision.
- * - A set advances past a revision only after all matching watchers have received its events. A watcher that leaves a set keeps its
- *   position.
+ * - A watcher never joins a set that is ahead of it. If the set is behind, the watcher skips the events before its own
+ *   `next` revision.
+ * - A set advances past a revision only after all matching watchers have received its events. A watcher that leaves a
+ *   set keeps its position.
  * - A history read stops at the frontier (the last published revision), so it never includes unpublished events.
- * - A watcher enters the synced set only once it has caught up to the frontier, and nothing can be published during that move.
+ * - A watcher enters the synced set only once it has caught up to the frontier, and nothing can be published during
+ *   that move.
  */
 
 import { assert } from '@quorate/common/assert';
@@ -33,7 +37,9 @@ import { type GroupEvents, type HubWatcher, WatcherSet } from './watcher-set.js'
 
 /** A step count that uses up any budget, and so ends the current poll(). */
 const ALL_STEPS = Number.POSITIVE_INFINITY;
-/** Extra steps that each new revision adds to the next poll()'s budget, for at most CREDITED_REVISIONS_MAX revisions. */
+/**
+ * Extra steps that each new revision adds to the next poll()'s budget, for at most CREDITED_REVISIONS_MAX revisions.
+ */
 const STEPS_PER_REVISION = 2;
 const CREDITED_REVISIONS_MAX = 4_096;
 
@@ -135,7 +141,10 @@ export class CatchUp {
     return positions.length === 0 ? undefined : Math.min(...positions);
   }
 
-  /** Starts catch-up for a watcher whose next revision has already been published. The watcher must not be in a WatcherSet. */
+  /**
+   * Starts catch-up for a watcher whose next revision has already been published. The watcher must not be in a
+   * WatcherSet.
+   */
   enter(watcher: HubWatcher): void {
     const { compactRevision } = this.#deps.store();
     if (watcher.next < compactRevision) {
@@ -147,8 +156,9 @@ export class CatchUp {
       joined.set.add(watcher);
       return;
     }
-    // Round the start of the new cohort (a group of lagging watchers) down to a multiple of cohortRevisions. A watcher that arrives later
-    // with a slightly earlier start revision can then still join. Each watcher skips the events before its own start revision.
+    // Round the start of the new cohort (a group of lagging watchers) down to a multiple of cohortRevisions. A watcher
+    // that arrives later with a slightly earlier start revision can then still join. Each watcher skips the events
+    // before its own start revision.
     const aligned = watcher.next - (watcher.next % this.#deps.limits.cohortRevisions);
     const set = new WatcherSet(Math.max(aligned, compactRevision, 1), false);
     set.add(watcher);
@@ -156,8 +166,8 @@ export class CatchUp {
   }
 
   /**
-   * Turns a set of lagging watchers into a new cohort (a group that catches up together). After installing a snapshot, the hub passes all
-   * of its previously up-to-date watchers here.
+   * Turns a set of lagging watchers into a new cohort (a group that catches up together). After installing a snapshot,
+   * the hub passes all of its previously up-to-date watchers here.
    */
   enterSet(set: WatcherSet): void {
     this.#addCohort(set);
@@ -176,7 +186,10 @@ export class CatchUp {
     return cohort;
   }
 
-  /** Lets `watchers`, which have just left the synced set, read the revisions from `from` on in `history`. Releases `history` when done. */
+  /**
+   * Lets `watchers`, which have just left the synced set, read the revisions from `from` on in `history`. Releases
+   * `history` when done.
+   */
   addDeferred(watchers: readonly HubWatcher[], history: HeldHistory, from: number): void {
     const delayed = this.#cohorts.find(
       ({ heldThrough, set }) => heldThrough === Number.POSITIVE_INFINITY && set.size > 0,
@@ -187,10 +200,13 @@ export class CatchUp {
     for (const watcher of watchers) cohort.set.add(watcher);
   }
 
-  /** Call this when the store is replaced or skips revisions. The cohorts then read all later revisions from the store. */
+  /**
+   * Call this when the store is replaced or skips revisions. The cohorts then read all later revisions from the store.
+   */
   capHeldHistories(): void {
-    for (const cohort of this.#cohorts)
+    for (const cohort of this.#cohorts) {
       cohort.heldThrough = Math.min(cohort.heldThrough, this.#deps.publishedRevision());
+    }
   }
 
   #holdHistory(cohort: Cohort, history: HeldHistory, through: number): void {
@@ -199,7 +215,10 @@ export class CatchUp {
     history.reader.onAbort = () => this.#release(cohort);
   }
 
-  /** Lets the store free the revisions that the cohort has passed. An unbounded HeldHistory stays until the last watcher leaves. */
+  /**
+   * Lets the store free the revisions that the cohort has passed. An unbounded HeldHistory stays until the last watcher
+   * leaves.
+   */
   #advanceHeldHistory(cohort: Cohort): void {
     const { position } = cohort.set;
     if (position > cohort.heldThrough) this.#release(cohort);
@@ -220,8 +239,8 @@ export class CatchUp {
   }
 
   /**
-   * Lets lagging watchers catch up for about `steps` units of work. Serves at least one waiting cohort (a group of lagging watchers), even
-   * if `steps` is very small.
+   * Lets lagging watchers catch up for about `steps` units of work. Serves at least one waiting cohort (a group of
+   * lagging watchers), even if `steps` is very small.
    */
   run(steps: number): void {
     const { sliceSteps } = this.#deps.limits;
@@ -234,8 +253,8 @@ export class CatchUp {
       left -= this.#endCompactedWatchers(sliceSteps);
       const [cohort] = this.#cohorts;
       if (cohort !== undefined) {
-        // Leave this cohort (a group of lagging watchers) in the queue while serving it. An event callback may open new watchers meanwhile,
-        // and they look in the queue for a cohort to join.
+        // Leave this cohort (a group of lagging watchers) in the queue while serving it. An event callback may open new
+        // watchers meanwhile, and they look in the queue for a cohort to join.
         left -= 1 + this.#serveCohort(cohort, sliceSteps);
         this.#cohorts.shift();
         if (cohort.set.size > 0) this.#cohorts.push(cohort);
@@ -263,7 +282,8 @@ export class CatchUp {
     while (steps < stepsMax && set.size > 0) {
       if (cohort.reading !== undefined) {
         steps += this.#deliverEvents(cohort, cohort.reading, stepsMax - steps);
-        // End the poll after a full batch. The sinks could otherwise fill up, and their paused watchers would lose the held history.
+        // End the poll after a full batch. The sinks could otherwise fill up, and their paused watchers would lose the
+        // held history.
         const isFull = cohort.reading !== undefined || this.#heldEvents >= this.#deps.limits.changesPerReadMax;
         if (cohort.heldHistory !== undefined && isFull) return ALL_STEPS;
         continue;
@@ -292,7 +312,8 @@ export class CatchUp {
 
   #beginLargeDelivery(cohort: Cohort): void {
     const { set } = cohort;
-    // A new cohort begins a little before its watchers (see enter()). Do not read a large revision that none of them needs.
+    // A new cohort begins a little before its watchers (see enter()). Do not read a large revision that none of them
+    // needs.
     const needed = Math.min(set.firstNeeded, this.#deps.publishedRevision() + 1);
     cohort.isAtLargeRevision = false;
     if (needed > set.position) {
@@ -309,15 +330,16 @@ export class CatchUp {
     if (slice.done !== true) return slice.value;
     this.#largeDelivery = undefined;
     this.#advanceHeldHistory(cohort);
-    // End the poll. The sinks can then pass the events on before they get more, and a waiting cohort reads its large revision next.
+    // End the poll. The sinks can then pass the events on before they get more, and a waiting cohort reads its large
+    // revision next.
     return ALL_STEPS;
   }
 
   /**
    * Finds a cohort (a group of lagging watchers) that a watcher or another cohort at `position` can join.
    *
-   * The cohort must be at `position` or slightly behind. A cohort that is in the middle of a delivery is treated as if that delivery had
-   * finished. The gap must be below the larger of two limits:
+   * The cohort must be at `position` or slightly behind. A cohort that is in the middle of a delivery is treated as if
+   * that delivery had finished. The gap must be below the larger of two limits:
    * - `cohortRevisions`
    * - half the distance from `position` to the last published revision
    *
@@ -333,7 +355,10 @@ export class CatchUp {
     });
   }
 
-  /** Moves up to `stepsMax` watchers from one set to another. The destination must not be at a later revision than the source. */
+  /**
+   * Moves up to `stepsMax` watchers from one set to another. The destination must not be at a later revision than the
+   * source.
+   */
   #move(from: WatcherSet, into: WatcherSet, stepsMax: number): number {
     const moved: HubWatcher[] = [];
     for (const watcher of from.all()) {
@@ -342,7 +367,8 @@ export class CatchUp {
       into.add(watcher);
       moved.push(watcher);
     }
-    // Run the callbacks only after all watchers have moved, because a callback may open or close watchers in these sets.
+    // Run the callbacks only after all watchers have moved, because a callback may open or close watchers in these
+    // sets.
     if (into.isSynced) {
       for (const watcher of moved) this.#deps.caughtUp(watcher);
     }
@@ -350,8 +376,8 @@ export class CatchUp {
   }
 
   /**
-   * Removes the watchers whose next revision is below the compaction revision. The compaction revision itself keeps its events, so a
-   * watcher at that revision stays [B76]. Events that were read before the compaction are still delivered.
+   * Removes the watchers whose next revision is below the compaction revision. The compaction revision itself keeps its
+   * events, so a watcher at that revision stays [B76]. Events that were read before the compaction are still delivered.
    */
   #dropCompacted(cohort: Cohort): number {
     const { set } = cohort;
@@ -424,8 +450,9 @@ export class CatchUp {
 }
 
 /**
- * Builds the next batch of events. A batch holds whole revisions, totalling about `bytesPerCallMax` bytes. The final batch of a history read
- * ends at `reading.through`. Returns undefined if the next revision alone matches too many ranges, which makes it a large one.
+ * Builds the next batch of events. A batch holds whole revisions, totalling about `bytesPerCallMax` bytes. The final
+ * batch of a history read ends at `reading.through`. Returns undefined if the next revision alone matches too many
+ * ranges, which makes it a large one.
  */
 function nextBatch(
   set: WatcherSet,
@@ -448,7 +475,7 @@ function nextBatch(
       deliveredCount === 0 && isLast ? events : events.slice(deliveredCount, end),
       pairsAtOnceMax,
     );
-    if (typeof matches !== 'number')
+    if (typeof matches !== 'number') {
       return {
         matches,
         through: isLast ? reading.through : revisionAt(end - 1),
@@ -456,6 +483,7 @@ function nextBatch(
         matchIndex: 0,
         watchers: undefined,
       };
+    }
     end = deliveredCount + matches;
     while (end > deliveredCount && revisionAt(end - 1) === revisionAt(end)) end--;
     if (end === deliveredCount) return undefined;

@@ -1,5 +1,6 @@
 /**
- * Converts batches of events for a sink that passes them on in another form. A large batch is converted in advance, SLICE_EVENTS at a time.
+ * Converts batches of events for a sink that passes them on in another form. A large batch is converted in advance,
+ * SLICE_EVENTS at a time.
  */
 import type { WatchEvent } from './types.js';
 

@@ -1,6 +1,6 @@
 /**
- * Filters a batch of events for watchers. Results are computed lazily and cached per filter, so watchers with the same filter share an
- * array. If a filter drops nothing, the original array is returned.
+ * Filters a batch of events for watchers. Results are computed lazily and cached per filter, so watchers with the same
+ * filter share an array. If a filter drops nothing, the original array is returned.
  */
 import type { WatchEvent, WatchOptions } from './types.js';
 
@@ -23,7 +23,8 @@ export class EventSelection {
     const events = this.#byFilter[filter] ?? this.#filtered(filter);
     const [first] = events;
     if (first === undefined || first.keyValue.modRevision >= from) return events;
-    // Slow path: the watcher's start revision falls in the middle of these events. This happens at most once per watcher.
+    // Slow path: the watcher's start revision falls in the middle of these events. This happens at most once per
+    // watcher.
     return events.filter((event) => event.keyValue.modRevision >= from);
   }
 

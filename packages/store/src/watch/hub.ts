@@ -8,11 +8,12 @@
  *                               or a waiter for a lock, which gets one event (wait-queues.ts)
  *     sink backpressure         pauses the watcher; resume() continues where it stopped
  *
- * The hub buffers nothing for slow sinks; their watchers catch up from the store's history instead. A slow or dead client therefore uses no
- * extra memory and delays no one. It misses events only if they are compacted first: see WatchSink.compacted().
+ * The hub buffers nothing for slow sinks; their watchers catch up from the store's history instead. A slow or dead
+ * client therefore uses no extra memory and delays no one. It misses events only if they are compacted first: see
+ * WatchSink.compacted().
  *
- * The *frontier* is the last published revision. The hub uses the frontier rather than the store's revision, which may include commands
- * whose events have not been published yet.
+ * The *frontier* is the last published revision. The hub uses the frontier rather than the store's revision, which may
+ * include commands whose events have not been published yet.
  */
 
 import { assert } from '@quorate/common/assert';
@@ -36,8 +37,8 @@ import { WaitQueues } from './wait-queues.js';
 import { type GroupEvents, HubWatcher, type WatcherDependencies, WatcherSet } from './watcher-set.js';
 
 /**
- * Maximum encoded size of a merged batch of events. Larger batches would span several HTTP/2 frames, which is slower than sending two
- * messages.
+ * Maximum encoded size of a merged batch of events. Larger batches would span several HTTP/2 frames, which is slower
+ * than sending two messages.
  */
 const MERGED_BATCH_BYTES_MAX = 14 * 1024;
 /** Encoded size of an event, excluding its key and value. */
@@ -67,17 +68,18 @@ export class WatchHub {
   #suspendedWatchers: Set<HubWatcher> | undefined;
   #eventsDelivered = 0;
   /**
-   * Event batches that were published but not yet delivered. Batches wait here after a call of gather(), or when a sink applies a command
-   * during a delivery.
+   * Event batches that were published but not yet delivered. Batches wait here after a call of gather(), or when a sink
+   * applies a command during a delivery.
    */
   readonly #publications: Publication[] = [];
   #isPublishing = false;
   #isGathering = false;
   /**
-   * Watchers that became synced after a command ran, but before its events were published. The command may have omitted the events of keys
-   * that nobody was watching yet, so these watchers could miss events.
+   * Watchers that became synced after a command ran, but before its events were published. The command may have omitted
+   * the events of keys that nobody was watching yet, so these watchers could miss events.
    *
-   * Each watcher maps to the store's revision at the time it became synced. Only revisions up to that one can be affected.
+   * Each watcher maps to the store's revision at the time it became synced. Only revisions up to that one can be
+   * affected.
    */
   readonly #syncedBeforePublish = new Map<HubWatcher, number>();
   #isPolling = false;
@@ -156,7 +158,8 @@ export class WatchHub {
   }
 
   /**
-   * The oldest revision still needed by a watcher that is catching up, or undefined if none is catching up. Paused watchers are ignored.
+   * The oldest revision still needed by a watcher that is catching up, or undefined if none is catching up. Paused
+   * watchers are ignored.
    *
    * The result is a lower bound: the exact value may be up to WatchLimits.cohortRevisions higher.
    */
@@ -175,7 +178,10 @@ export class WatchHub {
     return lowest;
   }
 
-  /** Lists up to `count` watchers, beginning with those that are furthest behind. The waiters of one lock count as one watcher. */
+  /**
+   * Lists up to `count` watchers, beginning with those that are furthest behind. The waiters of one lock count as one
+   * watcher.
+   */
   listSlowest(count: number): readonly ListedWatcher[] {
     const found = furthestBehind([this.#paused, this.#catchUp.watchers()], count);
     for (const watcher of this.#synced.all()) {
@@ -194,8 +200,8 @@ export class WatchHub {
   /**
    * Opens a watcher. The sink is never called before this method returns.
    *
-   * The caller must ensure that the key range is not empty, that the start revision is a non-negative integer, and that the hub is not
-   * full.
+   * The caller must ensure that the key range is not empty, that the start revision is a non-negative integer, and that
+   * the hub is not full.
    */
   watch(options: WatchOptions, sink: WatchSink): Watcher {
     const { key, rangeEnd, startRevision } = options;
@@ -210,7 +216,8 @@ export class WatchHub {
       this.#skipTo(store.revision);
       this.#enableEvents(store);
     }
-    // A watch without a start revision must skip every applied change, including changes that have not been published yet.
+    // A watch without a start revision must skip every applied change, including changes that have not been published
+    // yet.
     const next = startRevision === 0 ? Math.max(store.revision, this.#publishedRevision) + 1 : startRevision;
     const watcher = new HubWatcher(this.#watcherDeps, options, next, sink);
     this.#watcherCount++;
@@ -219,10 +226,11 @@ export class WatchHub {
   }
 
   /**
-   * Publishes one command's events. Call this for every command that changed something, before applying the next command.
+   * Publishes one command's events. Call this for every command that changed something, before applying the next
+   * command.
    *
-   * `revision` is the store's revision after the command. `isPartial` means that `events` may omit changes to keys that nobody was watching
-   * or that lie in `ranges` (see `deferred` in the type Applied).
+   * `revision` is the store's revision after the command. `isPartial` means that `events` may omit changes to keys that
+   * nobody was watching or that lie in `ranges` (see `deferred` in the type Applied).
    */
   publish(events: readonly StoreEvent[], revision: number, isPartial = false, ranges?: readonly KeyRange[]): void {
     // Hold the history at once, because the next command may be a compaction.
@@ -234,7 +242,8 @@ export class WatchHub {
   }
 
   /**
-   * Suspends or resumes delivery. While suspended, each watcher pauses before its next event. Afterwards it catches up from the history.
+   * Suspends or resumes delivery. While suspended, each watcher pauses before its next event. Afterwards it catches up
+   * from the history.
    */
   setSuspended(isSuspended: boolean): void {
     const suspended = this.#suspendedWatchers;
@@ -253,19 +262,21 @@ export class WatchHub {
     if (this.#isPublishing) return;
     this.#isPublishing = true;
     try {
-      for (let next = this.#nextPublication(); next !== undefined; next = this.#nextPublication())
+      for (let next = this.#nextPublication(); next !== undefined; next = this.#nextPublication()) {
         this.#deliverPublication(next);
+      }
     } finally {
       this.#isPublishing = false;
     }
   }
 
   /**
-   * Call this after a snapshot has replaced the store. Watchers then read the revisions that they missed from the new store's history
-   * [B73].
+   * Call this after a snapshot has replaced the store. Watchers then read the revisions that they missed from the new
+   * store's history [B73].
    *
    * - Events that were already read from the old store are still delivered.
-   * - All watchers that were up to date catch up together, as one group. This includes watchers with a future start revision [B80].
+   * - All watchers that were up to date catch up together, as one group. This includes watchers with a future start
+   *   revision [B80].
    */
   onStoreReplaced(): void {
     assert(!this.#isPublishing && !this.#isPolling, () => 'the store is replaced from within a sink');
@@ -292,7 +303,8 @@ export class WatchHub {
   /**
    * Lets lagging watchers catch up, and returns true if work remains.
    *
-   * `budget` is the approximate number of steps; a step reads one change or calls one sink. Even the smallest budget makes some progress.
+   * `budget` is the approximate number of steps; a step reads one change or calls one sink. Even the smallest budget
+   * makes some progress.
    *
    * Catching up is skipped if this method is called from a sink, or between gather() and deliver().
    */
@@ -316,15 +328,16 @@ export class WatchHub {
   }
 
   /**
-   * Returns the next batch of events to deliver, merging queued batches where possible. A merged batch stays within MERGED_BATCH_BYTES_MAX and
-   * within the size limits for catch-up batches.
+   * Returns the next batch of events to deliver, merging queued batches where possible. A merged batch stays within
+   * MERGED_BATCH_BYTES_MAX and within the size limits for catch-up batches.
    *
    * A batch that may omit events (`isPartial`) is never merged.
    */
   #nextPublication(): Publication | undefined {
     const waiting = this.#publications;
-    while (waiting[0] !== undefined && waiting[0].revision <= this.#publishedRevision)
+    while (waiting[0] !== undefined && waiting[0].revision <= this.#publishedRevision) {
       waiting.shift()?.deferred?.history.reader.release();
+    }
     const [first, second] = waiting;
     if (first === undefined || second === undefined || first.isPartial || second.isPartial) return waiting.shift();
     const { changesPerReadMax, bytesPerCallMax } = this.limits;
@@ -354,7 +367,8 @@ export class WatchHub {
   }
 
   /**
-   * Delivers the events of one or more commands to the up-to-date watchers, then advances those watchers to the last command's revision.
+   * Delivers the events of one or more commands to the up-to-date watchers, then advances those watchers to the last
+   * command's revision.
    */
   #deliverPublication({ events, revision, isPartial, deferred }: Publication): void {
     if (this.#watcherCount === 0) {
@@ -363,8 +377,8 @@ export class WatchHub {
       return;
     }
     const first = events[0]?.keyValue.modRevision;
-    // Check that no revision is skipped, because all watchers would miss its events. The check does not apply if `isPartial` is set: the
-    // events of unwatched keys may then have been left out on purpose.
+    // Check that no revision is skipped, because all watchers would miss its events. The check does not apply if
+    // `isPartial` is set: the events of unwatched keys may then have been left out on purpose.
     assert(
       isPartial || first === this.#publishedRevision + 1,
       () => `published ${first} after ${this.#publishedRevision}`,
@@ -372,7 +386,8 @@ export class WatchHub {
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     let late = this.#syncedBeforePublish.size === 0 ? [] : this.#removeWatchersMissingEvents(revision, isPartial);
     if (deferred !== undefined) {
-      // A large deletion has too many events to deliver at once. Its watchers get them later, and all other watchers stay up to date.
+      // A large deletion has too many events to deliver at once. Its watchers get them later, and all other watchers
+      // stay up to date.
       this.#requestTurnUnless(this.#catchUp.hasWork);
       const watchers = this.#synced.removeWatchersOf(deferred.ranges, revision);
       this.#catchUp.addDeferred(watchers, deferred.history, this.#publishedRevision + 1);
@@ -383,8 +398,8 @@ export class WatchHub {
       late = [...late, ...this.#synced.removeWatchersOf([boundingRange(events)], revision)];
       matches = [];
     }
-    // Record the revision as published before calling any sink. If a sink then opens a watcher at this revision, the new watcher reads the
-    // revision's events from the history.
+    // Record the revision as published before calling any sink. If a sink then opens a watcher at this revision, the
+    // new watcher reads the revision's events from the history.
     this.#publishedRevision = revision;
     for (const match of matches) {
       for (const watcher of match.group.watchers) this.#deliverMatch(watcher, match, revision);
@@ -394,11 +409,11 @@ export class WatchHub {
   }
 
   /**
-   * Finds the watchers that could miss events of `revision`, removes them from the synced (up-to-date) set, and returns them. These
-   * watchers must catch up from the store's history instead.
+   * Finds the watchers that could miss events of `revision`, removes them from the synced (up-to-date) set, and returns
+   * them. These watchers must catch up from the store's history instead.
    *
-   * A command may create events only for the keys that are watched when the command runs (`isPartial`). The events are published later, and
-   * a watcher that joined the synced set in between may need the omitted events.
+   * A command may create events only for the keys that are watched when the command runs (`isPartial`). The events are
+   * published later, and a watcher that joined the synced set in between may need the omitted events.
    */
   #removeWatchersMissingEvents(revision: number, isPartial: boolean): readonly HubWatcher[] {
     const late: HubWatcher[] = [];
@@ -438,7 +453,8 @@ export class WatchHub {
    * Calls a watcher's sink with the undelivered events that pass the watcher's filter.
    *
    * - The watcher's `next` revision is advanced before the call, so no event is repeated, whatever the sink does.
-   * - If the sink is full, the watcher is paused. Its events are not buffered, so no buffer can overflow and lose them [B74].
+   * - If the sink is full, the watcher is paused. Its events are not buffered, so no buffer can overflow and lose them
+   *   [B74].
    */
   #deliverMatch(watcher: HubWatcher, { selection }: GroupEvents, through: number): void {
     if (watcher.next > through) return;
@@ -493,8 +509,8 @@ export class WatchHub {
   }
 
   /**
-   * Notifies a watcher's sink that the watcher has caught up. Does nothing if another watcher's callback has meanwhile paused or closed
-   * this watcher.
+   * Notifies a watcher's sink that the watcher has caught up. Does nothing if another watcher's callback has meanwhile
+   * paused or closed this watcher.
    */
   #notifyCaughtUp(watcher: HubWatcher): void {
     if (watcher.isBehind) return;

@@ -1,6 +1,7 @@
 /**
- * Finds all key ranges that contain a key. An AVL tree, ordered by (start, end), in which each node stores the greatest end in its subtree,
- * so subtrees that end before the key are skipped. Insert and remove take O(log n); a search takes O(log n) per range found.
+ * Finds all key ranges that contain a key. An AVL tree, ordered by (start, end), in which each node stores the greatest
+ * end in its subtree, so subtrees that end before the key are skipped. Insert and remove take O(log n); a search takes
+ * O(log n) per range found.
  */
 
 import { assert } from '@quorate/common/assert';

@@ -1,13 +1,14 @@
 /**
- * Delivers one revision with many events, such as the deletion of a million keys, to a set of watchers. A watcher must get all events of a
- * revision in one call [E20], but the work before that call is spread over many turns of the main loop:
+ * Delivers one revision with many events, such as the deletion of a million keys, to a set of watchers. A watcher must
+ * get all events of a revision in one call [E20], but the work before that call is spread over many turns of the main
+ * loop:
  *
  * 1. Read the events from the history, and match them to the watched ranges.
  * 2. Let each sink prepare its events, for example by encoding them (WatchSink.prepare()).
  * 3. Call the sink.
  *
- * If the events exceed `eventsPerRevisionMax`, as many watched ranges as fit are served, starting with those that have the fewest events.
- * Watchers of the remaining ranges are closed as if the revision had been compacted.
+ * If the events exceed `eventsPerRevisionMax`, as many watched ranges as fit are served, starting with those that have
+ * the fewest events. Watchers of the remaining ranges are closed as if the revision had been compacted.
  */
 import type { HeldHistory } from '../history/held-history.js';
 import { revisionInSlices } from '../history/history-scan.js';
@@ -26,19 +27,26 @@ export interface LargeRevisionDependencies {
   /** Advances the watcher past `through`, and calls its sink with the events, if there are any. */
   sendEvents(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void;
   /**
-   * Closes a watcher that cannot receive its next revision: that revision was compacted, or its events exceed `eventsPerRevisionMax`. Both
-   * cases are reported as a compaction, and `compactRevision` is the revision at which a new watch can start.
+   * Closes a watcher that cannot receive its next revision: that revision was compacted, or its events exceed
+   * `eventsPerRevisionMax`. Both cases are reported as a compaction, and `compactRevision` is the revision at which a
+   * new watch can start.
    */
   endCompacted(watcher: HubWatcher, compactRevision: number): void;
 }
 
-/** Number of (event, watched range) pairs allowed per event. An event takes at least as much memory as this many references to it. */
+/**
+ * Number of (event, watched range) pairs allowed per event. An event takes at least as much memory as this many
+ * references to it.
+ */
 const PAIRS_PER_EVENT = 16;
 
 /** A generator that yields after each batch of work, with the batch's cost in steps. */
 type IncrementalTask<Result> = Generator<number, Result>;
 
-/** Delivers the revision at the set's position, and advances the set. A watcher that joins meanwhile must start after that revision. */
+/**
+ * Delivers the revision at the set's position, and advances the set. A watcher that joins meanwhile must start after
+ * that revision.
+ */
 export function* deliverLargeRevision(
   deps: LargeRevisionDependencies,
   history: HeldHistory,
@@ -67,7 +75,10 @@ export function* deliverLargeRevision(
   set.position = revision + 1;
 }
 
-/** Reads the events of the `served` groups, by default of all groups. Returns undefined if the events exceed `eventsPerRevisionMax`. */
+/**
+ * Reads the events of the `served` groups, by default of all groups. Returns undefined if the events exceed
+ * `eventsPerRevisionMax`.
+ */
 function* readMatches(
   { changesPerReadMax, eventsPerRevisionMax, pairsAtOnceMax, sliceSteps }: WatchLimits,
   history: HeldHistory,

@@ -11,7 +11,10 @@ export interface ListedWatcher extends KeyRange {
   readonly client: WatchClient | undefined;
 }
 
-/** Returns the `count` watchers with the lowest positions, in that order. Most watchers cost one comparison, however many there are. */
+/**
+ * Returns the `count` watchers with the lowest positions, in that order. Most watchers cost one comparison, however
+ * many there are.
+ */
 export function furthestBehind(groups: readonly Iterable<HubWatcher>[], count: number): HubWatcher[] {
   let found: HubWatcher[] = [];
   let bound = Number.POSITIVE_INFINITY;

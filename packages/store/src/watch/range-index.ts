@@ -1,4 +1,7 @@
-/** Maps key ranges to items, one item per range. Single keys are stored in a Map or a sorted list, and other ranges in an interval tree. */
+/**
+ * Maps key ranges to items, one item per range. Single keys are stored in a Map or a sorted list, and other ranges in
+ * an interval tree.
+ */
 import { endOf } from '../keyspace/cursor.js';
 import { countBelow } from '../model/search.js';
 import type { Key, KeyRange } from '../model/types.js';
@@ -9,7 +12,10 @@ export const HASHED_CHARS_MAX = 16_383;
 
 export class RangeIndex<Item extends KeyRange> {
   readonly #keys: Map<Key, Item> = new Map();
-  /** The single-key items whose keys exceed HASHED_CHARS_MAX, sorted. The tree would need an end key for each, which copies the key. */
+  /**
+   * The single-key items whose keys exceed HASHED_CHARS_MAX, sorted. The tree would need an end key for each, which
+   * copies the key.
+   */
   readonly #longKeys: Item[] = [];
   /** All items of #longKeys and #tree. Unlike those two, a Set allows removal during iteration. */
   readonly #unhashedItems: Set<Item> = new Set();

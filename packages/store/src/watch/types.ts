@@ -1,4 +1,7 @@
-/** Options and results of a watch, and the limits of the hub. Watches behave as in etcd: docs/internals/etcd-contract.md. */
+/**
+ * Options and results of a watch, and the limits of the hub. Watches behave as in etcd:
+ * docs/internals/etcd-contract.md.
+ */
 import type { KeyRange, StoreEvent } from '../model/types.js';
 
 /** Options of a watch. The key range must not be empty. */
@@ -6,56 +9,61 @@ export interface WatchOptions extends KeyRange {
   /** First revision to report, past or future. 0 starts at the store's next revision. */
   readonly startRevision: number;
   /**
-   * If true, each event includes the key's previous value. If false, an event may still include that value, because events are shared with
-   * other watchers.
+   * If true, each event includes the key's previous value. If false, an event may still include that value, because
+   * events are shared with other watchers.
    */
   readonly previous: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
   /**
-   * Number of holders that a lock or semaphore allows. If above 0, the watcher gets one event, when the key that was created at
-   * `startRevision` becomes a holder.
+   * Number of holders that a lock or semaphore allows. If above 0, the watcher gets one event, when the key that was
+   * created at `startRevision` becomes a holder.
    */
   readonly holdersMax?: number | undefined;
 }
 
 /**
- * One change of one key. Watchers share the event object, so never modify it. `previous` is undefined if the key did not exist or if the
- * preceding revision has been compacted. Values point into the store's memory, so copy any value that you keep.
+ * One change of one key. Watchers share the event object, so never modify it. `previous` is undefined if the key did
+ * not exist or if the preceding revision has been compacted. Values point into the store's memory, so copy any value
+ * that you keep.
  */
 export type WatchEvent = StoreEvent;
 
 /**
- * Receives a watcher's events. A sink's methods may apply commands, and may open, close or resume watchers. If a method throws, the hub
- * closes that sink's watcher and reports the error to the member. Other watchers are not affected.
+ * Receives a watcher's events. A sink's methods may apply commands, and may open, close or resume watchers. If a method
+ * throws, the hub closes that sink's watcher and reports the error to the member. Other watchers are not affected.
  */
 export interface WatchSink {
   /**
-   * Receives the next batch of events that pass the watcher's filter. Events arrive in order and exactly once, and the events of one
-   * revision arrive in the same batch. With this batch, the watcher has received all its events up to and including `revision`.
+   * Receives the next batch of events that pass the watcher's filter. Events arrive in order and exactly once, and the
+   * events of one revision arrive in the same batch. With this batch, the watcher has received all its events up to and
+   * including `revision`.
    *
-   * Do not change the array, because it is shared. Watchers with the same events and filter get the same array, one after another. This
-   * lets their sinks encode the events only once.
+   * Do not change the array, because it is shared. Watchers with the same events and filter get the same array, one
+   * after another. This lets their sinks encode the events only once.
    *
-   * Return true to continue, or false to pause the watcher until resume() is called. This batch is not delivered again in either case.
+   * Return true to continue, or false to pause the watcher until resume() is called. This batch is not delivered again
+   * in either case.
    */
   events(events: readonly WatchEvent[], revision: number): boolean;
   /**
-   * Called repeatedly before events() receives a revision with many events, until it returns false. Each call should do about a millisecond
-   * of the work for these events, such as encoding them, so that events() does not hold up other requests.
+   * Called repeatedly before events() receives a revision with many events, until it returns false. Each call should do
+   * about a millisecond of the work for these events, such as encoding them, so that events() does not hold up other
+   * requests.
    *
-   * The watcher may be closed before events() is called, so keep prepared results in a WeakMap whose key is the array. isFull() is checked
-   * only before the first call.
+   * The watcher may be closed before events() is called, so keep prepared results in a WeakMap whose key is the array.
+   * isFull() is checked only before the first call.
    */
   prepare?(events: readonly WatchEvent[]): boolean;
   /**
    * Called before each events() call. Return true to pause the watcher; events() is then not called.
    *
-   * Implement this method if several watchers write to one queue. Without it, each watcher would add one more batch to a queue that is
-   * already full.
+   * Implement this method if several watchers write to one queue. Without it, each watcher would add one more batch to
+   * a queue that is already full.
    *
-   * `isRetry` means that a large revision has been read again, because the sink was full the first time. Reading takes many turns, so a
-   * busy queue may be full at the end of every reading. Such a queue should take the batch if it has had free space in the meantime.
+   * `isRetry` means that a large revision has been read again, because the sink was full the first time. Reading takes
+   * many turns, so a busy queue may be full at the end of every reading. Such a queue should take the batch if it has
+   * had free space in the meantime.
    */
   isFull?(isRetry: boolean): boolean;
   /**
@@ -65,7 +73,8 @@ export interface WatchSink {
    */
   caughtUp?(revision: number): void;
   /**
-   * Called when the hub closes the watcher because its next revision cannot be delivered. There are two possible causes:
+   * Called when the hub closes the watcher because its next revision cannot be delivered. There are two possible
+   * causes:
    * - The revision has been compacted.
    * - The revision has too many events to fit in memory.
    *
@@ -84,10 +93,11 @@ export interface WatchClient {
 
 export interface Watcher {
   /**
-   * True if the watcher has reached its start revision and receives events live. Send a progress notification only if this is true.
+   * True if the watcher has reached its start revision and receives events live. Send a progress notification only if
+   * this is true.
    *
-   * A progress notification for a whole watch stream must not carry the store's revision. Use the lowest `revision` among the stream's
-   * watchers.
+   * A progress notification for a whole watch stream must not carry the store's revision. Use the lowest `revision`
+   * among the stream's watchers.
    */
   readonly isSynced: boolean;
   /** Whether the watcher is catching up or paused. WatchSink.caughtUp() is called once it has caught up. */
@@ -103,8 +113,8 @@ export interface Watcher {
 /** The callbacks that the hub needs from its member. */
 export interface WatchHubDependencies {
   /**
-   * Asks the member's main loop to call poll() soon, because watchers need to catch up. This callback may run inside any method of the hub
-   * or of a watcher.
+   * Asks the member's main loop to call poll() soon, because watchers need to catch up. This callback may run inside
+   * any method of the hub or of a watcher.
    */
   requestTurn(): void;
   /** Reports an error that a sink has thrown. */
@@ -114,30 +124,35 @@ export interface WatchHubDependencies {
 export interface WatchLimits {
   /** Maximum number of watchers. Each takes 0.6 KB, or 0.2 KB if it shares its key range with other watchers. */
   readonly watchersMax: number;
-  /** Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision. */
+  /**
+   * Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision.
+   */
   readonly changesPerReadMax: number;
   /** A revision with more events than this is delivered over several turns (large-revision.ts). */
   readonly eventsAtOnceMax: number;
   /**
-   * Maximum number of (event, watched range) pairs to match without yielding, in addition to one pair for each range. Thousands of ranges
-   * may overlap, so the number of events does not bound this work or its memory.
+   * Maximum number of (event, watched range) pairs to match without yielding, in addition to one pair for each range.
+   * Thousands of ranges may overlap, so the number of events does not bound this work or its memory.
    */
   readonly pairsAtOnceMax: number;
   /**
-   * Maximum number of events kept in memory for one revision. If a revision has more events, the watchers whose events do not fit are
-   * closed: see WatchSink.compacted().
+   * Maximum number of events kept in memory for one revision. If a revision has more events, the watchers whose events
+   * do not fit are closed: see WatchSink.compacted().
    */
   readonly eventsPerRevisionMax: number;
-  /** Soft limit on the bytes of keys and values per sink call during catch-up. The limit is exceeded only to finish a revision. */
+  /**
+   * Soft limit on the bytes of keys and values per sink call during catch-up. The limit is exceeded only to finish a
+   * revision.
+   */
   readonly bytesPerCallMax: number;
   /**
-   * Number of steps that one group of lagging watchers may take before the next group is served. A step reads one change, calls one sink or
-   * moves one watcher to another group.
+   * Number of steps that one group of lagging watchers may take before the next group is served. A step reads one
+   * change, calls one sink or moves one watcher to another group.
    */
   readonly sliceSteps: number;
   /**
-   * Lagging watchers can catch up as one group (a cohort) if their positions differ by less than this many revisions. A larger difference
-   * is allowed for watchers that lag far behind: see catch-up.ts.
+   * Lagging watchers can catch up as one group (a cohort) if their positions differ by less than this many revisions. A
+   * larger difference is allowed for watchers that lag far behind: see catch-up.ts.
    */
   readonly cohortRevisions: number;
 }

@@ -1,24 +1,28 @@
 /**
  * Wakes the waiters of locks, semaphores and elections, one for each hand-over.
  *
- * A lock key in the wait queue `NAME` is a key `NAME/<lease ID in hex>` that has this lease. The oldest `holdersMax` lock keys are the
- * holders. A client cannot learn cheaply when its lock key becomes a holder: it must read the older lock keys again after each deletion. So
- * a member reads the lock keys once, follows them with one watcher, and notifies each waiter. Nothing of this is replicated or stored.
+ * A lock key in the wait queue `NAME` is a key `NAME/<lease ID in hex>` that has this lease. The oldest `holdersMax`
+ * lock keys are the holders. A client cannot learn cheaply when its lock key becomes a holder: it must read the older
+ * lock keys again after each deletion. So a member reads the lock keys once, follows them with one watcher, and
+ * notifies each waiter. Nothing of this is replicated or stored.
  *
- * A waiter is a watch of the prefix `NAME/` with `holdersMax`, which starts at the create revision of its lock key. It gets one of these:
+ * A waiter is a watch of the prefix `NAME/` with `holdersMax`, which starts at the create revision of its lock key. It
+ * gets one of these:
  * - A put of its key with version 0, which no real put has: the lock key is a holder.
  * - The event that ended its lock key.
  * - WatchSink.compacted(), if the lock key ended before the watch began, or if the member missed changes.
  *
- * A watch that this module declines is an ordinary one, as at etcd. Its first event is the real put of the lock key, which tells the client
- * to read the queue itself.
+ * A watch that this module declines is an ordinary one, as at etcd. Its first event is the real put of the lock key,
+ * which tells the client to read the queue itself.
  */
 import { type Key, type KeyValue, NO_LEASE, rangeOf } from '../model/types.js';
 import type { Store } from '../store.js';
 import { HASHED_CHARS_MAX } from './range-index.js';
 import type { WatchEvent, Watcher, WatchHubDependencies, WatchOptions, WatchSink } from './types.js';
 
-/** Maximum number of keys that are read to load a wait queue. The read is synchronous, so other requests wait for it. */
+/**
+ * Maximum number of keys that are read to load a wait queue. The read is synchronous, so other requests wait for it.
+ */
 const KEYS_MAX = 50_000;
 /** Share of the heap that all queues together may take. Neither the quota nor a caller's budget counts them. */
 const HEAP_SHARE = 1 / 16;
@@ -44,7 +48,10 @@ export class WaitQueues {
   /** The queues without a waiter. */
   readonly #idleQueues = new Set<WaitQueue>();
   #bytes = 0;
-  /** Deferred notifications for new waiters whose outcome was known at once. A sink must not be called before its watcher is returned. */
+  /**
+   * Deferred notifications for new waiters whose outcome was known at once. A sink must not be called before its
+   * watcher is returned.
+   */
   #pendingNotifications: (() => void)[] = [];
 
   constructor(deps: WaitQueuesDependencies) {
@@ -64,8 +71,9 @@ export class WaitQueues {
 
   /** Opens a waiter. Returns undefined if the watch must be an ordinary one. */
   wait({ key, rangeEnd, startRevision, holdersMax = 0 }: WatchOptions, sink: WatchSink): Watcher | undefined {
-    if (holdersMax <= 0 || startRevision === 0 || !key.endsWith('/') || rangeEnd !== `${key.slice(0, -1)}0`)
+    if (holdersMax <= 0 || startRevision === 0 || !key.endsWith('/') || rangeEnd !== `${key.slice(0, -1)}0`) {
       return undefined;
+    }
     if (key.length + LEASE_DIGITS_MAX > HASHED_CHARS_MAX) return undefined;
     this.#queues.get(key)?.endIfUnused(holdersMax);
     const queue = this.#queues.get(key) ?? this.#open(key, holdersMax);
@@ -128,8 +136,8 @@ interface LockKey extends Pick<KeyValue, 'key' | 'createRevision' | 'lease'> {
 }
 
 /**
- * A linked list of the lock keys that are waiting, oldest first. A Set would not do: a new iterator passes every deleted entry again, and a
- * long-lived one keeps all of the Set's earlier tables in memory.
+ * A linked list of the lock keys that are waiting, oldest first. A Set would not do: a new iterator passes every
+ * deleted entry again, and a long-lived one keeps all of the Set's earlier tables in memory.
  */
 class WaitingList {
   size = 0;
@@ -192,8 +200,9 @@ class WaitQueue implements WatchSink {
     this.#deps = deps;
     this.#loadedRevision = read.revision;
     const lockKeys = read.keyValues.filter((found) => this.#isLockKey(found));
-    for (const lockKey of lockKeys.toSorted((one, other) => one.createRevision - other.createRevision))
+    for (const lockKey of lockKeys.toSorted((one, other) => one.createRevision - other.createRevision)) {
       this.#addLockKey(lockKey);
+    }
     this.#promoteWaiting();
     this.#watcher = deps.watch(this);
     this.#reportSize();
@@ -211,7 +220,8 @@ class WaitQueue implements WatchSink {
     const lockKey = this.#byCreateRevision.get(createRevision);
     const revision = this.#revision;
     if (lockKey?.isHolder === true) return () => this.#wake(lockKey);
-    // The lock key is gone only if this member has reached its create revision. A lagging member has yet to see the key.
+    // The lock key is gone only if this member has reached its create revision. A lagging member has yet to see the
+    // key.
     return lockKey === undefined && createRevision <= revision ? () => waiter.compacted(revision + 1) : undefined;
   }
 
@@ -243,7 +253,8 @@ class WaitQueue implements WatchSink {
     for (const [lockKey, event] of ends) this.#notify(lockKey, event);
     for (const lockKey of promoted) this.#wake(lockKey);
     this.#endIfEmpty();
-    // If the queue exceeds the memory limit, end its waiters as compacted. Their clients then read the queue themselves.
+    // If the queue exceeds the memory limit, end its waiters as compacted. Their clients then read the queue
+    // themselves.
     if (!this.#reportSize()) this.compacted(this.#revision + 1);
     return true;
   }

@@ -1,13 +1,13 @@
 /**
- * A set of watchers that share a position in the history. Delivering a revision visits only the watchers that match its changes. The other
- * watchers need no update, because they advance with the set's position.
+ * A set of watchers that share a position in the history. Delivering a revision visits only the watchers that match its
+ * changes. The other watchers need no update, because they advance with the set's position.
  *
  *     WatcherSet    position: the first revision that not all its watchers have received
  *       WatchGroup  a range of keys and its watchers
  *         HubWatcher
  *
- * A watcher's position is `max(watcher.next, set.position)`. A watcher is ahead of its set if it has a later start revision. It is also
- * ahead if it has just received events that the other watchers are still waiting for.
+ * A watcher's position is `max(watcher.next, set.position)`. A watcher is ahead of its set if it has a later start
+ * revision. It is also ahead if it has just received events that the other watchers are still waiting for.
  */
 
 import { assert } from '@quorate/common/assert';
@@ -18,7 +18,10 @@ import { EventSelection, filterOf } from './event-selection.js';
 import { RangeIndex } from './range-index.js';
 import type { WatchEvent, Watcher, WatchOptions, WatchSink } from './types.js';
 
-/** The watchers of one WatcherSet that watch the same key range. Watchers may be added to or removed from a group during iteration. */
+/**
+ * The watchers of one WatcherSet that watch the same key range. Watchers may be added to or removed from a group during
+ * iteration.
+ */
 export class WatchGroup implements KeyRange {
   readonly key: Key;
   readonly rangeEnd: Key | undefined;
@@ -38,7 +41,10 @@ export interface WatcherDependencies {
   revision(): number;
   /** The last published revision, which may still be on its way to watchers. */
   publishedRevision(): number;
-  /** Whether delivery is suspended because the member's state may be corrupt. Progress notifications cannot be trusted then either. */
+  /**
+   * Whether delivery is suspended because the member's state may be corrupt. Progress notifications cannot be trusted
+   * then either.
+   */
   isSuspended(): boolean;
   resume(watcher: HubWatcher): void;
   close(watcher: HubWatcher): void;
@@ -54,8 +60,8 @@ export class HubWatcher implements Watcher, KeyRange {
   /** Lowest revision that the watcher may still receive. It never decreases. */
   next: number;
   /**
-   * The set that contains this watcher. Undefined in three cases: the watcher is paused, is closed, or is about to be closed because of a
-   * compaction.
+   * The set that contains this watcher. Undefined in three cases: the watcher is paused, is closed, or is about to be
+   * closed because of a compaction.
    */
   set: WatcherSet | undefined;
   isClosed = false;
@@ -76,8 +82,8 @@ export class HubWatcher implements Watcher, KeyRange {
   }
 
   /**
-   * True if the watcher receives events live and the store has reached its start revision. Progress notifications require this, so a
-   * watcher gets none before its start revision [E19] [B80].
+   * True if the watcher receives events live and the store has reached its start revision. Progress notifications
+   * require this, so a watcher gets none before its start revision [E19] [B80].
    */
   get isSynced(): boolean {
     return this.set?.isSynced === true && this.#deps.revision() >= this.#startRevision && !this.#deps.isSuspended();
@@ -88,7 +94,8 @@ export class HubWatcher implements Watcher, KeyRange {
   }
 
   /**
-   * The last revision whose events have all been delivered [B72]. During a delivery, this value may lag behind the store's revision.
+   * The last revision whose events have all been delivered [B72]. During a delivery, this value may lag behind the
+   * store's revision.
    *
    * The value never exceeds the last published revision, even if the watcher starts at a future revision.
    */
@@ -117,8 +124,8 @@ export interface GroupEvents {
 }
 
 /**
- * A watched single key above this length is widened to its prefix of this length. Its range end would otherwise be a full copy of the key,
- * which no memory budget counts.
+ * A watched single key above this length is widened to its prefix of this length. Its range end would otherwise be a
+ * full copy of the key, which no memory budget counts.
  */
 const COPIED_CHARS_MAX = 256;
 
@@ -148,13 +155,19 @@ export class WatcherSet {
     return this.#wantsPreviousCount > 0;
   }
 
-  /** A key range that covers all watchers: their common range if they all watch the same keys, otherwise the whole keyspace. */
+  /**
+   * A key range that covers all watchers: their common range if they all watch the same keys, otherwise the whole
+   * keyspace.
+   */
   get range(): KeyRange {
     const [only] = this.#groups.size === 1 ? this.#groups.all() : [];
     return only ?? { key: '', rangeEnd: EVERY_KEY_FROM };
   }
 
-  /** Returns the parts of `range` that this set watches, as sorted, disjoint ranges. A long single key is widened to a prefix. */
+  /**
+   * Returns the parts of `range` that this set watches, as sorted, disjoint ranges. A long single key is widened to a
+   * prefix.
+   */
   within(range: KeyRange): readonly KeyRange[] {
     this.#watched ??= new KeyRanges(Array.from(this.#groups.all(), widenLongKey));
     return this.#watched.within(intervalOf(range)).map(keyRangeOf);
@@ -221,8 +234,8 @@ export class WatcherSet {
   }
 
   /**
-   * Finds the watch groups whose key ranges match any of the events. Returns each such group with its matching events, in their original
-   * order. Groups that match all the events share one EventSelection.
+   * Finds the watch groups whose key ranges match any of the events. Returns each such group with its matching events,
+   * in their original order. Groups that match all the events share one EventSelection.
    *
    * If there are too many pairs (see WatchLimits.pairsAtOnceMax), returns instead the number of first events that fit.
    */

@@ -1,19 +1,21 @@
 /**
  * The store's non-key state: cluster time, leases, alarms, the wall-clock times of revisions and the clients' sessions.
  *
- * Cluster time is a replicated, monotonic clock in milliseconds. It advances only through the timestamps of commands (even rejected ones),
- * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
+ * Cluster time is a replicated, monotonic clock in milliseconds. It advances only through the timestamps of commands
+ * (even rejected ones), so it stops while the whole cluster is down. The leader stamps commands with its estimate of
+ * the current time (stampTime).
  *
- * Key time is cluster time plus the outages that leaders have reported (DateMark). It measures the leases that puts with a TTL create, so a
- * key's TTL also runs while the cluster is down. Granted leases never depend on the wall clock. Callers see all deadlines in cluster time.
+ * Key time is cluster time plus the outages that leaders have reported (DateMark). It measures the leases that puts
+ * with a TTL create, so a key's TTL also runs while the cluster is down. Granted leases never depend on the wall clock.
+ * Callers see all deadlines in cluster time.
  *
- * A lease's deadline is the time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command for it is
- * applied after the deadline, or when it is abandoned (a key TTL's lease without keys). A slow or deposed leader therefore cannot expire a
- * lease that has since been renewed.
+ * A lease's deadline is the time of its last grant or renewal plus its TTL. The lease expires only when a
+ * `lease-expire` command for it is applied after the deadline, or when it is abandoned (a key TTL's lease without
+ * keys). A slow or deposed leader therefore cannot expire a lease that has since been renewed.
  *
- * A renewal grants a little more than the TTL; the extra time is called slack. For example, a 10 s lease gets 11 s. During the first second
- * it still has a full TTL left, so the server responds to further renewals without proposing a command. Clients that renew in quick
- * succession therefore do not fill the log.
+ * A renewal grants a little more than the TTL; the extra time is called slack. For example, a 10 s lease gets 11 s.
+ * During the first second it still has a full TTL left, so the server responds to further renewals without proposing a
+ * command. Clients that renew in quick succession therefore do not fill the log.
  */
 import type { Authors } from '../auth/authors.js';
 import type { AuthStore } from '../auth/permissions.js';
@@ -132,7 +134,8 @@ export class Control {
   applyAuthChange(change: AuthChange, revision: number): AuthErrorCode | undefined {
     const { isEnabled } = this.authStore.state;
     const denied = this.authStore.change(change, revision);
-    // Sessions are per user. After auth is turned on or off, a retry would arrive under another name, and would not be recognised.
+    // Sessions are per user. After auth is turned on or off, a retry would arrive under another name, and would not be
+    // recognised.
     if (this.authStore.state.isEnabled !== isEnabled) this.sessions.clear();
     // A later user of the same name must not get this user's results.
     if (denied === undefined && change.change === 'delete-user') this.sessions.endAllOf(change.user);
@@ -165,7 +168,10 @@ export class Control {
     return aheadMs === 0 ? info : { ...info, deadlineMs: info.deadlineMs - aheadMs };
   }
 
-  /** Returns the leases of key TTLs that expired by `timeMs`, and granted leases that expired by `grantedMs`, in cluster time. */
+  /**
+   * Returns the leases of key TTLs that expired by `timeMs`, and granted leases that expired by `grantedMs`, in cluster
+   * time.
+   */
   expiredLeases(timeMs: number, grantedMs: number, max: number): LeaseId[] {
     const due = this.leases
       .findExpired(grantedMs, timeMs + this.date.skippedMs, max)
@@ -173,7 +179,10 @@ export class Control {
     return due.toSorted(compareByDeadline).map(({ lease }) => lease);
   }
 
-  /** Grants a lease, validating in the same order as etcd. The TTL is at least one second; the API enforces a higher minimum [E27]. */
+  /**
+   * Grants a lease, validating in the same order as etcd. The TTL is at least one second; the API enforces a higher
+   * minimum [E27].
+   */
   grant(operation: LeaseGrantOperation, author: Author | undefined): LeaseInfo | StoreErrorCode {
     const { lease } = operation;
     if (lease === NO_LEASE) return 'lease-not-found';
@@ -196,7 +205,10 @@ export class Control {
     return info;
   }
 
-  /** Returns up to `max` leases of key TTLs that a range deletion has emptied. They may be expired before their deadline. */
+  /**
+   * Returns up to `max` leases of key TTLs that a range deletion has emptied. They may be expired before their
+   * deadline.
+   */
   abandoned(max: number): LeaseId[] {
     return this.clusterVersion < SINCE.abandonedLeases ? [] : this.leases.abandoned(max);
   }
@@ -211,8 +223,8 @@ export class Control {
   }
 
   /**
-   * Raises or clears an alarm, and returns a list that contains just that alarm. The list is empty if there was nothing to clear, or if the
-   * maximum number of alarms is already active.
+   * Raises or clears an alarm, and returns a list that contains just that alarm. The list is empty if there was nothing
+   * to clear, or if the maximum number of alarms is already active.
    */
   setAlarm({ action, alarm, member }: AlarmOperation): readonly Alarm[] {
     const others = this.alarms.filter((raised) => raised.alarm !== alarm || raised.member !== member);
@@ -250,8 +262,8 @@ export function compareAlarms(left: Alarm, right: Alarm): number {
 }
 
 /**
- * Returns true if any branch of the operation contains a put. Such an operation is rejected during a no-space alarm. Puts in nested
- * transactions count too, which differs from etcd.
+ * Returns true if any branch of the operation contains a put. Such an operation is rejected during a no-space alarm.
+ * Puts in nested transactions count too, which differs from etcd.
  */
 export function mayPut(operation: Operation): boolean {
   switch (operation.kind) {

@@ -1,14 +1,16 @@
 /**
- * Estimates the memory and CPU cost of a write, which can far exceed its encoded size. A put of a few bytes may copy a whole value
- * (`ignoreValue`, append) or parse it (merge).
+ * Estimates the memory and CPU cost of a write, which can far exceed its encoded size. A put of a few bytes may copy a
+ * whole value (`ignoreValue`, append) or parse it (merge).
  *
- * The leader asks costOf() for an upper bound before it proposes a command, and reserves that much (core/src/admission/reservations.ts).
+ * The leader asks costOf() for an upper bound before it proposes a command, and reserves that much
+ * (core/src/admission/reservations.ts).
  *
- * The store counts the work that commands really do, in Keyspace.workBytes. That count ends a turn of the main loop (core/src/applier.ts) and
- * triggers snapshots (core/src/snapshots/snapshots.ts). Members may count differently, so the count must never affect a command's result.
+ * The store counts the work that commands really do, in Keyspace.workBytes. That count ends a turn of the main loop
+ * (core/src/applier.ts) and triggers snapshots (core/src/snapshots/snapshots.ts). Members may count differently, so the
+ * count must never affect a command's result.
  *
- * Work is measured in bytes, so that it can be added to the size of the log. One byte of work takes roughly as long as replaying one byte
- * of small puts.
+ * Work is measured in bytes, so that it can be added to the size of the log. One byte of work takes roughly as long as
+ * replaying one byte of small puts.
  */
 
 import { tryDecodeCommand } from '../codec/command.js';
@@ -39,8 +41,8 @@ const PUT_HEAP_BYTES = 72;
 /** Length of the longest result of an increment. */
 const NUMBER_BYTES_MAX = 17;
 /**
- * Maximum length of a value that is not tracked per key. Such a value raises the estimate for every later computed put, whatever its key,
- * so a large value would delay small merges of other keys.
+ * Maximum length of a value that is not tracked per key. Such a value raises the estimate for every later computed put,
+ * whatever its key, so a large value would delay small merges of other keys.
  */
 const SMALL_VALUE_BYTES_MAX = 4096;
 /** Cost of each byte that a JSON merge parses, in equivalent bytes of log. */
@@ -148,14 +150,18 @@ function addOperation(cost: Cost, operation: Operation, presentBytes: ValueLengt
 }
 
 function addMerges(cost: Cost, operation: Operation): void {
-  if (operation.kind === 'txn')
+  if (operation.kind === 'txn') {
     for (const nested of [...operation.success, ...operation.failure]) addMerges(cost, nested);
+  }
   if (operation.kind !== 'put' || operation.update?.computation !== 'merge') return;
   cost.merges ??= [];
   cost.merges.push(operation);
 }
 
-/** Collects the puts that count towards a rate limit, including those in which a client picks a slot key itself and puts it with a TTL. */
+/**
+ * Collects the puts that count towards a rate limit, including those in which a client picks a slot key itself and puts
+ * it with a TTL.
+ */
 function addRateLimitPuts(cost: Cost, operation: Operation): void {
   if (operation.kind === 'txn') {
     for (const nested of operation.success) addRateLimitPuts(cost, nested);
@@ -203,7 +209,10 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: ValueLengthBo
   }
 }
 
-/** A put may attach a second key to a lease that has no KeySet yet. Adds the cost of that set, with a copy of the first key. */
+/**
+ * A put may attach a second key to a lease that has no KeySet yet. Adds the cost of that set, with a copy of the first
+ * key.
+ */
 function addKeySetCost(cost: Cost, { lease, update }: PutOperation): void {
   if (lease === NO_LEASE || update !== undefined) return;
   addLease(cost);

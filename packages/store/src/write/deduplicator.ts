@@ -1,4 +1,7 @@
-/** Deduplicates retried writes: applies a command with a request id only if its session has no cached result for that id. */
+/**
+ * Deduplicates retried writes: applies a command with a request id only if its session has no cached result for that
+ * id.
+ */
 import { isControl } from '../codec/control.js';
 import { type Author, SYSTEM } from '../model/auth-types.js';
 import { SINCE } from '../model/features.js';
@@ -24,13 +27,15 @@ export class Deduplicator {
   /** `apply` runs the command. The caller must have checked the author's permissions. */
   apply(command: Command, requestId: RequestId, apply: (reads: CachedReads) => ApplyResult): ApplyResult {
     const { operation, author } = command;
-    // Advance cluster time even for a duplicate, because every member's estimate of cluster time relies on every timestamp.
+    // Advance cluster time even for a duplicate, because every member's estimate of cluster time relies on every
+    // timestamp.
     if (isControl(operation)) this.#control.advanceTime(operation);
     const session = this.sessions.getOrOpen(this.#userOf(author), requestId, this.#nowMs);
     if (session === undefined) return refused('session-lost');
     const result = session.results.get(requestId.number);
-    if (result !== undefined)
+    if (result !== undefined) {
       return { response: cachedResponse(this.#platform, result, requestId, command), events: NO_EVENTS };
+    }
     const reads = new CachedReads();
     const applied = apply(reads);
     // The command itself has ended the session, by a change of users.
@@ -41,7 +46,10 @@ export class Deduplicator {
     return response === applied.response ? applied : { ...applied, response };
   }
 
-  /** Returns the request's session if the request has no cached result yet. The caller must then run the write, and call cacheResult(). */
+  /**
+   * Returns the request's session if the request has no cached result yet. The caller must then run the write, and call
+   * cacheResult().
+   */
   beginFirstAttempt(author: Author | undefined, requestId: RequestId): Session | undefined {
     const session = this.sessions.getOrOpen(this.#userOf(author), requestId, this.#nowMs);
     return session?.results.has(requestId.number) === false ? session : undefined;
@@ -71,7 +79,10 @@ export class Deduplicator {
     if (this.#control.clusterVersion >= SINCE.sessions) this.sessions.expire(this.#nowMs);
   }
 
-  /** The latest wall-clock time in the log. raiseRevision() clears those times, so fall back to the time of the last expiry. */
+  /**
+   * The latest wall-clock time in the log. raiseRevision() clears those times, so fall back to the time of the last
+   * expiry.
+   */
   get #nowMs(): number {
     return this.#control.revisionDates.latestMs ?? this.sessions.dateMs;
   }

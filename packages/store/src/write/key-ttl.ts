@@ -31,9 +31,9 @@ export function checkLeaseGrant(
 }
 
 /**
- * Returns the lease of a key after a put with an update. For a new time to live, the key's current lease is renewed if it is a TTL lease
- * with no other keys. Otherwise the key gets a lease with the id given in the operation. It always does with `isShared`, which says that
- * another put of the transaction gives that id too.
+ * Returns the lease of a key after a put with an update. For a new time to live, the key's current lease is renewed if
+ * it is a TTL lease with no other keys. Otherwise the key gets a lease with the id given in the operation. It always
+ * does with `isShared`, which says that another put of the transaction gives that id too.
  *
  * `head` must be what tree.locate() has just returned for the key. The tree is at that position afterwards too.
  */

@@ -1,7 +1,8 @@
 /**
  * The store's queries about leases. They need only the control state, and change nothing.
  *
- * Store inherits them instead of holding them in a field, because users call most of them on the store itself (StoreReader).
+ * Store inherits them instead of holding them in a field, because users call most of them on the store itself
+ * (StoreReader).
  */
 import { compareByDeadline } from '../keyspace/leases.js';
 import type { MarkerUsage } from '../keyspace/marker-usage.js';
@@ -24,7 +25,10 @@ export class LeaseQueries {
     return this.#control.leases.size;
   }
 
-  /** Returns what counts against a user's limits: the number of granted leases, and the memory of the idempotency markers (`once`). */
+  /**
+   * Returns what counts against a user's limits: the number of granted leases, and the memory of the idempotency
+   * markers (`once`).
+   */
   usageOf(user: string): { readonly leases: number; readonly markers: Readonly<MarkerUsage> } {
     return { leases: this.#control.leases.countOf(user), markers: this.#control.leases.markersOf(user) };
   }
@@ -63,8 +67,8 @@ export class LeaseQueries {
   }
 
   /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline. `max` limits the result: each lease counts as one, plus one for each
-   * of its keys. If the limit is reached, the result may omit leases with earlier deadlines.
+   * Returns leases that have expired by `timeMs`, sorted by deadline. `max` limits the result: each lease counts as
+   * one, plus one for each of its keys. If the limit is reached, the result may omit leases with earlier deadlines.
    */
   leasesDue(timeMs: number, max: number): LeaseId[] {
     return this.#control.expiredLeases(timeMs, timeMs, max);

@@ -1,4 +1,7 @@
-/** Evaluates a rate limit check (sliding window or token bucket), both on apply and at the leader before the check is proposed. */
+/**
+ * Evaluates a rate limit check (sliding window or token bucket), both on apply and at the leader before the check is
+ * proposed.
+ */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { INDEXING_WORK_BYTES } from '../keyspace/rate-limit-slots.js';
 import type { Alarm, Command, LeaseId, LeaseInfo, Operation, PutOperation, Response } from '../model/types.js';
@@ -7,7 +10,10 @@ import { evaluateSlidingWindow, type RateLimitDecision } from './sliding-window.
 import { evaluateTokenBucket } from './token-bucket.js';
 import { TXN_OPERATIONS_MAX, validateOperation } from './txn.js';
 
-/** Maximum work that the leader spends on pre-checking a command. That work cannot pause, so a costlier command goes to the log. */
+/**
+ * Maximum work that the leader spends on pre-checking a command. That work cannot pause, so a costlier command goes to
+ * the log.
+ */
 const PRECHECK_WORK_BYTES_MAX = 512 * INDEXING_WORK_BYTES;
 
 /** Returns undefined if the put is not a rate limit check, or if `lookUp` does not find the limit's index. */
@@ -36,7 +42,10 @@ interface RateLimitStore {
   refusalOf(author: Command['author'], operation: Command['operation'], ifCostly: 'denied'): string | undefined;
 }
 
-/** Returns the response that a command would get at `timeMs` if it only checks rate limits, and all of them are reached. Changes nothing. */
+/**
+ * Returns the response that a command would get at `timeMs` if it only checks rate limits, and all of them are reached.
+ * Changes nothing.
+ */
 export function precheckRateLimits(
   store: RateLimitStore,
   { operation, author }: Command,
@@ -45,8 +54,9 @@ export function precheckRateLimits(
   if (
     store.refusalOf(author, operation, 'denied') !== undefined ||
     store.alarms().some(({ alarm }) => alarm === 'corrupt')
-  )
+  ) {
     return undefined;
+  }
   const { keyspace, revision } = store;
   const nowMs = Math.max(timeMs, store.timeMs);
   const time = { leftMs: ({ lease }: LeaseInfo): number => (store.lease(lease)?.deadlineMs ?? 0) - nowMs };

@@ -1,6 +1,6 @@
 /**
- * Compatibility code, frozen: recognises at the leader a rate limit whose period counts down, such as the time until midnight.
- * countdowns.ts in @quorate/proto has the rules.
+ * Compatibility code, frozen: recognises at the leader a rate limit whose period counts down, such as the time until
+ * midnight. countdowns.ts in @quorate/proto has the rules.
  */
 import { arePeriodsNear, continuesCountdown, isSecondLimit } from '@quorate/proto/countdowns';
 import { periodPrefix, periodPrefixIn, periodsRange } from '@quorate/proto/updates';
@@ -83,7 +83,9 @@ function allowedCalls(state: RateLimitState, key: Key, { slots, tokens, ttlMs }:
   return slots === undefined ? bucketCalls(state, key, tokens, ttlMs) : windowCalls(state, key, slots, ttlMs);
 }
 
-/** Returns the proposed but unapplied rate limit check of `key`, if it allows the same number of calls as this check. */
+/**
+ * Returns the proposed but unapplied rate limit check of `key`, if it allows the same number of calls as this check.
+ */
 function pendingCall(state: RateLimitState, key: Key, { slots, tokens }: PutUpdate): EarlierCall[] {
   const pending = state.pending?.(key);
   if (pending === undefined || pending.slots !== slots || pending.tokens !== tokens) return [];
@@ -91,8 +93,8 @@ function pendingCall(state: RateLimitState, key: Key, { slots, tokens }: PutUpda
 }
 
 /**
- * Returns the last call that a token bucket has allowed, if its limit was `count`. A call that is marked as having a fixed period also
- * needs a period near `ttlMs`.
+ * Returns the last call that a token bucket has allowed, if its limit was `count`. A call that is marked as having a
+ * fixed period also needs a period near `ttlMs`.
  */
 function bucketCalls({ store }: RateLimitState, key: Key, count: number | undefined, ttlMs: number): EarlierCall[] {
   const bucket = storedBucket(store.keyspace, key);
@@ -103,7 +105,8 @@ function bucketCalls({ store }: RateLimitState, key: Key, count: number | undefi
 }
 
 /**
- * Returns the calls in a sliding window's first slots whose limit was `count`, or that are marked as having a fixed period near `ttlMs`.
+ * Returns the calls in a sliding window's first slots whose limit was `count`, or that are marked as having a fixed
+ * period near `ttlMs`.
  */
 function windowCalls({ store }: RateLimitState, prefix: Key, count: number, ttlMs: number): EarlierCall[] {
   const { tree, record, versions } = store.keyspace;
@@ -114,8 +117,9 @@ function windowCalls({ store }: RateLimitState, prefix: Key, count: number, ttlM
     record.read(cursor.version);
     const lease =
       leaseIdHasCount(record.lease, count) || isMarkedFixedPeriod(record.lease) ? store.lease(record.lease) : undefined;
-    if (lease?.ttlMs === undefined || (isMarkedFixedPeriod(lease.lease) && !arePeriodsNear(lease.ttlMs, ttlMs)))
+    if (lease?.ttlMs === undefined || (isMarkedFixedPeriod(lease.lease) && !arePeriodsNear(lease.ttlMs, ttlMs))) {
       continue;
+    }
     calls.push({ periodMs: lease.ttlMs, endMs: lease.deadlineMs });
   }
   return calls;

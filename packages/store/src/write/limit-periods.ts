@@ -1,13 +1,15 @@
 /**
- * Gives each period of a rate limit's name its own keys, so that "10 a second" and "100 an hour" do not count in each other's state.
+ * Gives each period of a rate limit's name its own keys, so that "10 a second" and "100 an hour" do not count in each
+ * other's state.
  *
  *     quorate/limits/NAME/bucket, NAME/0, ...                    the default keys, for the period that finds them unused
  *     quorate/limits/NAME/@1000ms/bucket, NAME/@1000ms/0, ...    the keys of any other period, until they have expired
  *
  * A period that counts down is an exception: it stays at the keys with which it began (limit-countdowns.ts).
  *
- * A client always names the default keys, and the leader replaces them before it proposes the check. Applying an entry therefore knows
- * nothing of periods, and members of every release apply it alike. A name with one period has the same keys under every leader.
+ * A client always names the default keys, and the leader replaces them before it proposes the check. Applying an entry
+ * therefore knows nothing of periods, and members of every release apply it alike. A name with one period has the same
+ * keys under every leader.
  */
 import { areSeparateLimits, BUCKET_KEY, parseDecimal, periodPrefix, periodsRange } from '@quorate/proto/updates';
 import { Cursor } from '../keyspace/cursor.js';
@@ -25,7 +27,9 @@ import {
 import { leaseIdWithCount, leaseIdWithoutCount } from './sliding-window.js';
 import { bucketPeriod } from './token-bucket.js';
 
-/** Redirects each rate limit check in the command to the keys of its period. Returns the same object if nothing changes. */
+/**
+ * Redirects each rate limit check in the command to the keys of its period. Returns the same object if nothing changes.
+ */
 export function withPeriodKeys(state: RateLimitState, command: Command): Command {
   const { operation } = command;
   if (operation.kind === 'put') {
@@ -49,8 +53,8 @@ function redirectToPeriodKey(state: RateLimitState, put: PutOperation): PutOpera
   const chosen = periodKey(state, prefix, suffix, update);
   const isSecond = chosen !== key && followsShorterLimit(state, prefix, suffix, update);
   let lease = isSecond ? leaseIdWithoutCount(put.lease) : put.lease;
-  // The lease id of a rate limit check encodes the limit's count, so only 52 of its bits are random. Among a million slots, one check in
-  // five billion draws an id that is in use. That check would fail, so it gets another id.
+  // The lease id of a rate limit check encodes the limit's count, so only 52 of its bits are random. Among a million
+  // slots, one check in five billion draws an id that is in use. That check would fail, so it gets another id.
   if (state.store.keyspace.leases.has(lease)) lease = leaseIdWithCount(lease, update.slots ?? update.tokens ?? 0);
   return chosen === key && lease === put.lease ? put : { ...put, key: chosen, lease };
 }
@@ -61,12 +65,14 @@ function periodKey(state: RateLimitState, prefix: Key, suffix: string, check: Pu
     state.pending?.(at)?.ttlMs ??
     (check.tokens === undefined ? windowPeriod(keyspace, at) : bucketPeriod(keyspace, at));
   const [plain, own] = [prefix + suffix, periodPrefix(prefix, check.ttlMs) + suffix];
-  // A period that has its own keys keeps using them after the default keys expire, or its earlier calls would no longer count.
+  // A period that has its own keys keeps using them after the default keys expire, or its earlier calls would no longer
+  // count.
   if ((mayHavePeriods(keyspace, prefix) ? periodAt(own) : state.pending?.(own)) !== undefined) return own;
   const plainMs = periodAt(plain);
   if (plainMs === check.ttlMs || (plainMs !== undefined && isCountdownAt(state, plain, check))) return plain;
-  for (const other of periodPrefixes(keyspace, prefix))
+  for (const other of periodPrefixes(keyspace, prefix)) {
     if (isCountdownAt(state, other + suffix, check)) return other + suffix;
+  }
   return plainMs !== undefined && areSeparateLimits(plainMs, check.ttlMs) ? own : plain;
 }
 
@@ -81,7 +87,8 @@ function mayHavePeriods({ tree, versions, slots }: Keyspace, prefix: Key): boole
 }
 
 /**
- * Returns a sliding window's period, which each slot stores as its value. The oldest clients write empty values, which match any period.
+ * Returns a sliding window's period, which each slot stores as its value. The oldest clients write empty values, which
+ * match any period.
  */
 function windowPeriod({ slots, record }: Keyspace, prefix: Key): number | undefined {
   const index = slots.getCached(prefix);

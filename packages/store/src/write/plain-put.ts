@@ -1,6 +1,7 @@
 /**
- * Runs a plain put (codec/plain-put.ts) without a KeyspaceWriter, which is built for commands that can fail halfway. This fast path handles
- * no errors: it takes only a put that succeeds, and leaves every other to Store.apply(). A property test compares the two.
+ * Runs a plain put (codec/plain-put.ts) without a KeyspaceWriter, which is built for commands that can fail halfway.
+ * This fast path handles no errors: it takes only a put that succeeds, and leaves every other to Store.apply(). A
+ * property test compares the two.
  */
 import type { PlainPut } from '../codec/plain-put.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -23,7 +24,10 @@ export function passesAllChecks(keyspace: Keyspace, control: Control, { operatio
   );
 }
 
-/** Writes the key at `revision`. The response lacks the previous key-value unless `isRead` says that somebody may read it. */
+/**
+ * Writes the key at `revision`. The response lacks the previous key-value unless `isRead` says that somebody may read
+ * it.
+ */
 export function runPlainPut(
   keyspace: Keyspace,
   control: Control,

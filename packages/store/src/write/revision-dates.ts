@@ -1,9 +1,10 @@
 /**
- * The wall-clock times of the revisions in the history, to the second. They are part of the replicated state from cluster version 6 on.
+ * The wall-clock times of the revisions in the history, to the second. They are part of the replicated state from
+ * cluster version 6 on.
  *
- * The leader puts its wall-clock time into the log before the first write of each second. An entry here holds that second and the store's
- * revision at that point. The revisions after it, up to the next entry's revision, were made in that second. Earlier revisions have no
- * known time.
+ * The leader puts its wall-clock time into the log before the first write of each second. An entry here holds that
+ * second and the store's revision at that point. The revisions after it, up to the next entry's revision, were made in
+ * that second. Earlier revisions have no known time.
  *
  *     snapshot   for each entry, oldest first: revision varint | second varint, both as the difference from the entry before
  */
@@ -12,12 +13,18 @@ import { ByteWriter, FieldReader, StoreCodecError } from '../bytes/bytes.js';
 import type { Platform } from '../model/platform.js';
 import { countBelow } from '../model/search.js';
 
-/** Number of entries at which the oldest quarter is dropped. A store that changes every second keeps at least 27 hours, in 2 MB. */
+/**
+ * Number of entries at which the oldest quarter is dropped. A store that changes every second keeps at least 27 hours,
+ * in 2 MB.
+ */
 const ENTRIES_MAX = 131_072;
 /** The last second of the year 9999. */
 const SECOND_MAX = 253_402_300_799;
 
-/** The entries, as two columns. Seconds count from 1970. Both columns ascend; only the first two entries may have the same revision. */
+/**
+ * The entries, as two columns. Seconds count from 1970. Both columns ascend; only the first two entries may have the
+ * same revision.
+ */
 export interface DateColumns {
   readonly revisions: readonly number[];
   readonly seconds: readonly number[];
@@ -32,8 +39,8 @@ export type ReadonlyRevisionDates = Pick<
 >;
 
 /**
- * Evidence of clock skew: a clock showed the second `from` when revisions already had the later time `until`. Revisions with a time between
- * the two may be older than recorded.
+ * Evidence of clock skew: a clock showed the second `from` when revisions already had the later time `until`. Revisions
+ * with a time between the two may be older than recorded.
  */
 export interface ClockSkew {
   readonly from: number;
@@ -43,7 +50,10 @@ export interface ClockSkew {
 export class RevisionDates {
   readonly #revisions: number[];
   readonly #seconds: number[];
-  /** Observed clock skews, in ascending order. They are local to this member, and not part of the replicated state or of a snapshot. */
+  /**
+   * Observed clock skews, in ascending order. They are local to this member, and not part of the replicated state or of
+   * a snapshot.
+   */
   #skews: ClockSkew[] = [];
 
   constructor({ revisions, seconds }: DateColumns = NO_DATE_ENTRIES) {
@@ -68,7 +78,10 @@ export class RevisionDates {
     return last === undefined ? undefined : 1000 * last;
   }
 
-  /** Records that the next revisions are made in `second`. Times never go back: an earlier second leaves the latest in effect. */
+  /**
+   * Records that the next revisions are made in `second`. Times never go back: an earlier second leaves the latest in
+   * effect.
+   */
   record(
     second: number,
     { revision, compactRevision }: { readonly revision: number; readonly compactRevision: number },
@@ -77,8 +90,8 @@ export class RevisionDates {
     const latest = seconds.at(-1) ?? -1;
     if (second === latest || second > SECOND_MAX) return;
     if (second < latest) {
-      // Accept the earlier time once a compaction has passed the last recorded one. Otherwise a clock that was far ahead would determine all
-      // times forever.
+      // Accept the earlier time once a compaction has passed the last recorded one. Otherwise a clock that was far
+      // ahead would determine all times forever.
       this.clockShows(second);
       if ((revisions.at(-1) as number) >= compactRevision) return;
       this.clear();
@@ -93,7 +106,8 @@ export class RevisionDates {
   }
 
   /**
-   * Records a clock skew if `second` is before the latest entry. One second of difference is ignored, because clocks do not tick together.
+   * Records a clock skew if `second` is before the latest entry. One second of difference is ignored, because clocks do
+   * not tick together.
    */
   clockShows(second: number): void {
     const until = this.#seconds.at(-1) ?? -1;
@@ -117,15 +131,18 @@ export class RevisionDates {
     this.#dropOldest(this.#seconds.length);
   }
 
-  /** Returns the start of the second in which the revision was made, in milliseconds since 1970, or undefined if that is not known. */
+  /**
+   * Returns the start of the second in which the revision was made, in milliseconds since 1970, or undefined if that is
+   * not known.
+   */
   dateOf(revision: number): number | undefined {
     const second = this.#seconds[this.#entryOf(revision)];
     return second === undefined ? undefined : 1000 * second;
   }
 
   /**
-   * Returns the revision that was current when the second of `dateMs` began, so no later change is included. The result is undefined
-   * before `earliestMs`. `latest` is the store's revision.
+   * Returns the revision that was current when the second of `dateMs` began, so no later change is included. The result
+   * is undefined before `earliestMs`. `latest` is the store's revision.
    */
   revisionAt(dateMs: number, latest: number): number | undefined {
     const second = Math.floor(dateMs / 1000);
@@ -154,12 +171,16 @@ export function encodeDates(platform: Platform, { revisions, seconds }: DateColu
   return writer.finish();
 }
 
-/** Decodes the dates of a snapshot that was taken at `storeRevision`. Throws a StoreCodecError for entries that no store could have. */
+/**
+ * Decodes the dates of a snapshot that was taken at `storeRevision`. Throws a StoreCodecError for entries that no store
+ * could have.
+ */
 export function decodeDates(platform: Platform, bytes: Uint8Array, storeRevision: number): DateColumns {
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const revisions: number[] = [];
   const seconds: number[] = [];
-  // Check for a truncated varint here, because a StoreTruncatedError would make the snapshot reader wait for more bytes.
+  // Check for a truncated varint here, because a StoreTruncatedError would make the snapshot reader wait for more
+  // bytes.
   if ((bytes.at(-1) ?? 0) >= 0x80) throw new StoreCodecError('the dates of revisions are cut');
   while (reader.remaining > 0) {
     const revision = reader.varint() + (revisions.at(-1) ?? 0);

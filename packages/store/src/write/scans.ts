@@ -1,6 +1,6 @@
 /**
- * Bounds the keys that one transaction compares or scans for rate limit slots. Every member visits them without yielding, and a request of
- * a few kilobytes may name the same keys thousands of times.
+ * Bounds the keys that one transaction compares or scans for rate limit slots. Every member visits them without
+ * yielding, and a request of a few kilobytes may name the same keys thousands of times.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { mayCacheIndex, slotRange } from '../keyspace/rate-limit-slots.js';
@@ -8,17 +8,23 @@ import { SINCE } from '../model/features.js';
 import type { Key, KeyRange, Operation, TxnOperation } from '../model/types.js';
 import { countLatest } from '../read/read-view.js';
 
-/** Scanning this many keys takes about 100 ms. The costliest range does not count, so that one comparison works in a store of any size. */
+/**
+ * Scanning this many keys takes about 100 ms. The costliest range does not count, so that one comparison works in a
+ * store of any size.
+ */
 export const SCANNED_KEYS_MAX = 1_000_000;
 /**
- * A transaction with more scans than this is charged SPARSE_WEIGHT times as much, because the preceding writes may have left each live key
- * among 63 deleted ones.
+ * A transaction with more scans than this is charged SPARSE_WEIGHT times as much, because the preceding writes may have
+ * left each live key among 63 deleted ones.
  */
 const MANY_SCANS = 128;
 const SPARSE_WEIGHT = 8;
 /** A slot of a rate limit is parsed and indexed, which takes as long as this many plain visits of a key. */
 const SLOT_WEIGHT = 4;
-/** Maximum keys in one write's rate limits with no cacheable index. Each check indexes them, in memory that no quota counts. */
+/**
+ * Maximum keys in one write's rate limits with no cacheable index. Each check indexes them, in memory that no quota
+ * counts.
+ */
 const UNINDEXED_KEYS_MAX = 16_384;
 /** Comparing this many bytes of a value takes as long as visiting one key. */
 const VALUE_BYTES_PER_VISIT = 256;
@@ -44,13 +50,13 @@ export function scansOf(txn: TxnOperation): Scan[] {
     }
   };
   visit(txn);
-  // Count only rate limits with nested prefixes, because the others visit no key twice. Above MANY_SCANS count all, because each index
-  // costs time too. A client batches only 32 checks.
+  // Count only rate limits with nested prefixes, because the others visit no key twice. Above MANY_SCANS count all,
+  // because each index costs time too. A client batches only 32 checks.
   let outer: Key | undefined;
   for (const prefix of limits.toSorted()) {
-    if (limits.length > MANY_SCANS || (outer !== undefined && prefix.startsWith(outer)))
+    if (limits.length > MANY_SCANS || (outer !== undefined && prefix.startsWith(outer))) {
       scans.push({ range: slotRange(prefix), weight: SLOT_WEIGHT });
-    else outer = prefix;
+    } else outer = prefix;
   }
   return scans;
 }

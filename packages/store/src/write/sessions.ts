@@ -7,8 +7,8 @@
  *     date | forgotten | users, each: name | forgotten | sessions, longest idle first, each: id | since | used | lowest | results, each:
  *     number | result
  *
- * A put reports whether it has created its key. The responding member reads that from the key's create revision, so the cached result needs
- * no old value for it.
+ * A put reports whether it has created its key. The responding member reads that from the key's create revision, so the
+ * cached result needs no old value for it.
  */
 import { VARINT_BYTES_MAX } from '@quorate/common/integers';
 import { ByteWriter, FieldReader, StoreCodecError } from '../bytes/bytes.js';
@@ -17,7 +17,10 @@ import type { RequestId } from '../model/types.js';
 
 /** Idle time after which a session expires. */
 export const SESSION_IDLE_TIMEOUT_MS = 600_000;
-/** How far a session's start may be in the future. Evicting a later session would lock out the clients with correct clocks. */
+/**
+ * How far a session's start may be in the future. Evicting a later session would lock out the clients with correct
+ * clocks.
+ */
 const FUTURE_START_MS_MAX = 60_000;
 export const SESSIONS_BYTES_MAX: number = 8 * 1024 * 1024;
 export const SESSION_BYTES_MAX: number = 2 * 1024 * 1024;
@@ -35,12 +38,18 @@ export interface Session {
   usedMs: number;
   /** The lowest sequence number that is accepted. The results of lower numbers have been dropped. */
   lowest: number;
-  /** Cached results by sequence number, as cached-results.ts encodes them. A string, unlike a small array, pins no larger buffer. */
+  /**
+   * Cached results by sequence number, as cached-results.ts encodes them. A string, unlike a small array, pins no
+   * larger buffer.
+   */
   readonly results: Map<number, string>;
   bytes: number;
 }
 
-/** The sessions of one user. Each user has an `evictedStartMs` of its own, so that a flood of sessions locks nobody else out. */
+/**
+ * The sessions of one user. Each user has an `evictedStartMs` of its own, so that a flood of sessions locks nobody else
+ * out.
+ */
 interface UserSessions {
   readonly user: string;
   /** The latest start time of any evicted session. A new session must start later. */
@@ -77,7 +86,10 @@ export class Sessions {
     return known?.sinceMs === sinceMs && known.results.has(number);
   }
 
-  /** Returns the request id's session, which is opened if it is new. Returns undefined if the write's result may have been evicted. */
+  /**
+   * Returns the request id's session, which is opened if it is new. Returns undefined if the write's result may have
+   * been evicted.
+   */
   getOrOpen(user: string, requestId: RequestId, nowMs: number): Session | undefined {
     const session = this.#byUser.get(user)?.sessions.get(requestId.session) ?? this.#open(user, requestId, nowMs);
     if (session?.sinceMs !== requestId.sinceMs || requestId.number < session.lowest) return undefined;
@@ -91,8 +103,9 @@ export class Sessions {
   }
 
   #open(user: string, { session: id, sinceMs, lowest }: RequestId, nowMs: number): Session | undefined {
-    if (sinceMs <= this.#evictedStartOf(user) || sinceMs > this.newSessionStartMs(user, nowMs) + FUTURE_START_MS_MAX)
+    if (sinceMs <= this.#evictedStartOf(user) || sinceMs > this.newSessionStartMs(user, nowMs) + FUTURE_START_MS_MAX) {
       return undefined;
+    }
     return this.#add(this.#sessionsOf(user), { id, sinceMs, usedMs: nowMs, lowest });
   }
 
@@ -121,7 +134,10 @@ export class Sessions {
     this.#addBytes(session, RESULT_BYTES + result.length);
   }
 
-  /** Returns the user whose sessions take the most memory. Usually the writing user has at least half, which saves the search. */
+  /**
+   * Returns the user whose sessions take the most memory. Usually the writing user has at least half, which saves the
+   * search.
+   */
   #largestUser(writer: UserSessions): UserSessions {
     if (2 * writer.bytes >= this.bytes) return writer;
     let heaviest = writer;
@@ -158,7 +174,10 @@ export class Sessions {
     this.#addBytes(session, -session.bytes);
   }
 
-  /** Ends the idle sessions. Call this for each wall-clock entry in the log. A backward jump of the clock counts as elapsed time. */
+  /**
+   * Ends the idle sessions. Call this for each wall-clock entry in the log. A backward jump of the clock counts as
+   * elapsed time.
+   */
   expire(nowMs: number): void {
     this.dateMs = nowMs;
     for (const owner of this.#byUser.values()) {

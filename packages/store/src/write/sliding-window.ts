@@ -1,6 +1,7 @@
 /**
- * Evaluates a sliding-window rate limit: a put with PutUpdate.slots. Each allowed call holds one slot (keyspace/rate-limit-slots.ts) for the put's
- * TTL, so no window of that length has more calls than the limit has slots.
+ * Evaluates a sliding-window rate limit: a put with PutUpdate.slots. Each allowed call holds one slot
+ * (keyspace/rate-limit-slots.ts) for the put's TTL, so no window of that length has more calls than the limit has
+ * slots.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { SlotIndex } from '../keyspace/rate-limit-slots.js';
@@ -10,7 +11,10 @@ import type { Control } from './control.js';
 export interface RateLimitDecision {
   /** The put that takes a slot or a token, or undefined if the call is refused. */
   readonly put: PutOperation | undefined;
-  /** The response's value: the number of calls that are still allowed, or the negated milliseconds until the next one is. */
+  /**
+   * The response's value: the number of calls that are still allowed, or the negated milliseconds until the next one
+   * is.
+   */
   readonly value: Uint8Array;
 }
 
@@ -21,19 +25,25 @@ export function textBytes(value: number | bigint | string): Uint8Array {
   return bytes;
 }
 
-/** The lowest bits of a slot's lease id hold the rate limit's count (calls per period), modulo a prime so that round counts differ. */
+/**
+ * The lowest bits of a slot's lease id hold the rate limit's count (calls per period), modulo a prime so that round
+ * counts differ.
+ */
 const COUNT_BITS = 10n;
 const COUNT_MODULUS = 1_021;
 
 /**
- * Makes the lease id of a slot or a bucket from a random one. The id records the limit's count for limit-countdowns.ts. A slot's value
- * cannot, because members of every release must compute the same value, whereas the id comes with the command.
+ * Makes the lease id of a slot or a bucket from a random one. The id records the limit's count for limit-countdowns.ts.
+ * A slot's value cannot, because members of every release must compute the same value, whereas the id comes with the
+ * command.
  */
 export function leaseIdWithCount(random: LeaseId, count: number): LeaseId {
   return BigInt.asUintN(63, random << COUNT_BITS) | BigInt(1 + (count % COUNT_MODULUS));
 }
 
-/** Clears the count from a lease id, which marks the call as belonging to the longer of two fixed-period rate limits. */
+/**
+ * Clears the count from a lease id, which marks the call as belonging to the longer of two fixed-period rate limits.
+ */
 export function leaseIdWithoutCount(lease: LeaseId): LeaseId {
   return (lease >> COUNT_BITS) << COUNT_BITS;
 }
@@ -59,7 +69,8 @@ export function evaluateSlidingWindow(
   keyspace.record.read(keyspace.tree.find(key));
   const holder = keyspace.leases.get(keyspace.record.lease);
   const leftMs = holder === undefined ? ttlMs : time.leftMs(holder);
-  // The leader deletes expired keys only periodically. Reusing an expired slot keeps the limit exact to the millisecond.
+  // The leader deletes expired keys only periodically. Reusing an expired slot keeps the limit exact to the
+  // millisecond.
   if (leftMs <= 0 && size === slots && oldest < slots) return take(key, 0);
   return { put: undefined, value: textBytes(-Math.max(1, leftMs)) };
 }

@@ -1,12 +1,13 @@
 /**
- * Evaluates a token-bucket rate limit: a put with PutUpdate.tokens. The bucket holds `tokens` tokens, and refills evenly in the put's TTL.
+ * Evaluates a token-bucket rate limit: a put with PutUpdate.tokens. The bucket holds `tokens` tokens, and refills
+ * evenly in the put's TTL.
  *
- * The bucket is one key that expires when the bucket is full again, so the time left on its lease says how many tokens are missing (the
- * generic cell rate algorithm). Its value is `TOKENS/MS/SPARE`: the limit of the last allowed check, and what rounding the TTL up has
- * added.
+ * The bucket is one key that expires when the bucket is full again, so the time left on its lease says how many tokens
+ * are missing (the generic cell rate algorithm). Its value is `TOKENS/MS/SPARE`: the limit of the last allowed check,
+ * and what rounding the TTL up has added.
  *
- * The missing amount is an integer, scaled so that a token is MS units and each millisecond refills TOKENS units. No rounding error can
- * thus add up.
+ * The missing amount is an integer, scaled so that a token is MS units and each millisecond refills TOKENS units. No
+ * rounding error can thus add up.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { isTombstone, NO_VERSION } from '../keyspace/versions.js';

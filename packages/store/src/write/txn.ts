@@ -1,16 +1,17 @@
 /**
- * Validates a transaction and chooses its branch, following rules [E10] to [E12]. Both steps run before any write, so a rejected
- * transaction has no effect.
+ * Validates a transaction and chooses its branch, following rules [E10] to [E12]. Both steps run before any write, so a
+ * rejected transaction has no effect.
  *
- * No branch may put a key twice, or both put and delete a key [E11]. The check has the same two gaps as etcd's, and these gaps let one
- * revision change a key several times:
+ * No branch may put a key twice, or both put and delete a key [E11]. The check has the same two gaps as etcd's, and
+ * these gaps let one revision change a key several times:
  *
- * - A nested transaction may put a key that a later nested transaction deletes. The check compares each put only with the writes that it
- *   has already seen. Its order is: the branch's own deletes, each nested transaction in turn, and the branch's own puts.
+ * - A nested transaction may put a key that a later nested transaction deletes. The check compares each put only with
+ *   the writes that it has already seen. Its order is: the branch's own deletes, each nested transaction in turn, and
+ *   the branch's own puts.
  * - The check ignores a delete whose `rangeEnd` is '\0'.
  *
- * The key that a rate limit check writes is unknown at this point. KeyspaceWriter therefore rejects a second put of that key, and allows a
- * delete.
+ * The key that a rate limit check writes is unknown at this point. KeyspaceWriter therefore rejects a second put of
+ * that key, and allows a delete.
  */
 import { unreachable } from '../bytes/bytes.js';
 import { Cursor, EVERY_KEY_FROM } from '../keyspace/cursor.js';
@@ -23,17 +24,17 @@ import { COMPARE_WORK_BYTES } from '../model/options.js';
 import type { Compare, CompareResult, Key, Operation, StoreErrorCode, TxnOperation } from '../model/types.js';
 
 /**
- * Maximum number of compares in a transaction, or of operations in a branch. Nested transactions count towards the outer transaction's
- * limit.
+ * Maximum number of compares in a transaction, or of operations in a branch. Nested transactions count towards the
+ * outer transaction's limit.
  *
- * The limit bounds the cost of a log entry. It is a constant, because all members must refuse the same commands. The client API applies its
- * own lower limits, which are configurable.
+ * The limit bounds the cost of a log entry. It is a constant, because all members must refuse the same commands. The
+ * client API applies its own lower limits, which are configurable.
  */
 export const TXN_OPERATIONS_MAX = 16_384;
 
 /**
- * Runs the checks that need no state. For example, it refuses an empty key or a key that is written twice. The API also calls this
- * function, to reject requests early.
+ * Runs the checks that need no state. For example, it refuses an empty key or a key that is written twice. The API also
+ * calls this function, to reject requests early.
  */
 export function validateOperation(operation: Operation, txnOperationsMax: number): StoreErrorCode | undefined {
   if (operation.kind !== 'txn') return validateShape(operation, txnOperationsMax);
@@ -54,8 +55,9 @@ function validateShape(operation: Operation, operationsMax: number): StoreErrorC
 }
 
 /**
- * Checks a transaction's size, which is the length of its longest list (`compares`, `success` or `failure`). The size must not exceed
- * `operationsMax`. The limit for a nested transaction is `operationsMax` minus the size of the enclosing transaction [E10].
+ * Checks a transaction's size, which is the length of its longest list (`compares`, `success` or `failure`). The size
+ * must not exceed `operationsMax`. The limit for a nested transaction is `operationsMax` minus the size of the
+ * enclosing transaction [E10].
  */
 function validateTxnShape(txn: TxnOperation, operationsMax: number): StoreErrorCode | undefined {
   const operations = Math.max(txn.compares.length, txn.success.length, txn.failure.length);
@@ -75,8 +77,8 @@ function validateWrites({ success, failure }: TxnOperation): StoreErrorCode | un
 }
 
 function hasConflictingWrites(branch: readonly Operation[]): boolean {
-  // Skip the conflict check in two common cases. A single operation cannot conflict with itself, unless it is a nested transaction. Puts
-  // in ascending order of keys, as in a bulk import, cannot repeat a key.
+  // Skip the conflict check in two common cases. A single operation cannot conflict with itself, unless it is a nested
+  // transaction. Puts in ascending order of keys, as in a bulk import, cannot repeat a key.
   if (branch.length <= 1 && branch[0]?.kind !== 'txn') return false;
   return !areAscendingPuts(branch) && writesOf(branch) === undefined;
 }
@@ -97,8 +99,8 @@ interface Writes {
 }
 
 /**
- * Collects a branch's writes, or returns undefined if they conflict (see the top of this file). The two branches of a transaction may
- * write the same keys, since only one branch runs.
+ * Collects a branch's writes, or returns undefined if they conflict (see the top of this file). The two branches of a
+ * transaction may write the same keys, since only one branch runs.
  */
 function writesOf(branch: readonly Operation[]): Writes | undefined {
   let puts = new Set<Key>();
@@ -142,8 +144,8 @@ export function isReadOnly(txn: TxnOperation): boolean {
 }
 
 /**
- * Returns the branch taken by the transaction and by each nested transaction, in execution order. All compares see the state before the
- * outer transaction [E12].
+ * Returns the branch taken by the transaction and by each nested transaction, in execution order. All compares see the
+ * state before the outer transaction [E12].
  */
 export function choosePath(txn: TxnOperation, keyspace: Keyspace): boolean[] {
   const path: boolean[] = [];
@@ -159,8 +161,8 @@ export function choosePath(txn: TxnOperation, keyspace: Keyspace): boolean[] {
 }
 
 /**
- * Returns true if every key in the range satisfies the condition. For a range without keys, a condition on the value is false, and any
- * other field is compared as if it were 0 [E12].
+ * Returns true if every key in the range satisfies the condition. For a range without keys, a condition on the value is
+ * false, and any other field is compared as if it were 0 [E12].
  */
 function isSatisfied(compare: Compare, keyspace: Keyspace): boolean {
   const { record } = keyspace;
@@ -192,7 +194,8 @@ function isSatisfiedByMissingKey(compare: Compare): boolean {
 
 /** Compares the version's target field with the operand. Returns a negative number, zero or a positive number. */
 function compareVersion(compare: Compare, version: Version, { record, compareValues }: Keyspace): number {
-  // The revision is in the version's row. Leaving the record unread makes a comparison of many keys several times faster.
+  // The revision is in the version's row. Leaving the record unread makes a comparison of many keys several times
+  // faster.
   if (compare.target !== 'mod') record.read(version);
   switch (compare.target) {
     case 'version':

@@ -1,9 +1,10 @@
 /**
- * Rolls back the changes of a transaction that fails halfway. The work is at most that of the changes themselves, so a lazy deletion stays
- * lazy.
+ * Rolls back the changes of a transaction that fails halfway. The work is at most that of the changes themselves, so a
+ * lazy deletion stays lazy.
  *
- * Single changes are taken out of the tree one by one. That cannot be done for a lazy deletion, so the tree is frozen before the first one,
- * and a rollback returns to that root. Freezing at the start would make every check of a rate limit copy its path in the tree.
+ * Single changes are taken out of the tree one by one. That cannot be done for a lazy deletion, so the tree is frozen
+ * before the first one, and a rollback returns to that root. Freezing at the start would make every check of a rate
+ * limit copy its path in the tree.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { Node } from '../keyspace/tree.js';

@@ -1,8 +1,10 @@
 /**
- * Executes a command's puts, deletes and range reads at a single revision. Reads see the command's earlier writes [E12].
+ * Executes a command's puts, deletes and range reads at a single revision. Reads see the command's earlier writes
+ * [E12].
  *
- * Nearly all errors are detected before the first write. The exceptions are `too-many-keys`, `out-of-bounds`, and errors about a key that
- * the same transaction has deleted or written as a rate limit's slot. The writer keeps an undo log whenever such an error is possible.
+ * Nearly all errors are detected before the first write. The exceptions are `too-many-keys`, `out-of-bounds`, and
+ * errors about a key that the same transaction has deleted or written as a rate limit's slot. The writer keeps an undo
+ * log whenever such an error is possible.
  */
 
 import { isWithin } from '@quorate/proto/counter-bounds';
@@ -58,8 +60,9 @@ export function refused(code: StoreErrorCode): ApplyResult {
 }
 
 /**
- * Maximum total size of the values that one command computes, for example by appending. The limit keeps the response, which contains these
- * values, small enough for the client. It equals the size of the largest put request that a client may send.
+ * Maximum total size of the values that one command computes, for example by appending. The limit keeps the response,
+ * which contains these values, small enough for the client. It equals the size of the largest put request that a client
+ * may send.
  */
 export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
@@ -73,12 +76,17 @@ interface ComputedValue {
   readonly value: Uint8Array;
 }
 
-/** Maximum steps (about 100 ms) for a command's range reads, excluding the longest, so that one read works in any store. */
+/**
+ * Maximum steps (about 100 ms) for a command's range reads, excluding the longest, so that one read works in any store.
+ */
 const SCAN_STEPS_MAX = 1_000_000;
 /** Bytes of a key that count as one more result. A response copies its keys, and shares its values with the store. */
 const RESULT_KEY_BYTES = 256;
 
-/** Settings that limit the events and results that a command returns. See Store.watchedWithin, Store.eventsMax, Store.deferredKeysMin and Store.apply(). */
+/**
+ * Settings that limit the events and results that a command returns. See Store.watchedWithin, Store.eventsMax,
+ * Store.deferredKeysMin and Store.apply().
+ */
 export interface OutputOptions {
   /** Returns the watched parts of a range. Undefined if the caller wants no events. */
   readonly watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
@@ -97,7 +105,10 @@ export class KeyspaceWriter {
   readonly #output: OutputOptions;
   /** See Applied.deferred. */
   readonly deferred: KeyRange[] = [];
-  /** Number of key-values that range reads and deletions may still add to the response. Negative once the limit has been exceeded. */
+  /**
+   * Number of key-values that range reads and deletions may still add to the response. Negative once the limit has been
+   * exceeded.
+   */
   #resultsLeft: number;
   #reads: CommandReads | undefined;
   /** Steps of the reads that were not postponed, and of the longest of them. */
@@ -123,20 +134,20 @@ export class KeyspaceWriter {
   /** For each lease id that the command may grant, whether several puts specify it. */
   #isLeaseShared: Map<LeaseId, boolean> | undefined;
   /**
-   * True if a put may fail in the middle of a transaction: it may exceed its bounds, or an earlier operation may delete the key that the
-   * put requires, or take the key as the slot of a rate limit.
+   * True if a put may fail in the middle of a transaction: it may exceed its bounds, or an earlier operation may delete
+   * the key that the put requires, or take the key as the slot of a rate limit.
    */
   #mayFail = false;
   /** The running transaction, if the command is one. */
   #txn: TxnOperation | undefined;
   /**
-   * The keys put so far, if the command checks a rate limit. Validation cannot know the key of a slot, and a snapshot cannot hold two puts
-   * of a key in one revision.
+   * The keys put so far, if the command checks a rate limit. Validation cannot know the key of a slot, and a snapshot
+   * cannot hold two puts of a key in one revision.
    */
   #putKeys: Set<Key> | undefined;
   /**
-   * Deleting a range or a lease with at least this many keys may be lazy: the keys are marked as deleted, and their tombstones are written
-   * later.
+   * Deleting a range or a lease with at least this many keys may be lazy: the keys are marked as deleted, and their
+   * tombstones are written later.
    */
   readonly #lazyDeletionKeysMin: number;
   readonly #control: WriterControl;
@@ -162,12 +173,16 @@ export class KeyspaceWriter {
     this.#control = control;
   }
 
-  /** The store's revision including this command's changes so far: the old revision, plus one if anything has changed. */
+  /**
+   * The store's revision including this command's changes so far: the old revision, plus one if anything has changed.
+   */
   get revisionNow(): number {
     return this.#changes === 0 ? this.#revision : this.#revision + 1;
   }
 
-  /** True if the response would exceed the caller's limit on key-values (`resultsMax`). The response is then incomplete. */
+  /**
+   * True if the response would exceed the caller's limit on key-values (`resultsMax`). The response is then incomplete.
+   */
   get hasTooManyResults(): boolean {
     return this.#resultsLeft < 0;
   }
@@ -202,8 +217,8 @@ export class KeyspaceWriter {
   }
 
   /**
-   * Validates a whole transaction before any of its operations runs, so that no member can fail halfway through while the others succeed
-   * [B77]. As in etcd 3.4 to 3.6, all put requests are checked before any range request.
+   * Validates a whole transaction before any of its operations runs, so that no member can fail halfway through while
+   * the others succeed [B77]. As in etcd 3.4 to 3.6, all put requests are checked before any range request.
    */
   checkTransaction(txn: TxnOperation, path: readonly boolean[]): ErrorResponse | undefined {
     return this.#checkBranch(txn, path.values(), 'put') ?? this.#checkBranch(txn, path.values(), 'range');
@@ -224,7 +239,8 @@ export class KeyspaceWriter {
 
   #checkRange(operation: RangeOperation): ErrorResponse | undefined {
     if (isRejectedNegativeRevision(operation.revision, this.#compactRevision)) return refusal('compacted');
-    // A range read may not ask for the revision that this transaction will create: that counts as a future revision [B81].
+    // A range read may not ask for the revision that this transaction will create: that counts as a future revision
+    // [B81].
     return checkRevision(operation.revision, this.#revision, this.#compactRevision);
   }
 
@@ -238,7 +254,9 @@ export class KeyspaceWriter {
     );
   }
 
-  /** Like checkPut(), but for a put in a transaction. As in etcd, a missing key is reported before a missing lease here. */
+  /**
+   * Like checkPut(), but for a put in a transaction. As in etcd, a missing key is reported before a missing lease here.
+   */
   #checkNestedPut(operation: PutOperation): ErrorResponse | undefined {
     return (
       this.#checkBytes(operation) ??
@@ -270,8 +288,8 @@ export class KeyspaceWriter {
   }
 
   /**
-   * Validates a put that computes its value, such as an increment. Caches the computed value for when the put runs. The cached value stays
-   * correct unless the transaction deletes the key before the put.
+   * Validates a put that computes its value, such as an increment. Caches the computed value for when the put runs. The
+   * cached value stays correct unless the transaction deletes the key before the put.
    */
   #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
     if (isRateLimitCheck(operation.update)) {
@@ -316,7 +334,8 @@ export class KeyspaceWriter {
       if (response.kind === 'error') return response;
       responses.push(response);
     }
-    // As in etcd, a nested transaction's response has revision 0. The responses of the operations inside it have the real revision.
+    // As in etcd, a nested transaction's response has revision 0. The responses of the operations inside it have the
+    // real revision.
     const revision = depth === 0 ? this.revisionNow : 0;
     return { kind: 'txn', revision, succeeded: succeeded === true, responses };
   }
@@ -344,8 +363,9 @@ export class KeyspaceWriter {
       reads?.read(this.#view, operation) ??
       readRange(this.#view, operation, this.#resultsLeft + 1, (steps) => this.#countScan(steps));
     if ('kind' in read) {
-      if (read.kind === 'range')
+      if (read.kind === 'range') {
         for (const { key } of read.keyValues) this.#countResults(1 + Math.floor(key.length / RESULT_KEY_BYTES));
+      }
       return read;
     }
     const response = postponedRangeResponse(this.revisionNow);
@@ -394,11 +414,13 @@ export class KeyspaceWriter {
     let previous: KeyValue | undefined;
     if (head === NO_VERSION || isTombstone(head)) {
       if (operation.ignoreValue || operation.ignoreLease) {
-        // The key existed during validation, so an earlier operation of this transaction must have deleted it. (etcd panics in this case.)
+        // The key existed during validation, so an earlier operation of this transaction must have deleted it. (etcd
+        // panics in this case.)
         return refusal('key-not-found');
       }
-      if (this.#limits !== undefined && keyspace.tree.liveCount >= this.#limits.keysMax)
+      if (this.#limits !== undefined && keyspace.tree.liveCount >= this.#limits.keysMax) {
         return refusal('too-many-keys');
+      }
     } else if (operation.returnPrevious || operation.ignoreValue || operation.ignoreLease) {
       const present = keyspace.keyValue(key, head);
       previous = operation.returnPrevious ? present : undefined;
@@ -412,8 +434,9 @@ export class KeyspaceWriter {
       const updated = this.#updatedValue(operation, operation.update, head);
       if (typeof updated === 'string') return refusal(updated);
       const { bounds } = operation.update;
-      if (bounds !== undefined && !isWithin(bounds, updated))
+      if (bounds !== undefined && !isWithin(bounds, updated)) {
         return { ...refusal('out-of-bounds'), position: boundedPuts(this.#txn ?? operation).indexOf(operation) };
+      }
       value = updated;
       const { keyTimeMs } = this.#control;
       const isShared = this.#isLeaseShared?.get(operation.lease);
@@ -479,7 +502,10 @@ export class KeyspaceWriter {
     return { kind: 'delete', revision: this.revisionNow, deleted, previous };
   }
 
-  /** The threshold counts the command's earlier changes too, because a transaction may delete thousands of ranges just below it. */
+  /**
+   * The threshold counts the command's earlier changes too, because a transaction may delete thousands of ranges just
+   * below it.
+   */
   #shouldDeleteLazily(count: number): boolean {
     return (
       count >= this.#lazyDeletionKeysMin ||
@@ -502,8 +528,8 @@ export class KeyspaceWriter {
   }
 
   /**
-   * Deletes a large range by marking whole subtrees as deleted; each key's tombstone is written later (lazy-deletion.ts). Only watched
-   * keys are visited one by one, because watchers need a delete event for each key.
+   * Deletes a large range by marking whole subtrees as deleted; each key's tombstone is written later
+   * (lazy-deletion.ts). Only watched keys are visited one by one, because watchers need a delete event for each key.
    */
   #deleteRange(range: KeyRange, count: number): void {
     for (const watched of this.#partsWithEvents(range, count)) {
@@ -523,8 +549,8 @@ export class KeyspaceWriter {
   }
 
   /**
-   * Returns the parts of `range` for which a deletion of `deleted` keys must create events. Call this before the deletion. If too many of
-   * the keys may be watched, defers the range and returns no parts.
+   * Returns the parts of `range` for which a deletion of `deleted` keys must create events. Call this before the
+   * deletion. If too many of the keys may be watched, defers the range and returns no parts.
    */
   #partsWithEvents(range: KeyRange, deleted: number): readonly KeyRange[] {
     const { tree, versions } = this.#keyspace;
@@ -556,13 +582,13 @@ export class KeyspaceWriter {
   }
 
   /**
-   * Lazily deletes the keys of a lease that has many keys. Only the watched keys are visited, to create their delete events. `keys` must be
-   * live, sorted, and inside the key range `span`.
+   * Lazily deletes the keys of a lease that has many keys. Only the watched keys are visited, to create their delete
+   * events. `keys` must be live, sorted, and inside the key range `span`.
    */
   #deleteLargeLease(keys: readonly Key[], span: KeyRange): void {
     if (countLatest(this.#keyspace.tree.root, this.#keyspace.versions, span) === keys.length) {
-      // All live keys in the key range `span` belong to the lease. Delete the whole range instead, which has the same effect and is
-      // cheaper.
+      // All live keys in the key range `span` belong to the lease. Delete the whole range instead, which has the same
+      // effect and is cheaper.
       this.#deleteRange(span, keys.length);
       return;
     }
@@ -586,7 +612,10 @@ export class KeyspaceWriter {
     if (this.#output.watchedWithin !== undefined) this.#addDeleteEvent(head);
   }
 
-  /** Collects the versions up front, because deleting would invalidate the cursor. Strings for all keys at once might not fit the heap. */
+  /**
+   * Collects the versions up front, because deleting would invalidate the cursor. Strings for all keys at once might
+   * not fit the heap.
+   */
   *#keysToDelete(operation: DeleteOperation): Generator<Key, void> {
     if (operation.rangeEnd === undefined) {
       yield operation.key;
@@ -625,8 +654,8 @@ function chosenBranch(txn: TxnOperation, succeeded: boolean | undefined): readon
 /**
  * Returns true if a range request inside a transaction must fail as `compacted` because its revision is negative.
  *
- * Outside a transaction, a negative revision means the latest revision. Inside a transaction, etcd instead refuses any revision below its
- * compacted revision, which is -1 before the first compaction. As a result:
+ * Outside a transaction, a negative revision means the latest revision. Inside a transaction, etcd instead refuses any
+ * revision below its compacted revision, which is -1 before the first compaction. As a result:
  *
  * - Revision -1 means the latest revision until the first compaction, and fails afterwards.
  * - Every other negative revision always fails.

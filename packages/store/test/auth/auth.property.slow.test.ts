@@ -1,5 +1,6 @@
 /**
- * Tests the store's permission checks. The checks must apply inside nested transactions, agree on all members, and survive serialization.
+ * Tests the store's permission checks. The checks must apply inside nested transactions, agree on all members, and
+ * survive serialization.
  */
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
@@ -81,7 +82,10 @@ function refusalOf(store: Store, one: AuthChange): string | undefined {
   return response.kind === 'error' ? response.code : undefined;
 }
 
-/** Returns a store with authentication enabled, in which `anna` has the given permissions. The key `a` is attached to lease 7. */
+/**
+ * Returns a store with authentication enabled, in which `anna` has the given permissions. The key `a` is attached to
+ * lease 7.
+ */
 function guarded(permissions: readonly Permission[]): Store {
   const store = new Store(platform);
   const leased = putOf('a', Uint8Array.of(1), { lease: 7n });
@@ -105,8 +109,8 @@ function guarded(permissions: readonly Permission[]): Store {
 }
 
 /**
- * Sample keys at which permissions are checked. The samples include every range boundary in this file, so checking other keys would add
- * nothing.
+ * Sample keys at which permissions are checked. The samples include every range boundary in this file, so checking
+ * other keys would add nothing.
  */
 const POINTS = KEYS.flatMap((key) => [key, `${key}\0`]).concat('e', 'z');
 
@@ -128,8 +132,9 @@ function mayNaively(store: Store, permissions: readonly Permission[], operation:
     const isRead = returnPrevious || update !== undefined;
     return written.every((one) => may('write', keyOnly(one))) && (!isRead || may('read', keyOnly(key)));
   }
-  if (operation.kind === 'delete')
+  if (operation.kind === 'delete') {
     return may('write', operation) && (!operation.returnPrevious || may('read', operation));
+  }
   if (operation.kind === 'range') return may('read', operation);
   return (
     operation.compares.every((compare) => may('read', compare)) &&
@@ -137,7 +142,10 @@ function mayNaively(store: Store, permissions: readonly Permission[], operation:
   );
 }
 
-/** Generates a list of permissions. Each range occurs only once, because a second grant on a range would replace the first. */
+/**
+ * Generates a list of permissions. Each range occurs only once, because a second grant on a range would replace the
+ * first.
+ */
 const anyPermissions = fc.uniqueArray(anyPermission, {
   maxLength: 5,
   selector: ({ key, rangeEnd }) => `${key} ${rangeEnd}`,

@@ -1,6 +1,6 @@
 /**
- * Tests that the history remembers which user made each change. This information must survive a snapshot, and must take no space if there
- * are no users.
+ * Tests that the history remembers which user made each change. This information must survive a snapshot, and must take
+ * no space if there are no users.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -70,8 +70,8 @@ test('without authentication a snapshot has nothing about the users of changes',
   change(store, { change: 'disable' });
   const disabled = serialise(store.freeze()).length;
   store.apply({ operation: putOf('a', new Uint8Array(0)), limits: undefined });
-  // With authentication disabled, the store does not record who made the put. The snapshot therefore grows by only the 7 bytes of the put
-  // itself.
+  // With authentication disabled, the store does not record who made the put. The snapshot therefore grows by only the
+  // 7 bytes of the put itself.
   assert.deepEqual([disabled - before, serialise(store.freeze()).length - disabled], [0, 7]);
 });
 
@@ -107,8 +107,8 @@ test('many changes of users are found again, the oldest are dropped, and blocks 
 
 test('the oldest entry left may be one without a user', () => {
   const authors = new Authors(platform);
-  // The store records who made each change, in blocks. This user name is long enough to fill a block. The test alternates between this user
-  // and no user, so every block after the first begins with a "no user" record.
+  // The store records who made each change, in blocks. This user name is long enough to fill a block. The test
+  // alternates between this user and no user, so every block after the first begins with a "no user" record.
   const anna = { user: 'a'.repeat(4096), revision: 1 };
   const last = 1200;
   for (let revision = 2; revision <= last; revision += 1) authors.record(revision, revision % 2 === 0 ? anna : SYSTEM);

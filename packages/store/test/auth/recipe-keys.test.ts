@@ -25,7 +25,10 @@ const STATE: AuthState = {
   ]),
 };
 
-/** Returns a function that judges anna's requests. Every lease has the keys in `leased`, and `visits` counts those that were looked at. */
+/**
+ * Returns a function that judges anna's requests. Every lease has the keys in `leased`, and `visits` counts those that
+ * were looked at.
+ */
 function judgeAt(
   clusterVersion: number,
   leased: readonly string[] = [],

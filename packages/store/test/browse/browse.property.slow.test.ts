@@ -1,4 +1,7 @@
-/** Compares folders, search and changes with a naive model, for random stores, permissions and bounds, while the store goes on changing. */
+/**
+ * Compares folders, search and changes with a naive model, for random stores, permissions and bounds, while the store
+ * goes on changing.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bytes, del, platform, put, sweepAll, text, txn } from '@quorate/testkit/common/store';
@@ -234,8 +237,9 @@ test('the changes of a prefix and of a key are those of its readable keys, newes
     for (let revision = view.revision; revision > Math.max(1, view.compactRevision); revision--) {
       const written = world.at(revision, prefix).filter(([, { modRevision }]) => modRevision === revision);
       const deleted = world.at(revision - 1, prefix).filter(([name]) => world.states[revision]?.has(name) === false);
-      if (written.length + deleted.length > 0)
+      if (written.length + deleted.length > 0) {
         expected.push([revision, [...written, ...deleted].map(([name]) => name)]);
+      }
     }
     const found = [];
     for (let through: number | undefined = view.revision; through !== undefined; ) {

@@ -1,4 +1,7 @@
-/** Tests that commands, responses and snapshots survive encoding and decoding unchanged, and that the decoders reject damaged bytes. */
+/**
+ * Tests that commands, responses and snapshots survive encoding and decoding unchanged, and that the decoders reject
+ * damaged bytes.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { corruptedCopy, isUserCodeError } from '@quorate/testkit';

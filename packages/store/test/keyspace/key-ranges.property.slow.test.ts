@@ -1,4 +1,7 @@
-/** Compares the key range set with a linear search. Also tests the validation of a transaction that has very many ranges. */
+/**
+ * Compares the key range set with a linear search. Also tests the validation of a transaction that has very many
+ * ranges.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

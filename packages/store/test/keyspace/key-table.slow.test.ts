@@ -1,4 +1,7 @@
-/** Tests that keys outside the heap keep their bytes and order while their slots are reused and moved, and that their memory is freed. */
+/**
+ * Tests that keys outside the heap keep their bytes and order while their slots are reused and moved, and that their
+ * memory is freed.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
@@ -110,7 +113,8 @@ for (const length of [12, PACKED_BYTES_MAX + 1]) {
     thinOut(store, 2000, length);
     const views: { readonly view: FrozenStore; readonly keys: readonly string[] }[] = [];
     for (let round = 0; round < 12; round++) {
-      // The view's newest version of this key is a tombstone, which the sweep cuts off and which keeps its old key handle.
+      // The view's newest version of this key is a tombstone, which the sweep cuts off and which keeps its old key
+      // handle.
       const revived = numbered(50 * round, length);
       apply(store, del(revived));
       apply(store, put('last', ''));

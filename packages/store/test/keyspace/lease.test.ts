@@ -221,7 +221,8 @@ test('frozen leases keep their content and order through thousands of changes', 
   const leases = new Store(platform).keyspace.leases;
   const model = new Map<LeaseId, LeaseInfo>();
   const frozen: { readonly grants: Iterable<LeaseInfo>; readonly expected: readonly LeaseInfo[] }[] = [];
-  // End the leases in bursts. Leases are stored in blocks, so bursts test both emptied blocks and blocks with a few leases left.
+  // End the leases in bursts. Leases are stored in blocks, so bursts test both emptied blocks and blocks with a few
+  // leases left.
   for (let step = 0; step < 6_000; step++) {
     const lease = BigInt(1 + ((step * 7_919) % 1_500));
     const info = { lease, ttlSeconds: 1, deadlineMs: step };

@@ -1,4 +1,7 @@
-/** Tests the leases that live in typed arrays: against a model, through snapshots and sweeps, and for their limits and their charge. */
+/**
+ * Tests the leases that live in typed arrays: against a model, through snapshots and sweeps, and for their limits and
+ * their charge.
+ */
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { apply, del, load, platform, put, serialise } from '@quorate/testkit/common/store';

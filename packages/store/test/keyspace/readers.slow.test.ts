@@ -1,4 +1,7 @@
-/** Tests that a reader holds only the versions that it can read, and that the costliest reader is aborted when all hold too much. */
+/**
+ * Tests that a reader holds only the versions that it can read, and that the costliest reader is aborted when all hold
+ * too much.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';

@@ -1,4 +1,6 @@
-/** Tests that the table of key versions reuses and frees its memory, but never while a reader still needs that memory. */
+/**
+ * Tests that the table of key versions reuses and frees its memory, but never while a reader still needs that memory.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {

@@ -1,4 +1,7 @@
-/** Tests that a command's postponed reads return what the command would have read at once, whatever happens to the store meanwhile. */
+/**
+ * Tests that a command's postponed reads return what the command would have read at once, whatever happens to the store
+ * meanwhile.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ALL, apply, del, platform, put, range, sweepAll, txn } from '@quorate/testkit/common/store';

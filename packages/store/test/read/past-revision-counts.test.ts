@@ -26,8 +26,8 @@ test('pages at an earlier revision have the count of that revision, whatever is 
     else apply(store, txn([], [put(`a${key()}`, 'v'), del(key()), del(key())]));
   };
   for (let i = 0; i < KEYS; i++) change();
-  // Take the expected counts from frozen (read-only) views of the store. A view counts its keys one by one, which makes it a reliable
-  // reference.
+  // Take the expected counts from frozen (read-only) views of the store. A view counts its keys one by one, which makes
+  // it a reliable reference.
   const views = [0, 1, 2].map(() => {
     for (let i = 0; i < 700; i++) change();
     return store.freeze();
@@ -44,7 +44,8 @@ test('pages at an earlier revision have the count of that revision, whatever is 
       }
     }
   };
-  // The first rounds test a limit: so many keys have changed since the requested revision that a single read cannot examine all changes.
+  // The first rounds test a limit: so many keys have changed since the requested revision that a single read cannot
+  // examine all changes.
   for (let round = 0; round < 20; round++) {
     expectCounts();
     for (let i = 0; i < 50; i++) change();

@@ -44,12 +44,13 @@ test('a stream has the same hash, and the same copy, whether a store is built fr
         // A copy is for a new cluster, and so drops the alarm CORRUPT.
         const raised = load(stream);
         const dropped = store.alarms().filter(({ alarm }) => alarm === 'corrupt');
-        for (const one of dropped)
+        for (const one of dropped) {
           raised.apply({
             operation: { kind: 'alarm', action: 'deactivate', ...one },
             limits: undefined,
             author: SYSTEM,
           });
+        }
         assert.deepEqual(copied(stream, chunkBytes, 0), dropped.length === 0 ? stream : serialise(raised.freeze()));
         raised.raiseRevision(raiseBy);
         assert.deepEqual(copied(stream, chunkBytes, raiseBy), serialise(raised.freeze()));
@@ -109,8 +110,8 @@ test('a copy keeps a header that earlier releases wrote with other bytes', () =>
   store.apply({ operation: put('key', 'value'), limits: undefined });
   store.raiseClusterVersion(2);
   const stream = Buffer.from(serialise(store.freeze()));
-  // Build a snapshot as earlier releases wrote it: cluster version 3 in snapshot format 3. The store now writes format 4 for cluster
-  // version 3. So take the snapshot at cluster version 2, and patch the cluster version byte to 3.
+  // Build a snapshot as earlier releases wrote it: cluster version 3 in snapshot format 3. The store now writes format
+  // 4 for cluster version 3. So take the snapshot at cluster version 2, and patch the cluster version byte to 3.
   stream.writeUInt8(3, stream.indexOf(Buffer.of(3, 2)) + 1);
   stream.writeUInt32LE(crc32(stream.subarray(0, -4)), stream.length - 4);
   const earlier = Uint8Array.from(stream);

@@ -1,10 +1,11 @@
 /**
- * Checks the watch hub against a simple rule. A watcher receives every event in its key range that passes its filters, from its start
- * revision on, in order and exactly once. All events of one revision arrive in one call. The only exception is compaction: the watcher may
- * instead be told that the next revision it needs has been compacted.
+ * Checks the watch hub against a simple rule. A watcher receives every event in its key range that passes its filters,
+ * from its start revision on, in order and exactly once. All events of one revision arrive in one call. The only
+ * exception is compaction: the watcher may instead be told that the next revision it needs has been compacted.
  *
- * The test mixes random commands, watchers, compactions, sweeps and snapshots. Some sinks (the receivers of events) are slow, and some
- * call the hub from inside their callbacks. The hub's work limits are so small that it has to split every task into several steps.
+ * The test mixes random commands, watchers, compactions, sweeps and snapshots. Some sinks (the receivers of events) are
+ * slow, and some call the hub from inside their callbacks. The hub's work limits are so small that it has to split
+ * every task into several steps.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -27,7 +28,10 @@ import {
 import { anyCommand, anyRange } from '../arbitraries.js';
 import { showEvent } from './support.js';
 
-/** These options make the store treat even two keys as a bulk deletion, for which it produces events only for watched keys. */
+/**
+ * These options make the store treat even two keys as a bulk deletion, for which it produces events only for watched
+ * keys.
+ */
 const STORE_OPTIONS: StoreOptions = { slabBytes: 256, collectEvents: false, markedKeysMin: 2 };
 
 type Act = 'open' | 'close-self' | 'close-other' | 'resume-other' | 'poll';
@@ -201,7 +205,10 @@ class Client implements WatchSink {
     assert.ok(this.#isOver(revision), 'caught up before it has received everything');
   }
 
-  /** Returns true if the watcher has received every expected event up to `revision`, except events that compaction may have dropped. */
+  /**
+   * Returns true if the watcher has received every expected event up to `revision`, except events that compaction may
+   * have dropped.
+   */
   #isOver(revision: number): boolean {
     const next = this.expected.slice(this.received).find((event) => !this.world.mayBeDropped(event));
     return next === undefined || next.keyValue.modRevision > revision;
@@ -231,7 +238,8 @@ class Client implements WatchSink {
     assert.equal(this.isClosed || this.isPaused, false, 'ended though closed or paused');
     assert.equal(compactRevision, this.world.store.compactRevision);
     this.isClosed = true;
-    // The hub may end the watcher only if the next revision that the watcher needs is older than the compaction revision.
+    // The hub may end the watcher only if the next revision that the watcher needs is older than the compaction
+    // revision.
     assert.ok(
       Math.max(this.start, this.revision + 1, (this.watcher?.revision ?? 0) + 1) < compactRevision,
       'ended without need',
@@ -330,7 +338,8 @@ class World {
         step satisfies never;
     }
     assert.ok(this.#isAwake || !this.hub.hasWork, 'work without a call of wake');
-    // Closing a watcher may have left the hub idle. If so, expect a new requestTurn() call from the hub when more work arrives.
+    // Closing a watcher may have left the hub idle. If so, expect a new requestTurn() call from the hub when more work
+    // arrives.
     this.#isAwake &&= this.hub.hasWork;
     for (const client of this.clients) client.check();
   }
@@ -374,8 +383,8 @@ class World {
   }
 
   /**
-   * Whether compaction may have dropped the event. A transaction can change a key several times, but compaction keeps only the last
-   * change in that revision.
+   * Whether compaction may have dropped the event. A transaction can change a key several times, but compaction keeps
+   * only the last change in that revision.
    */
   mayBeDropped(event: StoreEvent): boolean {
     return this.#overwritten.has(event) && event.keyValue.modRevision <= this.store.compactRevision;

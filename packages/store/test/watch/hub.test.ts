@@ -614,8 +614,9 @@ test('a watcher that is opened after a large deletion of the same turn misses no
   bench.apply(put('a', '2'));
   bench.hub.deliver();
   bench.poll();
-  for (const { sink } of watchers)
+  for (const { sink } of watchers) {
     assert.deepEqual(sink.take(), [`delete k1500 @${revision}`, `delete k1501 @${revision}`]);
+  }
 });
 
 test('a watcher that is resumed after a large deletion of the same turn misses nothing', () => {

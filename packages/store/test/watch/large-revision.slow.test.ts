@@ -1,4 +1,6 @@
-/** Tests that a revision with many events reaches its watchers in one call, but is read and prepared over many turns. */
+/**
+ * Tests that a revision with many events reaches its watchers in one call, but is read and prepared over many turns.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
@@ -234,7 +236,10 @@ test('delayed watchers get more later events than one revision may have', () => 
   assert.deepEqual([values, watcher.isSynced], [[...Array(2 * KEYS).keys()], true]);
 });
 
-/** Fills the store with watched keys. The returned promise resolves with the number of deletions before the next put of such a key. */
+/**
+ * Fills the store with watched keys. The returned promise resolves with the number of deletions before the next put of
+ * such a key.
+ */
 async function watchDeletions(
   store: MemberStore | ReturnType<typeof testStore>,
 ): Promise<{ readonly deletions: Promise<number> }> {

@@ -1,4 +1,7 @@
-/** Helpers for the watch hub's tests. They connect a store to a hub as a member does, and provide a sink that records its calls. */
+/**
+ * Helpers for the watch hub's tests. They connect a store to a hub as a member does, and provide a sink that records
+ * its calls.
+ */
 
 import { platform, text } from '@quorate/testkit/common/store';
 import {

@@ -62,8 +62,9 @@ test('a sweep reports the keys that it worked on, not its budget', () => {
 });
 
 test('a large deletion stays lazy in a transaction that may fail', () => {
-  for (const other of [keep('z'), check('quorate/limits/a/', 2)])
+  for (const other of [keep('z'), check('quorate/limits/a/', 2)]) {
     assert.ok(versionsWrittenBy(filled(), txn([], [del('k', 'l'), other])) < 200);
+  }
 });
 
 test('a transaction that fails takes back its lazy deletions, and the changes around them', () => {
@@ -131,7 +132,7 @@ test("deleted keys count towards an index's work, and the leader's early checks 
 
 test('a write with over 128 limits counts the keys of all', () => {
   const store = filled((at) => `quorate/limits/${at % 128}x/${at}`);
-  for (const round of [1, 2])
+  for (const round of [1, 2]) {
     apply(
       store,
       txn(
@@ -139,6 +140,7 @@ test('a write with over 128 limits counts the keys of all', () => {
         times(KEYS, (at) => put(`quorate/limits/${at % 128}x/${round * KEYS + at}`, '')),
       ),
     );
+  }
   const run = (count: number) =>
     apply(
       store,

@@ -4,7 +4,10 @@ import { test } from 'node:test';
 import { platform, put } from '@quorate/testkit/common/store';
 import { Store } from '../../src/index.js';
 
-/** Applies a transaction for each list of keys, which gives its number as the id of a new lease. Returns the leases that are left. */
+/**
+ * Applies a transaction for each list of keys, which gives its number as the id of a new lease. Returns the leases that
+ * are left.
+ */
 function leasesAfter(clusterVersion: number, ...transactions: readonly string[][]): readonly bigint[] {
   const store = new Store(platform);
   store.raiseClusterVersion(clusterVersion);

@@ -74,8 +74,9 @@ function newStore(collectEvents: boolean): Store {
     { kind: 'auth', change: 'add-role', role: 'root' },
     { kind: 'auth', change: 'add-user', user: 'root', passwordHash: '' },
     { kind: 'auth', change: 'grant-role', user: 'root', role: 'root' },
-  ] as const)
+  ] as const) {
     store.apply({ operation, limits: undefined });
+  }
   return store;
 }
 
@@ -128,8 +129,9 @@ test('the reader takes every plain put, and no damaged one that the decoder read
     for (const [at, byte] of damages) bytes[at < 0 ? bytes.length + at : at] = byte;
     const end = Math.max(0, bytes.length - cut);
     const read = reader.read(bytes, 0, end);
-    if (read !== undefined)
+    if (read !== undefined) {
       assert.equal(comparable(read), comparable(tryDecodeCommand(platform, bytes.subarray(0, end))));
+    }
   });
   fc.assert(property, { numRuns: rounds(3_000) });
 });

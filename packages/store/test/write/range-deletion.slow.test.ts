@@ -55,8 +55,8 @@ const anyOperation: fc.Arbitrary<Command['operation']> = fc.oneof(
   { weight: 4, arbitrary: anyDelete },
   { weight: 1, arbitrary: anyKey.map((key) => del(key)) },
   { weight: 2, arbitrary: fc.array(fc.oneof(anyPut, anyDelete), { maxLength: 3 }).map((all) => txn([], all)) },
-  // Generates transactions that may fail midway, to test rollback. A put with `ignoreValue` fails if the preceding delete has removed its
-  // key.
+  // Generates transactions that may fail midway, to test rollback. A put with `ignoreValue` fails if the preceding
+  // delete has removed its key.
   {
     weight: 1,
     arbitrary: fc
@@ -129,8 +129,8 @@ class Run {
   store: Store;
   readonly plain: Store;
   /**
-   * Pairs of read-only views. In each pair, `marked` shows the store that deletes ranges lazily, and `plain` the store that deletes key by
-   * key.
+   * Pairs of read-only views. In each pair, `marked` shows the store that deletes ranges lazily, and `plain` the store
+   * that deletes key by key.
    */
   readonly views: { marked: ReturnType<Store['freeze']>; plain: ReturnType<Store['freeze']> }[] = [];
 
@@ -252,8 +252,8 @@ test('a large deletion touches a few nodes, and the rest in slices', () => {
     deleted: KEYS / 2,
     previous: [],
   });
-  // The history size has barely grown, because the store deletes large ranges lazily. A deleted key counts as history only after the store
-  // next visits the key's tree node.
+  // The history size has barely grown, because the store deletes large ranges lazily. A deleted key counts as history
+  // only after the store next visits the key's tree node.
   assert.ok(store.historyBytes - before < 20_000, `${store.historyBytes - before} bytes`);
   store.checkInvariants();
   apply(store, put(name(8), 'again'));

@@ -82,7 +82,8 @@ test('dates that no store could have written are refused', () => {
 
 test('the record forgets its oldest dates', () => {
   const dates = new RevisionDates();
-  for (let revision = 1; revision <= 140_000; revision++)
+  for (let revision = 1; revision <= 140_000; revision++) {
     dates.record(revision, { revision: revision - 1, compactRevision: 0 });
+  }
   assert.deepEqual([dates.dateOf(32_768), dates.dateOf(32_769)], [undefined, 32_769_000]);
 });

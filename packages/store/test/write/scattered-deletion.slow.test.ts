@@ -1,4 +1,6 @@
-/** Tests ending a lease that has many keys, interleaved with unrelated keys. The store must match the reference model. */
+/**
+ * Tests ending a lease that has many keys, interleaved with unrelated keys. The store must match the reference model.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ALL, apply, del, load, platform, put, range, serialise, sweepAll, txn } from '@quorate/testkit/common/store';
@@ -23,8 +25,8 @@ const grant = (lease: bigint): Operation => ({ kind: 'lease-grant', lease, ttlSe
 const revoke = (lease: bigint): Operation => ({ kind: 'lease-revoke', lease });
 
 /**
- * Picks a key's lease. Lease 1 gets runs of adjacent keys that fill whole tree leaves. Leases 2 and 3 get keys scattered across the tree,
- * and lease 4 gets only a few keys.
+ * Picks a key's lease. Lease 1 gets runs of adjacent keys that fill whole tree leaves. Leases 2 and 3 get keys
+ * scattered across the tree, and lease 4 gets only a few keys.
  */
 function leaseOf(number: number): bigint {
   if (number % 211 === 0) return 4n;
@@ -33,8 +35,8 @@ function leaseOf(number: number): bigint {
 }
 
 /**
- * Operations that write the initial keys. Batching them keeps the number of revisions low, because the reference model copies its whole
- * state for each revision.
+ * Operations that write the initial keys. Batching them keeps the number of revisions low, because the reference model
+ * copies its whole state for each revision.
  */
 const FILLING: readonly Operation[] = [
   ...LEASES.map(grant),
@@ -66,7 +68,8 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 1, arbitrary: fc.constant<Operation>({ kind: 'lease-expire', leases: LEASES, timeMs: 60_000 }) },
   { weight: 3, arbitrary: anyLease.map(grant) },
   { weight: 3, arbitrary: anyKeys.map(({ key, rangeEnd }) => del(key, rangeEnd)) },
-  // Write 40 keys, either adjacent or far apart. Adjacent new keys split tree leaves. Keys far apart scatter a lease across the tree.
+  // Write 40 keys, either adjacent or far apart. Adjacent new keys split tree leaves. Keys far apart scatter a lease
+  // across the tree.
   {
     weight: 4,
     arbitrary: fc
@@ -79,8 +82,8 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
         );
       }),
   },
-  // Generates a transaction that fails midway and is rolled back. Its delete may write the tombstones that an earlier, lazy deletion had
-  // postponed. The rollback must keep those tombstones.
+  // Generates a transaction that fails midway and is rolled back. Its delete may write the tombstones that an earlier,
+  // lazy deletion had postponed. The rollback must keep those tombstones.
   {
     weight: 1,
     arbitrary: fc
@@ -123,8 +126,9 @@ class Run {
   }
 
   /**
-   * Applies an operation to both the store and the reference model, and compares their events for the keys in `watched`. Watching all keys
-   * would force the store to produce an event for each deleted key, so lazy deletion would go untested.
+   * Applies an operation to both the store and the reference model, and compares their events for the keys in
+   * `watched`. Watching all keys would force the store to produce an event for each deleted key, so lazy deletion would
+   * go untested.
    */
   #apply(operation: Operation, watched: KeyRange): void {
     const command = { operation, limits: undefined };
@@ -218,7 +222,10 @@ test('views from before and after the end of a lease keep their content while th
   }
 });
 
-/** Returns a store with the given number of leases. The keys are assigned to the leases round-robin, starting with lease 1. */
+/**
+ * Returns a store with the given number of leases. The keys are assigned to the leases round-robin, starting with
+ * lease 1.
+ */
 function interleaved(leases: number, markedKeysMin: number): Store {
   const store = new Store(platform, { markedKeysMin, collectEvents: false });
   for (let lease = 1; lease <= leases; lease++) apply(store, grant(BigInt(lease)));

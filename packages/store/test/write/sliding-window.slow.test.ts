@@ -211,8 +211,9 @@ test('the leader builds no large index before it proposes, and a limit that keep
   assert.ok(check(store, take(1)) < 0 && early() !== undefined);
   for (let slot = 0; slot < 16_384; slot++) apply(put(`own/${slot}`, ''));
   assert.equal(check(store, take(20_000, 1_000, 'own/')), 3_615);
-  for (const operation of [take(20_000, 1_000, 'own/'), txn([], [take(20_000, 1_000, 'own/')])])
+  for (const operation of [take(20_000, 1_000, 'own/'), txn([], [take(20_000, 1_000, 'own/')])]) {
     assert.deepEqual(apply(operation), { kind: 'error', code: 'too-many-operations' });
+  }
 });
 
 test('a long number is no slot and is not parsed, and a large index counts as work', (t) => {

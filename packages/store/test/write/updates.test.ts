@@ -1,6 +1,6 @@
 /**
- * Tests two features of a put: values that the store computes, and keys with a TTL. store.property.slow.test.ts tests the two features in
- * combination.
+ * Tests two features of a put: values that the store computes, and keys with a TTL. store.property.slow.test.ts tests
+ * the two features in combination.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -47,8 +47,8 @@ test('a lease that was made for a key ends with the command that takes its last 
   for (const key of ['b', 'c']) store.apply({ operation: put(key, '', { lease: 5n }), limits: undefined });
   store.apply({ operation: del('a'), limits: undefined });
   assert.equal(store.leaseCount, 1, 'other keys have the lease');
-  // This test's store treats deleting two keys as a bulk deletion. After a bulk deletion, the keys are detached from their lease only
-  // lazily.
+  // This test's store treats deleting two keys as a bulk deletion. After a bulk deletion, the keys are detached from
+  // their lease only lazily.
   store.apply({ operation: txn([], [del('b', 'd'), put('e', '', { lease: 5n })]), limits: undefined });
   store.apply({ operation: del('e'), limits: undefined });
   assert.equal(store.leaseCount, 0);
