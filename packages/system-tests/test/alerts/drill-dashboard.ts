@@ -40,8 +40,9 @@ export async function showDashboard(
 
     // An aggregate hides its sources, so each selector also runs alone.
     for (const selector of selectorsOf(expression)) {
-      for (const { metric } of await query(selector))
+      for (const { metric } of await query(selector)) {
         assert.ok(cluster.endpoints.includes(metric['instance'] ?? ''), selector);
+      }
     }
   }
 }

@@ -1,6 +1,7 @@
 /**
- * The drill of `make test-alerts`. Two teams each run a cluster with TLS, users and a backup, under one job name in two namespaces. They
- * share a Prometheus and an Alertmanager. One team has its rules from the chart, and the other from the manual's command.
+ * The drill of `make test-alerts`. Two teams each run a cluster with TLS, users and a backup, under one job name in two
+ * namespaces. They share a Prometheus and an Alertmanager. One team has its rules from the chart, and the other from
+ * the manual's command.
  */
 import assert from 'node:assert/strict';
 import path from 'node:path';
@@ -13,7 +14,9 @@ import { type Alert, type Pager, startPager } from './pager.js';
 import { type Query, startAlertmanager, startPrometheus } from './prometheus.js';
 import { DASHBOARD_QUERIES, pageOf, rulesOfChart, rulesOfManual } from './shipped.js';
 
-/** The divisor of all minutes and hours in the rules, and of the chart's scrape interval. The members run in real time. */
+/**
+ * The divisor of all minutes and hours in the rules, and of the chart's scrape interval. The members run in real time.
+ */
 const SPEED = 10;
 const INTERVAL = `${30 / SPEED}s`;
 

@@ -24,7 +24,8 @@ export async function startPager(t: TestContext): Promise<Pager> {
   const server = createServer((request, response) => {
     void json(request).then((sent) => {
       for (const alert of (sent as { readonly alerts: readonly Alert[] }).alerts) {
-        // Prometheus repeats a resolved alert for some minutes, by which time the drill has moved on to the next failure.
+        // Prometheus repeats a resolved alert for some minutes, by which time the drill has moved on to the next
+        // failure.
         if (alert.status === 'firing' || alerts.has(alert.fingerprint)) alerts.set(alert.fingerprint, alert);
       }
       return response.end();

@@ -34,7 +34,9 @@ function ever(severity: string): string {
   return `max_over_time(ALERTS{alertstate="firing",severity="${severity}"}[1y])`;
 }
 
-/** Returns promtool's test file. `cluster` and `neighbour` are the labels of the failing cluster and of a healthy one. */
+/**
+ * Returns promtool's test file. `cluster` and `neighbour` are the labels of the failing cluster and of a healthy one.
+ */
 function unitTestOf(scenario: Scenario, cluster: string, neighbour: string): object {
   const { name, change, critical = [], warnings = [], cleared = [], minutes = 30 } = scenario;
   const samples = (severity: string, alerts: readonly string[]): readonly object[] =>
@@ -110,8 +112,9 @@ test('each rule has a scenario, selects its job, and names the page that the man
 });
 
 test('each query of the dashboard selects one cluster', () => {
-  for (const selector of DASHBOARD_QUERIES.flatMap(selectorsOf))
+  for (const selector of DASHBOARD_QUERIES.flatMap(selectorsOf)) {
     assert.match(selector, /\{job="\$job",namespace="\$namespace"/);
+  }
 });
 
 // Grafana's defaults are the last value of the time range, in green below 80.

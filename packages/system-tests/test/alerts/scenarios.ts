@@ -91,7 +91,10 @@ function atOne(change: (minute: number) => Scrape): Scenario['change'] {
   return (member, minute) => (member === 2 ? change(minute) : {});
 }
 
-/** A rough restart: each member leads when it stops, is away for two minutes, and returns without a leader and with a burst of errors. */
+/**
+ * A rough restart: each member leads when it stops, is away for two minutes, and returns without a leader and with a
+ * burst of errors.
+ */
 function rollingRestart(away: Scrape): Scenario['change'] {
   return (member, minute) => {
     const stops = [3, 6, 9];

@@ -1,4 +1,7 @@
-/** Scrapes a member that has the chart's certificate, with the manual's values. The test translates them as the Prometheus operator does. */
+/**
+ * Scrapes a member that has the chart's certificate, with the manual's values. The test translates them as the
+ * Prometheus operator does.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

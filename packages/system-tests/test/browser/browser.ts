@@ -29,15 +29,16 @@ export interface TabOptions {
 
 export async function launch(): Promise<Browser> {
   const executablePath = findTool('chromium');
-  if (executablePath === undefined)
+  if (executablePath === undefined) {
     throw new Error('chromium is missing: run tools/install-test-tools.sh, and see .tools/logs');
+  }
   const { chromium } = await import('playwright-core');
   return chromium.launch({ executablePath, args: FLAGS });
 }
 
 /**
- * Opens an address in a tab with storage of its own. A request to another origin, a violation of the content security policy, a dialog of
- * the browser and an uncaught error each add a line to `faults`.
+ * Opens an address in a tab with storage of its own. A request to another origin, a violation of the content security
+ * policy, a dialog of the browser and an uncaught error each add a line to `faults`.
  */
 export async function openTab(
   browser: Browser,

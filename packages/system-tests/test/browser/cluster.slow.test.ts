@@ -56,8 +56,9 @@ browserTest('leadership is transferred after its cost is named', async ({ site, 
   if (mode === 'plain') await checkAccessibility(page);
   // On a busy machine the target may miss its election timeout. The dialog then stays open with the error.
   await waitUntil(async () => {
-    if (await dialog.isVisible())
+    if (await dialog.isVisible()) {
       await dialog.getByRole('button', { name: `Make ${target} the leader` }).click({ timeout: 2000 });
+    }
     return await rowOf(page, target).getByText('Leader', { exact: true }).isVisible();
   }, `${target} leads`);
 });
@@ -73,10 +74,11 @@ browserTest(
     });
     await waitUntil(async () => {
       if (mode === 'secure') await cluster.add([`https://${peerAddress}`], { isLearner: true }).catch(() => undefined);
-      else
+      else {
         await site.cluster
           .member('node1')
           .call({ method: 'POST', path: '/cluster/members', body: { name: html, peerAddress } });
+      }
       return (await cluster.members()).members.length === 4;
     }, 'the learner is added');
     const page = await open('overview');

@@ -1,4 +1,7 @@
-/** Tests what all pages share: the login, the keyboard, the palette, a lost connection, a phone's layout, and the size of the first load. */
+/**
+ * Tests what all pages share: the login, the keyboard, the palette, a lost connection, a phone's layout, and the size
+ * of the first load.
+ */
 import assert from 'node:assert/strict';
 import { waitUntil } from '@quorate/testkit';
 import { browserTest, checkAccessibility, PASSWORD, type Page, screenshot, settled } from './harness.js';

@@ -1,6 +1,6 @@
 /**
- * Runs tests of the web page in Chromium. All test files of this directory share one browser and two clusters, so each test uses keys,
- * queues and users of its own. Members that a test kills are started again before the next.
+ * Runs tests of the web page in Chromium. All test files of this directory share one browser and two clusters, so each
+ * test uses keys, queues and users of its own. Members that a test kills are started again before the next.
  *
  *     browserTest('a key is shown', async ({ store, open }) => {
  *       await store.kv.put('shown/a', 'b');

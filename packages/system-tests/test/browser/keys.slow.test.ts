@@ -147,8 +147,9 @@ browserTest('a read-only page offers no change, and its member refuses each', as
   const { revision } = await store.kv.put('fixed/a', 'one');
   const page = await open('keys?prefix=fixed/&key=fixed/a', { readOnly: true });
   assert.equal(await editor(page).isEditable(), false);
-  for (const name of ['New key', 'Delete this key', 'Delete this folder'])
+  for (const name of ['New key', 'Delete this key', 'Delete this folder']) {
     assert.ok(await button(page, name).isDisabled(), name);
+  }
   const writes = {
     'keys/put': { key: 'fixed/a', value: 'two', ifRevision: revision },
     'keys/delete': { keys: [{ key: 'fixed/a', ifRevision: revision }] },

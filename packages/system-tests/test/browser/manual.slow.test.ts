@@ -1,4 +1,7 @@
-/** Reads the site that `npm run docs` builds and serves. The harness fails the test if a page asks another host for anything. */
+/**
+ * Reads the site that `npm run docs` builds and serves. The harness fails the test if a page asks another host for
+ * anything.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -73,8 +76,8 @@ function deadLinks(): readonly string[] {
 }
 
 /**
- * Returns what a reader cannot see in a window of this width: blocks that scroll sideways or end outside the window, and on a phone
- * narrow cells. A phone may scroll code, except the Helm chart's values.
+ * Returns what a reader cannot see in a window of this width: blocks that scroll sideways or end outside the window,
+ * and on a phone narrow cells. A phone may scroll code, except the Helm chart's values.
  */
 async function layoutFaults(page: Page, width: number): Promise<readonly string[]> {
   const files = filesIn(SITE, '.html').filter((file) => USERS_PAGES.test(file));

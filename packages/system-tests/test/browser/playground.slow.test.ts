@@ -1,6 +1,6 @@
 /**
- * Does each kind of click in the playground. A busy machine may cause elections of its own, so no step depends on who leads, except that
- * the leader of the moment is killed.
+ * Does each kind of click in the playground. A busy machine may cause elections of its own, so no step depends on who
+ * leads, except that the leader of the moment is killed.
  */
 import assert from 'node:assert/strict';
 import { waitUntil } from '@quorate/testkit';

@@ -1,4 +1,6 @@
-/** A cluster of three processes that serve the web page. node1 and node2 allow changes, and node3's page is read-only. */
+/**
+ * A cluster of three processes that serve the web page. node1 and node2 allow changes, and node3's page is read-only.
+ */
 import { appendFileSync } from 'node:fs';
 import http from 'node:http';
 import https from 'node:https';

@@ -90,8 +90,9 @@ browserTest('a failed job is retried, and a worker finishes it', async ({ t, sto
 browserTest('a queue says that its jobs wait behind a postponed one, and why', async ({ t, store, open, mode }) => {
   const queue = store.queue('behind');
   const sizes = { [HTML]: 601, 'shop-7': 12, 'shop-9': 1 };
-  for (const [group, length] of Object.entries(sizes))
+  for (const [group, length] of Object.entries(sizes)) {
     await queue.addMany(Array.from({ length }, (_, order) => ({ value: { order }, group })));
+  }
   const postpone = (): never => {
     throw new JobError(`HTTP 429 ${HTML}`, { postponeMs: ttlMs });
   };

@@ -30,7 +30,10 @@ describe('a backup of 400 KiB on a volume of 1 MiB', { skip: !mayMount && 'needs
   });
   after(() => cluster?.stop());
 
-  /** Runs the job on a volume that has files of these sizes in KiB. Returns its exit code, followed by the remaining files. */
+  /**
+   * Runs the job on a volume that has files of these sizes in KiB. Returns its exit code, followed by the remaining
+   * files.
+   */
   async function job(
     sizes: Readonly<Record<string, number>>,
     endpoint = cluster.addresses().join(),

@@ -32,7 +32,9 @@ export function callerWith({ tls, rootPassword, token }: Credentials): Caller {
   return (call) => httpCall({ ...call, headers, agent });
 }
 
-/** Runs a scenario while each stranger keeps reading a key at every member. Fails if the store ever answers one of them. */
+/**
+ * Runs a scenario while each stranger keeps reading a key at every member. Fails if the store ever answers one of them.
+ */
 export async function keepsOut(
   cluster: ProcessCluster,
   strangers: readonly Caller[],
@@ -44,8 +46,9 @@ export async function keepsOut(
     while (!over.signal.aborted) {
       for (const { name, address } of cluster.members.slice()) {
         const result = await stranger({ address, method: 'POST', path: '/v3/kv/range', body: { key: 'YQ==' } });
-        if (result.kind === 'answer' && result.status === 200)
+        if (result.kind === 'answer' && result.status === 200) {
           answered.add(`${name} answered stranger ${index}: ${result.body}`);
+        }
       }
       await delay(POLL_EVERY_MS);
     }

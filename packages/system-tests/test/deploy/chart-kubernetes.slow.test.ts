@@ -1,4 +1,7 @@
-/** Tests the chart against a real API server, scheduler and controller manager. No container runs: `make test-kubelet` does that. */
+/**
+ * Tests the chart against a real API server, scheduler and controller manager. No container runs: `make test-kubelet`
+ * does that.
+ */
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -225,8 +228,9 @@ async function takesUsualValues(t: TestContext): Promise<void> {
   const unlabelled = '--selector app.kubernetes.io/name=quorate,team!=shop --output name';
   assert.equal(await space.shell(`kubectl get all,configmaps,pdb,roles,networkpolicies ${unlabelled}`), '');
   const pod = await space.field('pod/quorate-0', '.spec');
-  for (const text of [`"quorate@${digest}"`, '"serviceAccountName":"mine"', '"/audit"'])
+  for (const text of [`"quorate@${digest}"`, '"serviceAccountName":"mine"', '"/audit"']) {
     assert.ok(pod.includes(text), text);
+  }
   assert.match(await space.field('cronjob/quorate-backup', '.spec'), /"mesh":"none".*"pool":"jobs".*"key":"spot"/);
   await space.shell(`kubectl get statefulset quorate --as system:serviceaccount:${space.name}:mine`);
 }

@@ -13,7 +13,9 @@ import type { Pods } from './pods.js';
 import { VALUES } from './release.js';
 import { CHART, DEPLOY, Tool } from './tools.js';
 
-/** Makes the cluster remove absent members after five seconds. The chart's default, ten minutes, is too long for a test. */
+/**
+ * Makes the cluster remove absent members after five seconds. The chart's default, ten minutes, is too long for a test.
+ */
 const SOONER = ['--set', 'scaleDown.removeAbsentAfter=5s'];
 /** Keeps the leader through a stall, because each call is made only once. */
 const STEADY = ['--set', `extraEnvVars[0].name=QUORATE_ELECTION_TIMEOUT,extraEnvVars[0].value=${STEADY_ELECTION_MS}ms`];

@@ -16,7 +16,10 @@ async function loggedIn({ credentials: { tls, rootPassword: password }, cluster 
   return callerWith({ tls, token: (JSON.parse(answer.body) as { readonly token: string }).token });
 }
 
-/** The leader refuses a removal while a member that the majority needs is stalled, and an election leaves its outcome unknown. */
+/**
+ * The leader refuses a removal while a member that the majority needs is stalled, and an election leaves its outcome
+ * unknown.
+ */
 async function remove(pods: Pods, name: string): Promise<void> {
   const isRemoved = async (): Promise<boolean> => {
     const members = await membersOf(pods.cluster.member('quorate-4'));

@@ -1,4 +1,7 @@
-/** A real control plane of Kubernetes as local processes: etcd, the API server, the controller manager and the scheduler. */
+/**
+ * A real control plane of Kubernetes as local processes: etcd, the API server, the controller manager and the
+ * scheduler.
+ */
 import { execFile, execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -118,7 +121,10 @@ export class ControlPlane {
     });
   }
 
-  /** Makes the default storage class, whose claims wait for their first pod as in most clusters, and volumes that serve one claim each. */
+  /**
+   * Makes the default storage class, whose claims wait for their first pod as in most clusters, and volumes that serve
+   * one claim each.
+   */
   async addVolumes(count: number): Promise<void> {
     await this.call('POST', '/apis/storage.k8s.io/v1/storageclasses', {
       metadata: { name: 'local', annotations: { 'storageclass.kubernetes.io/is-default-class': 'true' } },

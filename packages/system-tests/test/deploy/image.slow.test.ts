@@ -1,4 +1,7 @@
-/** Tests both ways of building the container image: the build that needs no container engine, and the equivalent Dockerfile. */
+/**
+ * Tests both ways of building the container image: the build that needs no container engine, and the equivalent
+ * Dockerfile.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';

@@ -13,8 +13,8 @@ export interface Installed {
 }
 
 /**
- * Installs a release, and runs a scenario on it. With users, callers without a user must get nothing from the first start on. `objects` is
- * YAML that the operator has applied before.
+ * Installs a release, and runs a scenario on it. With users, callers without a user must get nothing from the first
+ * start on. `objects` is YAML that the operator has applied before.
  */
 export async function withRelease(
   t: TestContext,

@@ -1,6 +1,6 @@
 /**
- * Runs three members from the Compose file, and three from the systemd unit under the unit's restrictions. Each cluster must survive that
- * all members are killed and one loses its data.
+ * Runs three members from the Compose file, and three from the systemd unit under the unit's restrictions. Each cluster
+ * must survive that all members are killed and one loses its data.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -89,7 +89,9 @@ function systemdFile(name: string): string {
   return readFileSync(path.join(DEPLOY, 'systemd', name), 'utf8');
 }
 
-/** Returns the unit's user. It is the test's own user if the test is not root, or if nobody else may read this checkout. */
+/**
+ * Returns the unit's user. It is the test's own user if the test is not root, or if nobody else may read this checkout.
+ */
 function serviceUser(): number {
   const [node = '', ...words] = shortLived('quorate');
   const own = process.getuid?.() ?? 0;
@@ -105,7 +107,9 @@ function settingsFolder(cluster: ProcessCluster): string {
   return folder;
 }
 
-/** Makes certificates and hands them to the unit's group, as the manual does. Returns a caller with root's certificate. */
+/**
+ * Makes certificates and hands them to the unit's group, as the manual does. Returns a caller with root's certificate.
+ */
 async function makeCertificates(folder: string, user: number): Promise<Caller> {
   const [node = '', ...words] = shortLived('quorate');
   await new Tool(node).run(...words, 'certificates', ...NAMES, '--dir', folder);

@@ -1,6 +1,6 @@
 /**
- * One test's namespace and nodes in a real control plane, with the release `quorate`. The nodes have no kubelet, so this file reports
- * their pods as ready, and confirms deletions.
+ * One test's namespace and nodes in a real control plane, with the release `quorate`. The nodes have no kubelet, so
+ * this file reports their pods as ready, and confirms deletions.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { Page } from '../processes/example-cluster.js';
@@ -36,7 +36,10 @@ export class Namespace {
     this.#plane = plane;
   }
 
-  /** Makes a node for each zone, with its index at the end of its name. "" is no zone. The first node has far more room than the others. */
+  /**
+   * Makes a node for each zone, with its index at the end of its name. "" is no zone. The first node has far more room
+   * than the others.
+   */
   static async create(plane: ControlPlane, zones: readonly string[]): Promise<Namespace> {
     const space = new Namespace(plane);
     await plane.call('POST', '/api/v1/namespaces', {
@@ -100,7 +103,10 @@ export class Namespace {
     return (await this.pods()).map(({ metadata }) => metadata.uid);
   }
 
-  /** Waits until the StatefulSet has exactly its pods, and `ready` of them are ready. By default, all must be ready and up to date. */
+  /**
+   * Waits until the StatefulSet has exactly its pods, and `ready` of them are ready. By default, all must be ready and
+   * up to date.
+   */
   async settle(ready?: number): Promise<void> {
     const route = `/apis/apps/v1/namespaces/${this.name}/statefulsets/quorate`;
     await this.#plane.until(

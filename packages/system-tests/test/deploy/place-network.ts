@@ -1,6 +1,6 @@
 /**
- * Gives a process the network of a container or machine. Node.js loads this file before the program, so that the program can keep the
- * host names and listen addresses of the shipped files:
+ * Gives a process the network of a container or machine. Node.js loads this file before the program, so that the
+ * program can keep the host names and listen addresses of the shipped files:
  *
  *     listening on all interfaces     listens on the place's loopback address
  *     connecting                      comes from that address, which members check against certificates

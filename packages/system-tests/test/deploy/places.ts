@@ -1,6 +1,7 @@
 /**
- * Simulates containers and machines with local processes. Each place has a loopback address of its own (see place-network.ts), and
- * directories for its mounts. Processes get the environment and arguments of the shipped files, with only the paths rewritten:
+ * Simulates containers and machines with local processes. Each place has a loopback address of its own (see
+ * place-network.ts), and directories for its mounts. Processes get the environment and arguments of the shipped files,
+ * with only the paths rewritten:
  *
  *     QUORATE_DATA_DIR=/data/member      /tmp/…/node1/data/member
  */

@@ -1,6 +1,6 @@
 /**
- * Runs the pods of a release as local processes. Containers restart when they exit, pods that are scaled away run their preStop hook and
- * keep their volumes, and the client Service leads to the pods whose probe succeeds.
+ * Runs the pods of a release as local processes. Containers restart when they exit, pods that are scaled away run their
+ * preStop hook and keep their volumes, and the client Service leads to the pods whose probe succeeds.
  */
 import { mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -19,7 +19,10 @@ const ENTRYPOINT = '/usr/local/bin/quorate';
 /** Delay before a container restarts. Kubernetes waits longer after the first restart. */
 const RESTART_MS = 200;
 const PROBE_EVERY_MS = 400;
-/** Timeout for settle(). A member restarted on an old volume may need sixty election timeouts to conclude that it was removed. */
+/**
+ * Timeout for settle(). A member restarted on an old volume may need sixty election timeouts to conclude that it was
+ * removed.
+ */
 const SETTLE_TIMEOUT_MS = 180_000;
 
 interface Pod {
@@ -85,8 +88,9 @@ export class Pods {
   }
 
   /**
-   * Makes the pods match the release, and resolves when the surplus pods have stopped. As in Kubernetes, outdated pods are replaced one
-   * after the other without waiting for the surplus ones, and the others get changed Secrets and ConfigMaps while they run.
+   * Makes the pods match the release, and resolves when the surplus pods have stopped. As in Kubernetes, outdated pods
+   * are replaced one after the other without waiting for the surplus ones, and the others get changed Secrets and
+   * ConfigMaps while they run.
    */
   async follow(): Promise<void> {
     const wanted = Array.from({ length: this.#set.replicas }, (_, ordinal) => `${NAME}-${ordinal}`);
@@ -103,7 +107,10 @@ export class Pods {
     await Promise.all([roll(), ...surplus.map((name) => this.#delete(name))]);
   }
 
-  /** Simulates the loss of a Kubernetes node by killing the pod's process at once. With `staysAway`, the pod waits for bringBack(). */
+  /**
+   * Simulates the loss of a Kubernetes node by killing the pod's process at once. With `staysAway`, the pod waits for
+   * bringBack().
+   */
   kill(name: string, options: { readonly losesVolume: boolean; readonly staysAway?: boolean }): void {
     const pod = this.#pod(name);
     pod.hasLostVolume ||= options.losesVolume;
@@ -153,7 +160,10 @@ export class Pods {
     return statuses.length === this.#set.replicas && isKnownToAll;
   }
 
-  /** Resolves when the cluster's members are exactly the StatefulSet's pods, and all are ready. Pods may exit and restart meanwhile. */
+  /**
+   * Resolves when the cluster's members are exactly the StatefulSet's pods, and all are ready. Pods may exit and
+   * restart meanwhile.
+   */
   async settle(): Promise<void> {
     const what = `the members are the ${this.#set.replicas} pods, and ready`;
     const areReady = (): boolean => [...this.#pods.values()].every(({ isReady }) => isReady);
@@ -181,7 +191,10 @@ export class Pods {
     return pod;
   }
 
-  /** Publishes the names of both Services. Without a ready pod, the client Service leads to an address that refuses connections. */
+  /**
+   * Publishes the names of both Services. Without a ready pod, the client Service leads to an address that refuses
+   * connections.
+   */
   #publish(): void {
     const { serviceName } = this.#set;
     const { ready } = this;

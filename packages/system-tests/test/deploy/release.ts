@@ -1,6 +1,6 @@
 /**
- * A release of the chart in a fake Kubernetes. Helm renders the objects, and looks up the installed ones through the fake API server. The
- * preStop hook reads the StatefulSet there too.
+ * A release of the chart in a fake Kubernetes. Helm renders the objects, and looks up the installed ones through the
+ * fake API server. The preStop hook reads the StatefulSet there too.
  */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,8 +1,10 @@
 /**
- * Applies random events to the pods while clients write. An event kills pods (sometimes with volume loss), scales the cluster or does a
- * rolling restart. Sometimes the next event follows immediately, and sometimes the cluster gets time to recover first.
+ * Applies random events to the pods while clients write. An event kills pods (sometimes with volume loss), scales the
+ * cluster or does a rolling restart. Sometimes the next event follows immediately, and sometimes the cluster gets time
+ * to recover first.
  *
- * The events always leave the volumes of a majority of the members intact. Without that, no cluster could preserve acknowledged writes.
+ * The events always leave the volumes of a majority of the members intact. Without that, no cluster could preserve
+ * acknowledged writes.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { underLoad } from '../processes/support.js';
@@ -47,7 +49,10 @@ function watchForOthers(pods: Pods, clusterId: number): { readonly end: () => Pr
   };
 }
 
-/** Applies one random sequence of events to the pods and returns the events. Rejects if a write is lost or a second cluster forms. */
+/**
+ * Applies one random sequence of events to the pods and returns the events. Rejects if a write is lost or a second
+ * cluster forms.
+ */
 export async function runSequence(pods: Pods, seed: number): Promise<readonly string[]> {
   const random = randomFrom(seed);
   const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)] as T;

@@ -10,7 +10,10 @@ import { DEPLOY, toolFor } from './tools.js';
 const EXPOSURE_MAX = 2;
 const UNITS = ['quorate.service', 'quorate-verify.service', 'quorate-verify.timer'];
 
-/** Copies the units, and makes the copies point to an executable that exists. The drop-in for backups is a part of each service. */
+/**
+ * Copies the units, and makes the copies point to an executable that exists. The drop-in for backups is a part of each
+ * service.
+ */
 function unitFolder(t: TestContext): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-unit-'));
   t.after(() => rmSync(folder, { recursive: true, force: true }));

@@ -1,5 +1,6 @@
 /**
- * The program behind `make calls`: `node packages/system-tests/dist/test/every-call/bin.js [--calls 100000] [--seed N]`. A failure names the seed.
+ * The program behind `make calls`: `node packages/system-tests/dist/test/every-call/bin.js [--calls 100000] [--seed
+ * N]`. A failure names the seed.
  */
 import { parseArgs } from 'node:util';
 import { callEverything, summaryOf } from './run.js';

@@ -1,7 +1,7 @@
 /**
- * The fuzzer that calls public functions, sequentially or concurrently. It also calls the methods of objects that earlier calls have
- * returned. Each function must reject arguments of the wrong type with an error that its package documents. Writes to the cluster's store
- * run one at a time and are recorded in a journal.
+ * The fuzzer that calls public functions, sequentially or concurrently. It also calls the methods of objects that
+ * earlier calls have returned. Each function must reject arguments of the wrong type with an error that its package
+ * documents. Writes to the cluster's store run one at a time and are recorded in a journal.
  */
 import { inspect, types } from 'node:util';
 import * as client from '@quorate/client';
@@ -18,11 +18,13 @@ import { type End, isWrite, remember, type Told, type Write, writeOf } from './w
 interface Live {
   readonly value: object;
   readonly at: number;
-  /** Whether the object belongs to the cluster under test, whose contents the test compares with a model of the store. */
+  /**
+   * Whether the object belongs to the cluster under test, whose contents the test compares with a model of the store.
+   */
   readonly isCluster: boolean;
   /**
-   * The top-level object from which this object was obtained. For a top-level object, the root is the object itself. Closing the root also
-   * closes this object.
+   * The top-level object from which this object was obtained. For a top-level object, the root is the object itself.
+   * Closing the root also closes this object.
    */
   readonly root: object;
 }
@@ -51,7 +53,10 @@ export interface CallerOptions {
   readonly random: Stream;
   readonly about: Surroundings;
   readonly journal: Journal;
-  /** Whether the member with this id is one of the test's own processes. The fuzzer must not remove such a member from the cluster. */
+  /**
+   * Whether the member with this id is one of the test's own processes. The fuzzer must not remove such a member from
+   * the cluster.
+   */
   readonly mustStay: (id: number) => boolean;
 }
 
@@ -86,11 +91,14 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
 };
 /** Matches the exports that the fuzzer skips: error classes, and helpers for display, logging and tests. */
 const FOR_OTHERS = /Error$|^raft\.(?:describe|check|snapshotState)/;
-/** Types that the fuzzer skips: internal types that the public API happens to expose, and the server's per-request permission checks. */
+/**
+ * Types that the fuzzer skips: internal types that the public API happens to expose, and the server's per-request
+ * permission checks.
+ */
 const MACHINERY = /^(?:raft\.Core$|client\.ClientStore$|(?:replica|store)\.StoreRights$|api\.)/;
 /**
- * Types that the fuzzer treats as a simpler type. A MemberStore counts as a plain Member, so only Member's functions are called. The
- * additional functions of MemberStore are tested in packages/api.
+ * Types that the fuzzer treats as a simpler type. A MemberStore counts as a plain Member, so only Member's functions
+ * are called. The additional functions of MemberStore are tested in packages/api.
  */
 const CALLED_AS: Readonly<Record<string, string>> = { 'replica.MemberStore': 'replica.Member' };
 
@@ -103,7 +111,10 @@ export class Caller {
   readonly #live = new Map<number, Live[]>();
   /** Objects that must stay open. */
   readonly #kept = new Set<object>();
-  /** Cache of the functions that can be called now. Reset to undefined whenever an object is added to #live or removed from it. */
+  /**
+   * Cache of the functions that can be called now. Reset to undefined whenever an object is added to #live or removed
+   * from it.
+   */
   #choices: Choices | undefined;
   #writing: Promise<unknown> = Promise.resolve();
 
@@ -156,8 +167,8 @@ export class Caller {
   }
 
   /**
-   * Picks a random function in two steps: first a name, then one of the objects that have a function of that name. All names are therefore
-   * equally likely, however many objects provide them.
+   * Picks a random function in two steps: first a name, then one of the objects that have a function of that name. All
+   * names are therefore equally likely, however many objects provide them.
    */
   #choose(isToWrite: boolean): PublicFunction {
     const { random } = this.#options;
@@ -197,8 +208,8 @@ export class Caller {
   }
 
   /**
-   * Whether the call would break the test itself. Two kinds of call would: closing an object that the test needs, and removing or updating
-   * a cluster member that the test runs.
+   * Whether the call would break the test itself. Two kinds of call would: closing an object that the test needs, and
+   * removing or updating a cluster member that the test runs.
    */
   #isHarmful(name: string, owner: Live, [first]: readonly unknown[]): boolean {
     if (this.#kept.has(owner.value)) return name.endsWith('.close');
@@ -237,8 +248,9 @@ export class Caller {
       if (error instanceof NoAnswer) throw error.cause;
       const outcome = outcomeOf(one.name, error, fit);
       if (outcome === undefined) throw fault('an error that is not documented', error);
-      if (fit === 'no' && outcome === 'unknown')
+      if (fit === 'no' && outcome === 'unknown') {
         throw fault('its outcome is unknown, though its types forbid it', error);
+      }
       counts.refused += 1;
       return { outcome: outcome === 'unknown' ? 'unknown' : 'rejected', reason: String(error) };
     }
@@ -250,7 +262,10 @@ export class Caller {
     return { answer };
   }
 
-  /** Calls the function and returns its result. If the function takes a callback, returns the value passed to that callback instead. */
+  /**
+   * Calls the function and returns its result. If the function takes a callback, returns the value passed to that
+   * callback instead.
+   */
   async #invoke(
     { name, isClass, owner }: PublicFunction,
     { parameters }: Signature,
@@ -315,8 +330,9 @@ export class Caller {
 
   #adopt(shape: Shape, value: unknown, isCluster: boolean, root: object): void {
     const { surface, random } = this.#options;
-    if (shape.kind === 'native' && shape.name === 'Promise')
+    if (shape.kind === 'native' && shape.name === 'Promise') {
       this.#adopt(shape.of[0] ?? { kind: 'any' }, value, isCluster, root);
+    }
     if (shape.kind === 'union') for (const one of shape.of) this.#adopt(one, value, isCluster, root);
     if (shape.kind !== 'object' || typeof value !== 'object' || value === null || types.isProxy(value)) return;
     const { name = '', fields = [] } = surface.objects[shape.at] ?? {};
@@ -333,8 +349,8 @@ export class Caller {
       this.#choices = undefined;
       known.push({ value, at: shape.at, isCluster, root });
       this.#live.set(shape.at, known);
-      // Evict a random object if there are too many of this type. Never evict the object at index 0, which belongs to the cluster under
-      // test.
+      // Evict a random object if there are too many of this type. Never evict the object at index 0, which belongs to
+      // the cluster under test.
       const surplus = known.length > LIVE_MAX ? known[1 + random.integer(known.length - 2)] : undefined;
       if (surplus !== undefined) {
         this.#forget(surplus);
@@ -398,10 +414,11 @@ function outcomeOf(name: string, error: unknown, fit: Fit): replica.Outcome | un
     error instanceof raft.ConfigChangeError ||
     error instanceof raft.LostEntriesError ||
     error instanceof raft.ConfigChangeDecodeError
-  )
+  ) {
     return 'invalid';
-  // A failed assertion is an acceptable error if the arguments had the right types. The Raft core asserts that a call is allowed in its
-  // current state, and the fuzzer's calls may not be.
+  }
+  // A failed assertion is an acceptable error if the arguments had the right types. The Raft core asserts that a call
+  // is allowed in its current state, and the fuzzer's calls may not be.
   const isMisuse = error instanceof Error && error.message.startsWith('assertion failed');
   return isMisuse && fit !== 'no' ? 'invalid' : undefined;
 }

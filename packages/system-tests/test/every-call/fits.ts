@@ -3,8 +3,8 @@ import { types } from 'node:util';
 import type { Shape, Surface } from './public-types.js';
 
 /**
- * Whether a value matches a type. `perhaps` covers the cases that the compiler could not decide either, and those that it would reject only
- * in a literal, such as an extra field.
+ * Whether a value matches a type. `perhaps` covers the cases that the compiler could not decide either, and those that
+ * it would reject only in a literal, such as an extra field.
  */
 export type Fit = 'yes' | 'no' | 'perhaps';
 
@@ -60,8 +60,8 @@ function fitsObject(
   const found = fields.map(({ name, isOptional, shape }): Fit => {
     const { [name]: one } = value as Readonly<Record<string, unknown>>;
     if (one === undefined && isOptional) return 'yes';
-    // A missing boolean field is not a definite mismatch (the result is `perhaps`), because the called function may treat the field as
-    // false.
+    // A missing boolean field is not a definite mismatch (the result is `perhaps`), because the called function may
+    // treat the field as false.
     return one === undefined && shape.kind === 'simple' && shape.name === 'boolean' ? 'perhaps' : within(shape, one);
   });
   const names = new Set(fields.map(({ name }) => name));

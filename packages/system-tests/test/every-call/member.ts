@@ -1,6 +1,6 @@
 /**
- * A program that embeds a cluster member and calls public functions on request. Requests arrive on a socket next to the data directory.
- * Usage: `node member.js ORDERS.json --env-file FILE`.
+ * A program that embeds a cluster member and calls public functions on request. Requests arrive on a socket next to the
+ * data directory. Usage: `node member.js ORDERS.json --env-file FILE`.
  */
 import { mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -123,8 +123,8 @@ async function takeOrders(member: Member, { seed, restarts, surface, endpoints }
   server.listen(socketFile);
 }
 
-// Ignore uncaught exceptions that come from the fuzzer's own test values. They are expected, because a member without an `onFault` option
-// rethrows errors from user callbacks.
+// Ignore uncaught exceptions that come from the fuzzer's own test values. They are expected, because a member without
+// an `onFault` option rethrows errors from user callbacks.
 process.on('uncaughtException', (error) => {
   if (isUserCodeError(error)) return;
   process.stderr.write(`uncaught: ${detailsOf(error)}\n`);

@@ -1,6 +1,6 @@
 /**
- * Tracks every state that the store could be in. An unanswered write may be applied now, later or never, and each new response rules out
- * the states that contradict it.
+ * Tracks every state that the store could be in. An unanswered write may be applied now, later or never, and each new
+ * response rules out the states that contradict it.
  */
 import { inspect, isDeepStrictEqual } from 'node:util';
 import type { Command } from '@quorate/replica';
@@ -40,7 +40,10 @@ export class PossibleStores {
     return Math.max(...this.#all.map(({ model }) => model.revision));
   }
 
-  /** Applies a write to every state that the store could be in. Throws if none of those states explains the write's response. */
+  /**
+   * Applies a write to every state that the store could be in. Throws if none of those states explains the write's
+   * response.
+   */
   wrote({ name, command }: Written, end: End): void {
     this.#past.push(`${name} ${shown(command.operation)}: ${shown(end)}`);
     if (this.#past.length > PAST_MAX) this.#past.shift();
@@ -81,8 +84,8 @@ export class PossibleStores {
 }
 
 /**
- * Returns all store states that can follow from the given one. These are the state itself, and the results of applying any subset of its
- * unanswered writes in any order.
+ * Returns all store states that can follow from the given one. These are the state itself, and the results of applying
+ * any subset of its unanswered writes in any order.
  */
 function later({ model, open }: Possible): Possible[] {
   const all: Possible[] = [{ model, open }];
@@ -127,7 +130,8 @@ function distinct(all: readonly Possible[]): Possible[] {
 /** Whether the cluster's response (`told`) agrees with the model's response. */
 function isTold(response: unknown, told: Told): boolean {
   if ('response' in told) return isDeepStrictEqual(response, told['response']);
-  // The model may report either a successful compaction or "already compacted". The embedded API reports both cases as success.
+  // The model may report either a successful compaction or "already compacted". The embedded API reports both cases as
+  // success.
   if ('isCompacted' in told) return ['compact', 'compacted'].includes(codeOf(response));
   const { previous, responses } = response as {
     previous?: unknown;

@@ -170,7 +170,8 @@ class Reader {
     const at = this.objects.length;
     this.#places.set(type.id, at);
     this.objects.push({ name, fields: [], others: undefined });
-    // Skip properties whose names start with two underscores. TypeScript uses such names for private fields and symbol keys.
+    // Skip properties whose names start with two underscores. TypeScript uses such names for private fields and symbol
+    // keys.
     const properties = checker.getPropertiesOfType(type).filter(({ name: field }) => !field.startsWith('__'));
     const [others] = checker.getIndexInfosOfType(type);
     this.objects[at] = {

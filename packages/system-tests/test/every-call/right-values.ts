@@ -85,7 +85,10 @@ const CORE = {
   priority: 100,
 };
 
-/** Give the fuzzer frozen copies of the method descriptors, so that its calls cannot modify the originals, which all clients share. */
+/**
+ * Give the fuzzer frozen copies of the method descriptors, so that its calls cannot modify the originals, which all
+ * clients share.
+ */
 const [Range, Put, DeleteRange, Compact, MemberList, LeaseLeases, WatchKeys, KeepAlive] = [
   SERVICES['etcdserverpb.KV'].Range,
   SERVICES['etcdserverpb.KV'].Put,
@@ -247,15 +250,16 @@ export class RightValues {
 /**
  * Converts a generated value to the parameter's type, or returns undefined if that is impossible.
  *
- * The generator picks a value by the parameter's name alone. The type may not match, because parameters with the same name can have
- * different types.
+ * The generator picks a value by the parameter's name alone. The type may not match, because parameters with the same
+ * name can have different types.
  */
 function adapted(shape: Shape, value: unknown): unknown {
   const kinds = shape.kind === 'union' ? shape.of : [shape];
   const takes = (name: string): boolean =>
     kinds.some((one) => (one.kind === 'simple' || one.kind === 'native') && one.name === name);
-  if (typeof value === 'object')
+  if (typeof value === 'object') {
     return kinds.some(({ kind }) => ['object', 'list', 'native'].includes(kind)) ? value : undefined;
+  }
   if (takes(typeof value)) return value;
   if (typeof value === 'bigint' && takes('number')) return Number(value);
   if (typeof value === 'string' && (takes('Uint8Array') || takes('Buffer'))) return Buffer.from(value);

@@ -1,6 +1,6 @@
 /**
- * Three member processes call every public function while being killed at random. At the end, and again after a restart, every member's
- * state must match a simple model.
+ * Three member processes call every public function while being killed at random. At the end, and again after a
+ * restart, every member's state must match a simple model.
  */
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -105,7 +105,8 @@ class Run {
     do {
       const writer = random.pick(members);
       const victims = random.chance(KILL_CHANCE) ? random.pick([members, ...members.map((member) => [member])]) : [];
-      // The connections precede the kill. A later one could reach the restarted writer, whose journal has been read already.
+      // The connections precede the kill. A later one could reach the restarted writer, whose journal has been read
+      // already.
       const sockets = await Promise.all(members.map((member) => this.#connect(member)));
       const restarted = this.#kill(victims, random.integer(KILL_WITHIN_MS), writer);
       await Promise.all(
@@ -148,8 +149,9 @@ class Run {
   }
 
   /**
-   * Kills `victims` after `afterMs`, then restarts them at once, because the other members may have no quorum without them. Even one victim
-   * can break the quorum: the test's random calls may have added members, which raises the quorum size.
+   * Kills `victims` after `afterMs`, then restarts them at once, because the other members may have no quorum without
+   * them. Even one victim can break the quorum: the test's random calls may have added members, which raises the quorum
+   * size.
    */
   async #kill(victims: readonly ProcessMember[], afterMs: number, writer: ProcessMember): Promise<void> {
     if (victims.length === 0) return;
@@ -193,7 +195,8 @@ class Run {
       for await (const line of createInterface({ input: socket })) return JSON.parse(line) as Report;
       return undefined;
     } catch (error) {
-      // A connection reset means that the member's process was killed before reading the task. Treat the reset like any other exit.
+      // A connection reset means that the member's process was killed before reading the task. Treat the reset like any
+      // other exit.
       if (isReset(error)) return undefined;
       throw error;
     } finally {

@@ -1,4 +1,7 @@
-/** Describes each API call that changes the store: which command the call produces, and which response fields the caller can see. */
+/**
+ * Describes each API call that changes the store: which command the call produces, and which response fields the caller
+ * can see.
+ */
 import { op } from '@quorate/client';
 import { nodePlatform } from '@quorate/io/node';
 import {
@@ -97,8 +100,8 @@ function deletion(keys: unknown): Operation {
 }
 
 /**
- * Prepares a command for the fuzzer's model by setting its timestamp to 0, which makes the results comparable. Returns undefined if the
- * command should be skipped, for example because it grants a short lease.
+ * Prepares a command for the fuzzer's model by setting its timestamp to 0, which makes the results comparable. Returns
+ * undefined if the command should be skipped, for example because it grants a short lease.
  */
 function given(command: Command): Command | undefined {
   const { operation, limits } = command;
@@ -141,8 +144,8 @@ function called(values: readonly unknown[]): Write | undefined {
 }
 
 /**
- * Maps each public API function to a builder, which computes the write that a call should make. A builder returns undefined to skip a call
- * whose result cannot be compared with the model.
+ * Maps each public API function to a builder, which computes the write that a call should make. A builder returns
+ * undefined to skip a call whose result cannot be compared with the model.
  */
 const WRITES: Readonly<Record<string, (call: Call) => Write | undefined>> = {
   'replica.Kv.put': ({ values: [key, value, options] }) => ({
@@ -239,12 +242,16 @@ export function isWrite(name: string): boolean {
   return Object.hasOwn(WRITES, name);
 }
 
-/** Returns the write that a call would make. Returns undefined if the call should be skipped or the server could not decode it. */
+/**
+ * Returns the write that a call would make. Returns undefined if the call should be skipped or the server could not
+ * decode it.
+ */
 export function writeOf(name: string, call: Call): Write | undefined {
   try {
     const write = WRITES[name]?.(call);
     if (hasTimeToLive([call.values, write?.command])) return undefined;
-    // Skip the call if structuredClone() throws, because the test's journal could not store a command that cannot be cloned.
+    // Skip the call if structuredClone() throws, because the test's journal could not store a command that cannot be
+    // cloned.
     return write && { ...write, command: structuredClone(write.command) };
   } catch {
     return undefined;

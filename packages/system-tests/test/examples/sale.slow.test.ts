@@ -250,8 +250,9 @@ test('stock plus sales stays the first stock, while the leader of three members 
   for (const id of accepted) await shop.expiries.finished(id, call);
   // One range read misses no job, unlike a listing of one state after another.
   const prefix = 'sale/payments/jobs/';
-  for (const { key } of (await store.kv.range({ prefix })).keyValues)
+  for (const { key } of (await store.kv.range({ prefix })).keyValues) {
     await shop.payments.finished(String(key).slice(prefix.length), call);
+  }
   assert.ok(accepted.size >= STOCK);
   assert.deepEqual(new Set((await checkedOrders(store)).map(({ id }) => id)), accepted);
   await settledStates(store, provider);

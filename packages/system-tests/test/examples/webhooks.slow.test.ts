@@ -40,11 +40,12 @@ function serviceAt(store: Store) {
   const webhooks = example.webhooksOf(store);
   const [sent, delivered] = [new Events(), new Events()];
   const sendToAll = async (tenant: string, endpoints: number, events: number): Promise<void> => {
-    for (const event of upTo(events))
+    for (const event of upTo(events)) {
       for (const endpoint of upTo(endpoints)) {
         sent.add(`${tenant}/${endpoint}`, event);
         await webhooks.send(tenant, `${tenant}/${endpoint}`, event);
       }
+    }
   };
   return { webhooks, sent, delivered, sendToAll };
 }
@@ -245,8 +246,9 @@ test('real endpoints get every webhook in order, while the leader of three membe
 
 test('an empty event id is refused, and a URL that can never work fails at once, without its password', async (t) => {
   const { store, webhooks, posted, errors } = serviceWith(t, () => ({ status: 200 }));
-  for (const id of ['', null, {}])
+  for (const id of ['', null, {}]) {
     await assert.rejects(webhooks.send('acme', HOOK, 1, id as string), /event id must be text/);
+  }
   for (const url of ['http://ada:secret@localhost/hook', 'no url', 'data:,x']) await webhooks.send('acme', url, 1);
   await store.clock.advance(1_000);
   assert.deepEqual([posted, await errors()], [[], upTo(3).map(() => 'the URL is not HTTP, or contains a login')]);

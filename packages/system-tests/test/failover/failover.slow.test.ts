@@ -1,6 +1,7 @@
 /**
- * The failover contract: when one of three members fails, no call is rejected, each write is applied once, and a watch, a cache, a lock, a
- * leadership and a worker go on. table.ts has the cells. Each cell has its own processes, and all timeouts have their defaults.
+ * The failover contract: when one of three members fails, no call is rejected, each write is applied once, and a watch,
+ * a cache, a lock, a leadership and a worker go on. table.ts has the cells. Each cell has its own processes, and all
+ * timeouts have their defaults.
  *
  *     make failover                            every cell
  *     make failover CELLS='balancer frozen'    the cells with these values; `sample` names those that CI runs
@@ -21,10 +22,16 @@ const { CELLS: picked = 'sample', SECURE, HAPROXY, AT_ONCE = '4' } = process.env
 
 /** A lock or job whose renewals do not get through is lost within this time. */
 const OBSERVED_MS = 11_000;
-/** Length of a failure that the program must wait for. A member counts as leaderless after 3 s, and a lock may end after 6.7 s. */
+/**
+ * Length of a failure that the program must wait for. A member counts as leaderless after 3 s, and a lock may end after
+ * 6.7 s.
+ */
 const OUTAGE_MS = 4_000;
 
-/** A failure calls `strike` with the step that makes a member fail. The member stays in that state, unless the program must wait. */
+/**
+ * A failure calls `strike` with the step that makes a member fail. The member stays in that state, unless the program
+ * must wait.
+ */
 type Failure = (
   victim: ProcessMember,
   strike: (fail: () => unknown, heal?: () => unknown) => Promise<void>,

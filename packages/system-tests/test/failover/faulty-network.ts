@@ -1,6 +1,7 @@
 /**
- * Lets a test break the network of a process. Node.js loads this file before the program, and SIGUSR2 applies the order in ./network.json.
- * A relay would not do: it cannot tell the senders apart under TLS, and it hides that a dead member's port refuses connections.
+ * Lets a test break the network of a process. Node.js loads this file before the program, and SIGUSR2 applies the order
+ * in ./network.json. A relay would not do: it cannot tell the senders apart under TLS, and it hides that a dead
+ * member's port refuses connections.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { readFileSync } from 'node:fs';

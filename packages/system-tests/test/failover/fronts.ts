@@ -1,6 +1,6 @@
 /**
- * One address for three members: a balancer, or a name. Both lead new connections to the healthy members in turn, and leave old connections
- * alone, as a Service of Kubernetes does.
+ * One address for three members: a balancer, or a name. Both lead new connections to the healthy members in turn, and
+ * leave old connections alone, as a Service of Kubernetes does.
  */
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

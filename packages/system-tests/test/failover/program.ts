@@ -8,7 +8,10 @@ import { waitUntil } from '@quorate/testkit/common/waiting';
 import { type Change, DATA, enter, type Plan } from './ways-in.js';
 
 const CALLERS = 4;
-/** Callers pause between calls, so that several cells fit on a machine. Around a failure they do not, so that it hits writes in flight. */
+/**
+ * Callers pause between calls, so that several cells fit on a machine. Around a failure they do not, so that it hits
+ * writes in flight.
+ */
 const PAUSE_MS = 200;
 const RUSH_MS = 300;
 

@@ -13,7 +13,10 @@ import { FAULTY_NETWORK, order, orderNetwork, type Scene, type Stage } from './s
 
 const APP = { user: 'app', password: 'the password of app' };
 
-/** The limit is small, because the time to fill it counts against the program's locks. Each command needs a connection of its own. */
+/**
+ * The limit is small, because the time to fill it counts against the program's locks. Each command needs a connection
+ * of its own.
+ */
 const connectionsMaxOf = ({ cell }: Scene): number => (cell.way === 'command-line' ? 10 : 4);
 const command = (): string[] => shortLivedCommand().toSpliced(1, 0, FAULTY_NETWORK);
 const urlOf = ({ isSecure }: Scene, address: string): string => `${isSecure ? 'https' : 'http'}://${address}`;
@@ -88,8 +91,9 @@ async function addUser(scene: Scene, { address }: ProcessMember): Promise<void> 
 }
 
 /**
- * A full member still serves its old connections. So the program loses its connection, and is held back while other clients take every
- * place. These have the program's address and user, because a member makes room for a different caller.
+ * A full member still serves its old connections. So the program loses its connection, and is held back while other
+ * clients take every place. These have the program's address and user, because a member makes room for a different
+ * caller.
  */
 async function fill(scene: Scene, member: ProcessMember, program: ProcessMember): Promise<void> {
   program.pause();

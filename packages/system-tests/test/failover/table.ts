@@ -29,7 +29,10 @@ const IMPOSSIBLE: Readonly<Record<string, string>> = {
   'shared cut-off': 'a shared directory has no peers',
 };
 
-/** Cells in which the program has no other member to go to. The contract holds if the failure ends in time, and calls wait until then. */
+/**
+ * Cells in which the program has no other member to go to. The contract holds if the failure ends in time, and calls
+ * wait until then.
+ */
 const MUST_WAIT = 'embedded-self frozen|cut-off, shared frozen leader';
 
 /** The cells that CI runs, which have each value at least once. */
@@ -49,7 +52,10 @@ export function nameOf({ way, failure, role, traffic }: Cell): string {
   return `${way} ${failure} ${role} ${traffic}`;
 }
 
-/** A pattern is a list of values that a cell must all have. `|` separates alternative values, and `,` alternative patterns. */
+/**
+ * A pattern is a list of values that a cell must all have. `|` separates alternative values, and `,` alternative
+ * patterns.
+ */
 export function matches(cell: Cell, patterns: string): boolean {
   const values = new Set(['all', ...Object.values(cell)]);
   const has = (word: string): boolean => word.split('|').some((value) => values.has(value));

@@ -99,7 +99,10 @@ async function holdRecipes(store: Store): Promise<() => Promise<void>> {
   };
 }
 
-/** Each command has its own client but runs in this process, because a new process would start too late to meet the failure. */
+/**
+ * Each command has its own client but runs in this process, because a new process would start too late to meet the
+ * failure.
+ */
 async function throughCommands({ endpoints, tls, auth }: ClientOptions): Promise<WayIn> {
   const { quorate } = await import('@quorate/testkit/servers/command-line');
   const env = {

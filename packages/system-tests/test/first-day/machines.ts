@@ -1,6 +1,6 @@
 /**
- * Three machines at 10.0.0.1 to 10.0.0.3, each with its own network namespace, host name, hosts file and /var/lib. Their network has no
- * route to anywhere else, and they ask no name server.
+ * Three machines at 10.0.0.1 to 10.0.0.3, each with its own network namespace, host name, hosts file and /var/lib.
+ * Their network has no route to anywhere else, and they ask no name server.
  */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

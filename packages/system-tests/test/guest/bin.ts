@@ -1,4 +1,7 @@
-/** `make test-guest`: runs the manual's commands under a real systemd and Docker, and cuts the power. run.ts explains the arguments. */
+/**
+ * `make test-guest`: runs the manual's commands under a real systemd and Docker, and cuts the power. run.ts explains
+ * the arguments.
+ */
 import { Machine } from './machine.js';
 import { prepareImage } from './prepare.js';
 import { main, prepare, runParts } from './run.js';

@@ -22,8 +22,8 @@ export class Machine {
   #lines: AsyncIterator<string> | undefined;
 
   /**
-   * `image` is the output of build-image.sh. `folder` takes the disks, and the guest sees its subdirectory `host` as /host. The guest has
-   * no network unless `tap` names a device of the host.
+   * `image` is the output of build-image.sh. `folder` takes the disks, and the guest sees its subdirectory `host` as
+   * /host. The guest has no network unless `tap` names a device of the host.
    */
   constructor(image: string, folder: string, tap?: string) {
     this.#nic = tap === undefined ? 'none' : `tap,model=virtio-net-pci,ifname=${tap},script=no,downscript=no`;

@@ -1,6 +1,7 @@
 /**
- * Runs in the guest. It checks all writes that were acknowledged before a power cut, and then writes until the next cut. The argument is
- * `checked` for no further cut, `first-writes`, or a pattern for the snapshot file whose appearance brings the cut.
+ * Runs in the guest. It checks all writes that were acknowledged before a power cut, and then writes until the next
+ * cut. The argument is `checked` for no further cut, `first-writes`, or a pattern for the snapshot file whose
+ * appearance brings the cut.
  *
  * The host keeps this program's output, which is thus a record that no cut can shorten.
  */

@@ -1,6 +1,6 @@
 /**
- * Runs the steps of a suite. The command line names the parts. With `--pause`, a failed step keeps its machine: each line of input runs
- * where the steps run, and an empty line reads the step again and repeats it.
+ * Runs the steps of a suite. The command line names the parts. With `--pause`, a failed step keeps its machine: each
+ * line of input runs where the steps run, and an empty line reads the step again and repeats it.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

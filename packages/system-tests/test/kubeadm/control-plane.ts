@@ -1,6 +1,7 @@
 /**
- * Runs kubeadm's control-plane nodes on this machine. kubeadm writes the certificates and manifests, and each node has a folder for its
- * files and loopback ports for its addresses. This file stands in for the kubelet and crictl: it runs the command of each manifest.
+ * Runs kubeadm's control-plane nodes on this machine. kubeadm writes the certificates and manifests, and each node has
+ * a folder for its files and loopback ports for its addresses. This file stands in for the kubelet and crictl: it runs
+ * the command of each manifest.
  */
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -39,13 +40,16 @@ export class ControlPlaneNode {
     this.apiPort = apiPort;
     this.#root = path.join(folder, name);
     this.#ports = ports;
-    for (const made of ['bin', 'running', 'etc/kubernetes/manifests', 'var/lib'])
+    for (const made of ['bin', 'running', 'etc/kubernetes/manifests', 'var/lib']) {
       mkdirSync(path.join(this.#root, made), { recursive: true });
+    }
     const scripts = { crictl: CRICTL, quorate: `exec '${shortLived('quorate').join("' '")}' "$@"` };
-    for (const [program, script] of Object.entries(scripts))
+    for (const [program, script] of Object.entries(scripts)) {
       writeFileSync(path.join(this.#root, 'bin', program), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-    for (const program of ['etcdctl', 'etcdutl'])
+    }
+    for (const program of ['etcdctl', 'etcdutl']) {
       symlinkSync(path.join(NEW_ETCD, program), path.join(this.#root, 'bin', program));
+    }
     writeFileSync(path.join(this.#root, 'shell'), '');
   }
 
@@ -61,7 +65,9 @@ export class ControlPlaneNode {
     );
   }
 
-  /** Runs commands in the node's shell, which keeps its variables, functions and directory. Rejects if a command fails. */
+  /**
+   * Runs commands in the node's shell, which keeps its variables, functions and directory. Rejects if a command fails.
+   */
   async shell(commands: string): Promise<string> {
     const state = path.join(this.#root, 'shell');
     const keep = `{ export -p | grep '^declare -x '; declare -f; echo "cd '$PWD'"; } > '${state}'`;
@@ -75,7 +81,10 @@ export class ControlPlaneNode {
     return stdout;
   }
 
-  /** Does what `kubeadm init` does, or `kubeadm join` if there are earlier nodes. Only the first node runs its API server, to save CPU time. */
+  /**
+   * Does what `kubeadm init` does, or `kubeadm join` if there are earlier nodes. Only the first node runs its API
+   * server, to save CPU time.
+   */
   async start(earlier: readonly ControlPlaneNode[]): Promise<void> {
     const [first] = earlier;
     const pki = '/etc/kubernetes/pki';

@@ -1,4 +1,6 @@
-/** Moves Kubernetes' API server from etcd to Quorate and back, with the commands in docs/operating/moving-from-etcd.md. */
+/**
+ * Moves Kubernetes' API server from etcd to Quorate and back, with the commands in docs/operating/moving-from-etcd.md.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -96,8 +98,9 @@ class Cluster {
       const nodes = step.startsWith('**Every node') ? this.nodes : [this.first];
       const [output] = await Promise.all(nodes.map((node) => node.shell(commands)));
       if (commands.includes('echo equal')) assert.match(output ?? '', /^equal$/m);
-      if (commands.includes('snapshot save'))
+      if (commands.includes('snapshot save')) {
         for (const node of this.nodes.slice(1)) copyFileSync(this.first.relocated(SNAPSHOT), node.relocated(SNAPSHOT));
+      }
       if (step === steps.at(-1)) await this.eventually('get --raw /readyz');
       seconds.push(((performance.now() - begunMs) / 1000).toFixed(1));
     }

@@ -1,7 +1,9 @@
 /**
- * Installs the applications in applications/ as their users would: with npm, from the package's archive, outside this repository.
+ * Installs the applications in applications/ as their users would: with npm, from the package's archive, outside this
+ * repository.
  *
- * A lockfile pins each application's other packages. After a change of its package.json, run this command in its directory:
+ * A lockfile pins each application's other packages. After a change of its package.json, run this command in its
+ * directory:
  *
  *     npm install --package-lock-only --omit-lockfile-registry-resolved
  */
@@ -20,7 +22,10 @@ const RUN_MS_MAX = 1_200_000;
 export interface Application {
   /** The application's directory, which is removed when the test ends. */
   readonly folder: string;
-  /** Runs Node.js in that directory, and resolves with its standard output. Rejects with all output if the program fails. */
+  /**
+   * Runs Node.js in that directory, and resolves with its standard output. Rejects with all output if the program
+   * fails.
+   */
   node(args: readonly string[], env?: NodeJS.ProcessEnv): Promise<string>;
 }
 
@@ -60,8 +65,9 @@ export function packedArchive(): Promise<string> {
 let registry: Promise<string> | undefined;
 
 /**
- * Adds the address of each package's archive to a lockfile. Without it, npm would first download and parse the list of all versions of
- * each package. The committed lockfiles have no addresses, because each machine may have its own registry.
+ * Adds the address of each package's archive to a lockfile. Without it, npm would first download and parse the list of
+ * all versions of each package. The committed lockfiles have no addresses, because each machine may have its own
+ * registry.
  */
 async function addAddresses(lockfile: string): Promise<void> {
   if (!existsSync(lockfile)) return;
@@ -76,7 +82,9 @@ async function addAddresses(lockfile: string): Promise<void> {
   writeFileSync(lockfile, JSON.stringify(lock));
 }
 
-/** Installs an application. If npm cannot get its dependencies, skips the test and returns undefined, or throws in CI. */
+/**
+ * Installs an application. If npm cannot get its dependencies, skips the test and returns undefined, or throws in CI.
+ */
 export async function installApplication(t: TestContext, name: string): Promise<Application | undefined> {
   const file = await packedArchive();
   const folder = mkdtempSync(path.join(tmpdir(), `quorate-${name}-`));

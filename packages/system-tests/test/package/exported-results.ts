@@ -61,8 +61,9 @@ export function programExportingResults(whole: ts.Program, entry: string, declar
     for (const [at, parameter] of signatures.at(-1)?.parameters.entries() ?? []) {
       const [callback] = checker.getTypeOfSymbol(parameter).getCallSignatures();
       for (const [index, given] of callback?.parameters.entries() ?? []) {
-        if (isNew(given.valueDeclaration))
+        if (isNew(given.valueDeclaration)) {
           add(`argumentsOf(argumentsOf(${value})[${at}])[${index}]`, checker.getTypeOfSymbol(given));
+        }
       }
     }
 

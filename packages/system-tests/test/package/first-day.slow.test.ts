@@ -1,4 +1,7 @@
-/** Uses the installed package as on a first day, on any system. `make test-windows` installs it beforehand, in FIRST_DAY_PROJECT. */
+/**
+ * Uses the installed package as on a first day, on any system. `make test-windows` installs it beforehand, in
+ * FIRST_DAY_PROJECT.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, watch, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -42,7 +45,10 @@ async function outputOf(running: NodeProcess, code = 0): Promise<string> {
   return running.output.trim();
 }
 
-/** Writes a script for the system's shell that runs JavaScript in a child process. Returns the script's path without `.cmd`. */
+/**
+ * Writes a script for the system's shell that runs JavaScript in a child process. Returns the script's path without
+ * `.cmd`.
+ */
 function script(name: string, code: string): string {
   const command = `"${process.execPath}" "${name}.cjs"`;
   writeFileSync(at(`${name}.cjs`), code);

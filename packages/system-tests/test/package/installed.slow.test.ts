@@ -44,7 +44,10 @@ async function run(program: string, args: readonly string[], cwd: string): Promi
   return stdout;
 }
 
-/** Returns the path of a program in node_modules/.bin. Tests run it directly, because npx would add half a second to each call. */
+/**
+ * Returns the path of a program in node_modules/.bin. Tests run it directly, because npx would add half a second to
+ * each call.
+ */
 function linked(at: string, name: string): string {
   return path.join(at, 'node_modules', '.bin', process.platform === 'win32' ? `${name}.cmd` : name);
 }
@@ -61,21 +64,22 @@ async function install(name: string, what: string): Promise<string> {
 /**
  * Fills a cloned repository's node_modules with symlinks to this repository's third-party packages.
  *
- * The @quorate packages must resolve to the clone's own code instead. Their symlinks are relative, so copying them unchanged achieves that.
+ * The @quorate packages must resolve to the clone's own code instead. Their symlinks are relative, so copying them
+ * unchanged achieves that.
  */
 function linkModules(to: string): void {
   const from = path.join(ROOT, 'node_modules');
   mkdirSync(to);
   for (const name of readdirSync(from)) {
-    if (name === '@quorate')
+    if (name === '@quorate') {
       cpSync(path.join(from, name), path.join(to, name), { recursive: true, verbatimSymlinks: true });
-    else symlinkSync(path.join(from, name), path.join(to, name));
+    } else symlinkSync(path.join(from, name), path.join(to, name));
   }
 }
 
 /**
- * Gives each unchanged config file in the clone the modification time of its original. Otherwise the config files would be newer than the
- * build output, and the compiler would rebuild everything.
+ * Gives each unchanged config file in the clone the modification time of its original. Otherwise the config files would
+ * be newer than the build output, and the compiler would rebuild everything.
  */
 async function ageSettings(clone: string): Promise<void> {
   const listed = await run('git', ['ls-files', '*tsconfig*.json', '*package.json'], clone);
@@ -87,13 +91,17 @@ async function ageSettings(clone: string): Promise<void> {
   }
 }
 
-/** Returns the path of a fresh clone, so that uncommitted files cannot hide a failure. Outside a git repository, returns ROOT. */
+/**
+ * Returns the path of a fresh clone, so that uncommitted files cannot hide a failure. Outside a git repository, returns
+ * ROOT.
+ */
 async function sources(): Promise<string> {
   if (!existsSync(path.join(ROOT, '.git'))) return ROOT;
   const clone = path.join(folder, 'clone');
   await run('git', ['clone', '--quiet', '--depth', '1', pathToFileURL(ROOT).href, clone], folder);
   linkModules(path.join(clone, 'node_modules'));
-  // Reuse this repository's build output in the clone. Checking that the output is up to date is much faster than recompiling.
+  // Reuse this repository's build output in the clone. Checking that the output is up to date is much faster than
+  // recompiling.
   for (const name of ['tools', ...WORKSPACES]) {
     cpSync(path.join(ROOT, name, 'dist'), path.join(clone, name, 'dist'), {
       recursive: true,
@@ -203,8 +211,9 @@ test('importing the package loads no dependency, and neither the command line no
     assert.match(name, /^\.\//);
     const source = readFileSync(path.join(at, name), 'utf8');
     code += source;
-    for (const [statement, imported = ''] of source.matchAll(IMPORTS))
+    for (const [statement, imported = ''] of source.matchAll(IMPORTS)) {
       if (!statement.startsWith('import(')) loaded.add(imported);
+    }
   }
   const defines = (name: string): boolean => new RegExp(`\\b(?:var|class|function) ${name}\\b`).test(code);
   assert.deepEqual(['MemberStore', 'EtcdEndpoint', 'programOf'].map(defines), [true, false, false]);
@@ -272,8 +281,8 @@ interface FormerCompiler {
 }
 
 /**
- * Type-checks a program and the installed packages with TypeScript 5, and returns the errors. To save time, the built-in JavaScript and
- * Node.js declarations are skipped. The compiler comes from the dependencies of `attw`.
+ * Type-checks a program and the installed packages with TypeScript 5, and returns the errors. To save time, the
+ * built-in JavaScript and Node.js declarations are skipped. The compiler comes from the dependencies of `attw`.
  */
 function errorsOfFormerCompiler(file: string, words: readonly string[]): string {
   const checks = createRequire(path.join(ROOT, 'node_modules', '@arethetypeswrong', 'core', 'package.json'));

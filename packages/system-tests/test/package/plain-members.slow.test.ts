@@ -10,8 +10,8 @@ const { withPlainMembers } = (await import(
 };
 
 /**
- * Converts a script's `#private` members to ordinary properties, and returns the converted script. Asserts that both versions of the script
- * evaluate to the same value.
+ * Converts a script's `#private` members to ordinary properties, and returns the converted script. Asserts that both
+ * versions of the script evaluate to the same value.
  */
 function changed(script: string): string {
   const plain = withPlainMembers(script, 'script.js');

@@ -1,6 +1,6 @@
 /**
- * Checks that the names of earlier releases still exist, and that a running cluster has the routes and metrics of the API report.
- * `make check` makes sure that the report in api-report/ matches the code.
+ * Checks that the names of earlier releases still exist, and that a running cluster has the routes and metrics of the
+ * API report. `make check` makes sure that the report in api-report/ matches the code.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Tests the command `quorate playground`: its arguments, who may click, and that it leaves no process and no file behind. */
+/**
+ * Tests the command `quorate playground`: its arguments, who may click, and that it leaves no process and no file
+ * behind.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

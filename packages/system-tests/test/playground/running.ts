@@ -1,4 +1,7 @@
-/** Runs `quorate playground` as a process, with a temporary directory of its own, and follows its state as the page does. */
+/**
+ * Runs `quorate playground` as a process, with a temporary directory of its own, and follows its state as the page
+ * does.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';

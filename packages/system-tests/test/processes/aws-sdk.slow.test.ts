@@ -1,4 +1,7 @@
-/** Runs aws-sdk.ts in a network namespace that has only loopback, because Amazon's SDK may ask the metadata address of a real machine. */
+/**
+ * Runs aws-sdk.ts in a network namespace that has only loopback, because Amazon's SDK may ask the metadata address of a
+ * real machine.
+ */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
 import { test } from 'node:test';

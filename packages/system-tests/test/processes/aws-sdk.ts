@@ -1,4 +1,7 @@
-/** Runs `quorate backup list` with each source of credentials, against one mock of all Amazon's services. Prints who signed, or the error. */
+/**
+ * Runs `quorate backup list` with each source of credentials, against one mock of all Amazon's services. Prints who
+ * signed, or the error.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,7 @@
-/** The continuous backup of real processes, in a directory. everything-lost.slow.test.ts does more, and needs an S3 server. */
+/**
+ * The continuous backup of real processes, in a directory. everything-lost.slow.test.ts does more, and needs an S3
+ * server.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

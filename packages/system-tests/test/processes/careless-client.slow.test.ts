@@ -1,4 +1,6 @@
-/** Sends a careless client to every route, gRPC method and call of the web page, so that a new one is covered by itself. */
+/**
+ * Sends a careless client to every route, gRPC method and call of the web page, so that a new one is covered by itself.
+ */
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -47,7 +49,9 @@ async function burden(client: CarelessClient, target: Target, isHttp2: boolean):
   await Promise.all(inputs.map((input) => client.send(target, input, isHttp2)));
 }
 
-/** Thousands of small requests at once, and enough large ones to exceed the heap, where the member keeps them for long. */
+/**
+ * Thousands of small requests at once, and enough large ones to exceed the heap, where the member keeps them for long.
+ */
 async function flood(client: CarelessClient, targets: readonly Target[]): Promise<void> {
   for (const target of targets.filter((one) => /^\/(?:etcdserverpb\.(?:Watch|KV\/Range)|v3\/watch)/.test(one.path))) {
     client.reconnect();
@@ -137,8 +141,9 @@ it('a careless client neither ends a member with a small heap nor keeps anybody 
   assert.doesNotMatch(leader.logLines().join('\n'), /internal error/);
   for (const { refusals } of clients) {
     assert.ok(refusals.size > 0);
-    for (const text of refusals.keys())
+    for (const text of refusals.keys()) {
       assert.match(text, /(?:allows|at most|too many failed logins, try again in) \d+/);
+    }
   }
   for (const client of clients) client.close();
   await waitUntil(async () => (await requestBytes(leader, 'used')) === 0, 'the budget to be free again');

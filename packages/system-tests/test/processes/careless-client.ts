@@ -1,4 +1,7 @@
-/** A client that sends too much, leaves it unfinished, and reads no response. Its targets come from the server's own tables. */
+/**
+ * A client that sends too much, leaves it unfinished, and reads no response. Its targets come from the server's own
+ * tables.
+ */
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect as connectHttp2, type IncomingHttpHeaders } from 'node:http2';
 import { connect, type Socket } from 'node:net';

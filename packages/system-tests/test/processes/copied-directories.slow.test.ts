@@ -46,7 +46,8 @@ describe('a copy of a data directory', () => {
     const said = member.logLines(since).join('\n');
     assert.match(said, /empty directory/);
     assert.doesNotMatch(said, /\bat .*\.js:\d+/);
-    // The member's error message tells the operator to restart it with an empty data directory. Check that this advice works.
+    // The member's error message tells the operator to restart it with an empty data directory. Check that this advice
+    // works.
     member.wipe();
     member.start();
     await cluster.waitReady();

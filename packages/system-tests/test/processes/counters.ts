@@ -1,4 +1,7 @@
-/** Callers that each keep incrementing a counter of their own, and note every result that a write applied once would not give. */
+/**
+ * Callers that each keep incrementing a counter of their own, and note every result that a write applied once would not
+ * give.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { StoreError } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';

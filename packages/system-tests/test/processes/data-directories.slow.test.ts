@@ -23,7 +23,8 @@ describe('a data directory', () => {
   });
 
   /**
-   * Starts a second process that uses node1's data directory but a different member name. `wrapper` is a command prefix for that process.
+   * Starts a second process that uses node1's data directory but a different member name. `wrapper` is a command prefix
+   * for that process.
    */
   async function intruder(name: string, wrapper: readonly string[] = []): Promise<ProcessMember> {
     const owner = cluster.member('node1');

@@ -1,8 +1,9 @@
 /**
  * Members lose all their disks under load, and new ones with the same settings come back from a real S3 server.
  *
- * A stalled machine can delay any upload, so these tests do not measure the 2 s of the promise. They demand every write that a member has
- * reported as uploaded. The uploader's own tests check its pace under virtual time, and bench/restore.ts measures the true loss.
+ * A stalled machine can delay any upload, so these tests do not measure the 2 s of the promise. They demand every write
+ * that a member has reported as uploaded. The uploader's own tests check its pace under virtual time, and
+ * bench/restore.ts measures the true loss.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -175,8 +176,9 @@ describe('after the loss of every disk', { skip: SKIP_WITHOUT_S3 }, () => {
 
     const store = await open(options);
     t.after(() => store.close());
-    for (let number = 0; number < uploaded; number++)
+    for (let number = 0; number < uploaded; number++) {
       assert.ok(await store.kv.get(`load/${number}`), `write ${number}`);
+    }
     assert.deepEqual(await store.auth.users(), ['anna']);
     assert.ok((await store.kv.get('held'))?.lease);
     assert.equal((await store.queue('mail').counts()).waiting, 1);

@@ -59,8 +59,9 @@ export class ExampleCluster {
     mkdirSync(bin);
     writeFileSync(path.join(bin, 'quorate'), `#!/bin/sh\nexec '${program.join("' '")}' "$@"\n`, { mode: 0o755 });
     // The images have neither of these programs.
-    for (const name of ['etcdctl', 'curl'])
+    for (const name of ['etcdctl', 'curl']) {
       writeFileSync(path.join(bin, name), '#!/bin/sh\nexit 127\n', { mode: 0o755 });
+    }
     const env = { ...STEADY_ENV, QUORATE_ENDPOINTS: this.#endpoint(0), PATH: `${bin}:${process.env['PATH']}` };
     // The shell leads a process group, so that one signal ends the members too.
     const [shell, ...words] = [...(MAY_MOUNT ? ['unshare', '-rm'] : []), 'bash', '-o', 'pipefail'];
@@ -129,8 +130,9 @@ export class ExampleCluster {
 
   /** Kills members, and deletes their data directories. */
   async lose(...names: readonly string[]): Promise<void> {
-    for (const name of names)
+    for (const name of names) {
       await this.run(`kill -9 $(cat ${name}.pid); wait $(cat ${name}.pid); rm -r ${name}`, { mayFail: true });
+    }
   }
 
   /** The client addresses of the three members. */

@@ -1,6 +1,6 @@
 /**
- * Kills, pauses, stops and wipes the members of a three-member cluster while clients write. `underLoad` checks the clients' history and
- * compares the members' data.
+ * Kills, pauses, stops and wipes the members of a three-member cluster while clients write. `underLoad` checks the
+ * clients' history and compares the members' data.
  */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
@@ -78,7 +78,8 @@ describe('three members', () => {
       const next = await cluster.leader();
       expectStatus(await next.call({ ...put, body: { value: 'after' } }), 200);
       await writesGoOn(cluster, workload);
-      // Send read requests to the paused leader. After it resumes, it must notice that it was deposed before it answers any request.
+      // Send read requests to the paused leader. After it resumes, it must notice that it was deposed before it answers
+      // any request.
       const reads = Array.from({ length: 5 }, () =>
         paused.call({ method: 'GET', path: '/key/paused', timeoutMs: 30_000 }),
       );
@@ -106,8 +107,8 @@ describe('three members', () => {
       return 'status' in result ? result.status : 0;
     };
     const keys = Array.from({ length: 60 }, (_, at) => `held${at}`);
-    // Pause the follower while the first 30 writes are in progress. Then send 30 more writes, which wait in the follower's socket
-    // buffers.
+    // Pause the follower while the first 30 writes are in progress. Then send 30 more writes, which wait in the
+    // follower's socket buffers.
     const early = keys.slice(0, 30).map(create);
     await early[0];
     follower.pause();
@@ -159,8 +160,8 @@ describe('three members', () => {
 });
 
 /**
- * Asserts that the server never reset a connection after accepting a request on it. A request may go unanswered only if its connection was
- * refused or already closed.
+ * Asserts that the server never reset a connection after accepting a request on it. A request may go unanswered only if
+ * its connection was refused or already closed.
  */
 function expectNoneLost({ operations }: Workload): void {
   for (const operation of operations) {
@@ -180,8 +181,8 @@ function isAnsweredRead(operation: RecordedOperation): boolean {
 }
 
 /**
- * Writes until the leader has truncated its log past `index`. The writes reuse the same keys, so that the log outgrows the stored data and
- * triggers a snapshot.
+ * Writes until the leader has truncated its log past `index`. The writes reuse the same keys, so that the log outgrows
+ * the stored data and triggers a snapshot.
  */
 async function writeUntilTruncated(cluster: ProcessCluster, index: number): Promise<void> {
   const leader = await cluster.leader();

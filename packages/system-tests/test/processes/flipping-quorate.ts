@@ -1,4 +1,7 @@
-/** The program `quorate` on a machine with bad memory: SIGUSR2 flips a bit in the value of the key `flipped`, another one at each member. */
+/**
+ * The program `quorate` on a machine with bad memory: SIGUSR2 flips a bit in the value of the key `flipped`, another
+ * one at each member.
+ */
 
 import { runCli } from '@quorate/cli/program';
 import { runProgram } from '@quorate/cli/serve/run-program';

@@ -1,4 +1,6 @@
-/** Tests which addresses members listen on. Each test sets up its own host names and interfaces in a network namespace. */
+/**
+ * Tests which addresses members listen on. Each test sets up its own host names and interfaces in a network namespace.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

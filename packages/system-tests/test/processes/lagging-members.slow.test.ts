@@ -1,4 +1,7 @@
-/** Tests that a member which has missed changes to users lets nobody in, and that an operator can still back up a lone survivor. */
+/**
+ * Tests that a member which has missed changes to users lets nobody in, and that an operator can still back up a lone
+ * survivor.
+ */
 import assert from 'node:assert/strict';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { Client } from '@quorate/client';

@@ -1,4 +1,7 @@
-/** Members with TLS whose election timeout is longer than any wait of this test, each behind a proxy that can reset its connections. */
+/**
+ * Members with TLS whose election timeout is longer than any wait of this test, each behind a proxy that can reset its
+ * connections.
+ */
 import assert from 'node:assert/strict';
 import { appendFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,6 +1,7 @@
 /**
- * Tests what happens when the member that created a cluster loses its data while all members are down. That member restarts alone and
- * creates a second cluster. When the other members return, it must notice that the original cluster still exists.
+ * Tests what happens when the member that created a cluster loses its data while all members are down. That member
+ * restarts alone and creates a second cluster. When the other members return, it must notice that the original cluster
+ * still exists.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -27,7 +28,8 @@ it('a bootstrap member that lost its directory waits for the others, bootstraps 
     assert.match(probe.kind === 'answer' ? probe.body : '', /own_cluster failed/);
     const { out } = await quorate(['status', '-e', founder.address]);
     assert.match(out, /^node1 refuses clients because of a second cluster: node1 is a cluster of its own/m);
-    // The bootstrap member's log tells the operator to restart it with an empty data directory. Check that this advice works.
+    // The bootstrap member's log tells the operator to restart it with an empty data directory. Check that this advice
+    // works.
     await founder.kill('SIGTERM');
     founder.wipe();
     founder.start();

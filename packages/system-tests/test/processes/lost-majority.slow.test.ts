@@ -1,4 +1,7 @@
-/** Tests both recovery procedures in docs/operating/emergencies/lost-majority.md after two of three members are permanently lost. */
+/**
+ * Tests both recovery procedures in docs/operating/emergencies/lost-majority.md after two of three members are
+ * permanently lost.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import path from 'node:path';

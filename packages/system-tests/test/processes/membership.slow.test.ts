@@ -60,7 +60,8 @@ describe('a cluster of three', () => {
         assert.deepEqual(answer, { kind: 'answer', status: 200, body: 'registered' }, attempt);
       }
       assert.equal((await membersOf(await cluster.leader())).get(fourth.name)?.voter, false);
-      // The cluster survives the loss of one voter even though the new learner is not running. Learners do not count toward the quorum.
+      // The cluster survives the loss of one voter even though the new learner is not running. Learners do not count
+      // toward the quorum.
       await follower.kill('SIGKILL');
       await writesGoOn(cluster, workload);
       follower.start();

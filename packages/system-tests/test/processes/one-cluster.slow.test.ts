@@ -1,4 +1,7 @@
-/** Tests that removed members bootstrap no second cluster when they return, and that they rejoin only if their removal allows it. */
+/**
+ * Tests that removed members bootstrap no second cluster when they return, and that they rejoin only if their removal
+ * allows it.
+ */
 import assert from 'node:assert/strict';
 import { appendFileSync } from 'node:fs';
 import { it } from 'node:test';

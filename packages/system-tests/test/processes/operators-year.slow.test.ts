@@ -1,6 +1,7 @@
 /**
- * An operator's year: the manual's own commands, one page after the other, on the same data. Each page must work on the cluster that the
- * pages before it have left. member-differs.slow.test.ts has the one emergency that needs a faulty member.
+ * An operator's year: the manual's own commands, one page after the other, on the same data. Each page must work on the
+ * cluster that the pages before it have left. member-differs.slow.test.ts has the one emergency that needs a faulty
+ * member.
  */
 import assert from 'node:assert/strict';
 import path from 'node:path';
@@ -51,7 +52,10 @@ async function restartInTurn(cluster: ExampleCluster): Promise<void> {
   await cluster.run(new Page('membership').commands('Restart a member'));
 }
 
-/** Returns a time that lies after every write so far and before the next. The dates of revisions have a resolution of one second. */
+/**
+ * Returns a time that lies after every write so far and before the next. The dates of revisions have a resolution of
+ * one second.
+ */
 async function quietMoment(): Promise<string> {
   await delay(2_100 - (Date.now() % 1_000));
   const moment = new Date().toISOString().replace(/\.\d+/, '');
@@ -66,14 +70,19 @@ async function embeddedToServer(cluster: ExampleCluster, page: Page): Promise<vo
   expected.keys.set('colour', 'blue');
   const step = (at: number): string => page.commands('From an embedded store to a server', at);
   for (const at of [1, 2]) await cluster.run(step(at));
-  for (const slip of ['serve --env-file node1.env --service-raft-node-id node1', 'snapshot restore node1 --data-dir x'])
+  for (const slip of [
+    'serve --env-file node1.env --service-raft-node-id node1',
+    'snapshot restore node1 --data-dir x',
+  ]) {
     assert.match(await cluster.run(`quorate ${slip}`, { mayFail: true }), /docs\/operating\/growing\.md/);
+  }
   assert.match(await cluster.run(step(3)), /^colour$/m);
 }
 
 async function oneToThree(cluster: ExampleCluster, page: Page): Promise<void> {
-  if (MAY_MOUNT)
+  if (MAY_MOUNT) {
     await cluster.run('mkdir disk; mount -t tmpfs -o size=32m none disk; mkdir disk/data; ln -s disk/data node2');
+  }
   await cluster.run(page.commands('From one server to three', 1));
   await cluster.untilWhole();
   expected.members = 3;

@@ -1,4 +1,7 @@
-/** Tests one path through each of an operator's daily tools: slow requests, top, permissions below root, changed settings, a hung disk. */
+/**
+ * Tests one path through each of an operator's daily tools: slow requests, top, permissions below root, changed
+ * settings, a hung disk.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -162,8 +165,9 @@ describe("an operator's cluster", () => {
     const during = async (...argv: readonly string[]): Promise<string> => {
       const state = { isOver: false };
       const ran = run('root', 'top', '--interval', '300ms', ...argv).finally(() => (state.isOver = true));
-      while (!state.isOver)
+      while (!state.isOver) {
         await Promise.all([put('jobs/\x1b[2J/7'), http(follower, 'GET', '/key/cache%2F1'), delay(10)]);
+      }
       return (await ran).out;
     };
     const load = await waitUntil(async () => {

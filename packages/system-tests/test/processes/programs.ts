@@ -1,8 +1,9 @@
 /**
  * Provides the programs of the frozen releases and of this checkout, and switches members between them.
  *
- * The fixtures hold minified bundles. Those of 0.1.0 (commit 50db4be) and 0.3.0 (commit d912524) have at least the files that
- * `quorate serve` loads, and tools/freeze writes the later ones. Third-party packages use their current versions.
+ * The fixtures hold minified bundles. Those of 0.1.0 (commit 50db4be) and 0.3.0 (commit d912524) have at least the
+ * files that `quorate serve` loads, and tools/freeze writes the later ones. Third-party packages use their current
+ * versions.
  */
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';

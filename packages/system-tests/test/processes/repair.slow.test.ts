@@ -67,7 +67,8 @@ describe('a flipped bit', () => {
       QUORATE_ROOT_PASSWORD_FILE: path.join(folder, 'password'),
       QUORATE_JOIN_TOKEN: 'the-join-token-of-this-test',
     };
-    // The first member has SERVICE_RAFT_LEADER and no join address, so on an empty directory it would bootstrap a cluster.
+    // The first member has SERVICE_RAFT_LEADER and no join address, so on an empty directory it would bootstrap a
+    // cluster.
     const commands = [FLIPPING];
     cluster = await ProcessCluster.create({ size: 1, command: () => commands.pop() ?? shortLivedCommand(), env });
     await cluster.addMember();
@@ -78,8 +79,9 @@ describe('a flipped bit', () => {
     writer = new SteadyWriter(clientOf(...cluster.members), 'app/', WRITE_PAUSE_MS);
     // Damage is told from a torn write by the frames after it, so each log must go on after the value.
     await writer.goesOn();
-    for (const member of cluster.members)
+    for (const member of cluster.members) {
       await cluster.waitFor(() => clientOf(member).kv.get('flipped'), 'all have it');
+    }
   });
 
   after(async () => {
@@ -117,7 +119,8 @@ describe('a flipped bit', () => {
     const member = cluster.member('node1');
     const pid = member.pid ?? assert.fail('node1 has stopped');
     const formerId = (await voters()).get('node1');
-    // node2 has just been repaired. If it has copied node3, the two are one witness until a check is equal, and could not outvote node1.
+    // node2 has just been repaired. If it has copied node3, the two are one witness until a check is equal, and could
+    // not outvote node1.
     await cluster.waitFor(async () => (await check()).code === 0, 'a check is equal');
     process.kill(pid, 'SIGUSR2');
     await member.waitLog(/a bit has flipped/);

@@ -1,5 +1,6 @@
 /**
- * A member that starts with the directory of `quorate certificates` knows users by their certificates, and obeys `--revoke` while it runs.
+ * A member that starts with the directory of `quorate certificates` knows users by their certificates, and obeys
+ * `--revoke` while it runs.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';

@@ -1,4 +1,7 @@
-/** Sells a stock with bounded increments at real members: through the death of the leader, and through an upgrade from 0.9.0. */
+/**
+ * Sells a stock with bounded increments at real members: through the death of the leader, and through an upgrade from
+ * 0.9.0.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Store } from '@quorate/api';

@@ -81,7 +81,8 @@ test('clients with certificates are served without a failure while the members g
   const done = { calls: 0, isOver: false };
   const load = Array.from({ length: CLIENTS }, async (_, index) => {
     while (!done.isOver) {
-      // Each call opens a new connection, so a handshake may happen while the certificate and key files are half replaced.
+      // Each call opens a new connection, so a handshake may happen while the certificate and key files are half
+      // replaced.
       const client = new Client({ endpoints: [endpoints[done.calls % endpoints.length] ?? ''], tls });
       await client.kv.put(`load/${index}`, 'x');
       await Promise.all([client.close(), steady.kv.get('a'), etcd3.put('c').value('d')]);
@@ -92,8 +93,8 @@ test('clients with certificates are served without a failure while the members g
   for (let count = 0; done.calls < CALLS; count += 1) {
     newest = ca.issue('server', 'server');
     memberCa.issue('member', 'server');
-    // Test both ways of reloading certificates. After every second certificate rotation, send SIGHUP. After the other rotations, the
-    // members must notice the new files by themselves.
+    // Test both ways of reloading certificates. After every second certificate rotation, send SIGHUP. After the other
+    // rotations, the members must notice the new files by themselves.
     for (const index of [0, 1]) if (count % 2 === 0) servers.signal(index, 'SIGHUP');
     await delay(100);
   }

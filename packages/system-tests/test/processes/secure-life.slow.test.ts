@@ -1,6 +1,6 @@
 /**
- * Three members with TLS and users go through the life of a cluster while a client writes. An anonymous caller polls every member from
- * before its first start, and must never be served.
+ * Three members with TLS and users go through the life of a cluster while a client writes. An anonymous caller polls
+ * every member from before its first start, and must never be served.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -170,7 +170,8 @@ describe('a cluster that is secure from its first start', () => {
     const atRevoked = clientOf([revoked]);
     await atRevoked.kv.get('secret');
     await command('certificates', '--revoke', 'node5', '--dir', dir);
-    // The probe below also fails if node5 has only stalled, so each member must first have read the list for both its ports.
+    // The probe below also fails if node5 has only stalled, so each member must first have read the list for both its
+    // ports.
     await cluster.waitFor(() => cluster.members.every(hasReloaded), 'all members know of the revocation');
     const hasLeader = async (): Promise<boolean> => (await call(revoked, ['GET', '/readyz']))?.status === 200;
     await cluster.waitFor(async () => !(await hasLeader()), 'node5 is cut off');

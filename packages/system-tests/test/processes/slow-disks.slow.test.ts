@@ -1,4 +1,7 @@
-/** Members with default settings whose syncs take twice the election timeout. With NIGHTLY=true the slowness lasts a minute. */
+/**
+ * Members with default settings whose syncs take twice the election timeout. With NIGHTLY=true the slowness lasts a
+ * minute.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { connect } from '@quorate/client';

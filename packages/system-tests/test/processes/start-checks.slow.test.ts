@@ -1,4 +1,7 @@
-/** Tests what both servers refuse or warn of at their start: a path with ~, a rescued backup, a missing certificate, a huge quota. */
+/**
+ * Tests what both servers refuse or warn of at their start: a path with ~, a rescued backup, a missing certificate, a
+ * huge quota.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

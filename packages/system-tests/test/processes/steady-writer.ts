@@ -18,7 +18,10 @@ export class SteadyWriter {
   #isStopping = false;
   #lastError: unknown;
 
-  /** `idlePauseMs` is the pause while nobody waits in goesOn(). A long one keeps the CPU time of a test low on a slow machine. */
+  /**
+   * `idlePauseMs` is the pause while nobody waits in goesOn(). A long one keeps the CPU time of a test low on a slow
+   * machine.
+   */
   constructor(client: Client, prefix: string, idlePauseMs: number = PAUSE_MS) {
     this.#prefix = prefix;
     this.#idlePauseMs = idlePauseMs;

@@ -40,8 +40,8 @@ export function startCluster(
 let workloads = 0;
 
 /**
- * Runs a scenario while clients write through every member. Afterwards the cluster must accept writes, and all running members must hold
- * the same data, including every acknowledged write.
+ * Runs a scenario while clients write through every member. Afterwards the cluster must accept writes, and all running
+ * members must hold the same data, including every acknowledged write.
  */
 export async function underLoad(
   cluster: ProcessCluster,
@@ -63,7 +63,8 @@ export async function underLoad(
     await cluster.waitConverged();
   } catch (error) {
     if (error instanceof ConditionTimeout) throw error;
-    // Add the members' status to the error while the cluster is still running. The error alone often does not explain the failure.
+    // Add the members' status to the error while the cluster is still running. The error alone often does not explain
+    // the failure.
     throw new Error(`${error instanceof Error ? error.message : String(error)}\n${await cluster.describe()}`, {
       cause: error,
     });

@@ -1,4 +1,7 @@
-/** Follows docs/operating/emergencies/lost-majority.md with the last of three members, before and after a restart of that member. */
+/**
+ * Follows docs/operating/emergencies/lost-majority.md with the last of three members, before and after a restart of
+ * that member.
+ */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { describe, test } from 'node:test';
@@ -41,8 +44,9 @@ describe('the survivor', { concurrency: true }, () => {
       await isNamed();
       const restarted = await save('--stale');
       assert.equal(restarted.code, 0, restarted.err);
-      if (keysOf(restarted) < KEYS)
+      if (keysOf(restarted) < KEYS) {
         assert.match(restarted.err, /warning: the backup lacks the last \d+ entries .* --force-new-cluster/);
+      }
       if (mode.login !== 'password') return;
       const wrong = await save('--stale', '--user', 'root:wrong', '--timeout', '1s');
       assert.match(wrong.err, /only to root with the right password|authentication failed/);

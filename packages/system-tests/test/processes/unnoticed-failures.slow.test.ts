@@ -1,4 +1,6 @@
-/** Tests that an embedded member repeats the writes of its owner and of its users. ../failover has the other failures. */
+/**
+ * Tests that an embedded member repeats the writes of its owner and of its users. ../failover has the other failures.
+ */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { open } from '@quorate/replica';

@@ -1,6 +1,6 @@
 /**
- * Tests a rolling upgrade from the previous release and a rollback to it, in one cluster with TLS, users and a backup. The clients of
- * both releases write and work on jobs all the time, and share recipes at the servers of each.
+ * Tests a rolling upgrade from the previous release and a rollback to it, in one cluster with TLS, users and a backup.
+ * The clients of both releases write and work on jobs all the time, and share recipes at the servers of each.
  */
 import assert from 'node:assert/strict';
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -130,7 +130,9 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS, users and a 
     }
   }
 
-  /** Checks that all members have this cluster version and every acknowledged write, and that their states are equal. */
+  /**
+   * Checks that all members have this cluster version and every acknowledged write, and that their states are equal.
+   */
   async function isSound(version: number): Promise<void> {
     for (const member of cluster.members) {
       await cluster.waitFor(async () => (await versionAt(member)) === version, `${member.name} has version ${version}`);
@@ -218,7 +220,8 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS, users and a 
       await ready(member, PREVIOUS);
     } else {
       await member.waitExit();
-      // The message depends on what the member meets first in its files: the cluster's version, or a command of that version.
+      // The message depends on what the member meets first in its files: the cluster's version, or a command of that
+      // version.
       assert.match(member.logText(10), /(?:start this member with|needs) a newer release/);
       await restart(member, 'present', '');
       await ready(member, 'present');

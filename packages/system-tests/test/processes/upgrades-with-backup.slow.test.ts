@@ -74,7 +74,8 @@ it('a backup of 0.6.0 restores to moments before, during and after an upgrade', 
   };
 
   const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
-  // A later leader recognises the log files by a date entry. The first full backup holds that of its own second, so the first write comes later.
+  // A later leader recognises the log files by a date entry. The first full backup holds that of its own second, so the
+  // first write comes later.
   await cluster.waitFor(async () => ((await one.status())?.backup?.uploadedIndex ?? 0) > 0, 'the first upload');
   const firstSecond = Math.floor(Date.now() / 1_000);
   await cluster.waitFor(async () => Math.floor(Date.now() / 1_000) > firstSecond, 'the next second');

@@ -1,4 +1,7 @@
-/** Snapshots and checks carry origins within cluster version 6, so release 0.6.0 must read the former and take part in the latter. */
+/**
+ * Snapshots and checks carry origins within cluster version 6, so release 0.6.0 must read the former and take part in
+ * the latter.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Tests a rolling upgrade from release 0.3.0, of a cluster with users, queues and keys that expire, while a client writes. */
+/**
+ * Tests a rolling upgrade from release 0.3.0, of a cluster with users, queues and keys that expire, while a client
+ * writes.
+ */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { Client, connect } from '@quorate/client';

@@ -39,8 +39,8 @@ describe('a cluster of two releases', () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['0.1.0', 'present'] as const) {
-        // When upgrading, stop the old release gracefully (SIGTERM). After SIGKILL, the new release would wait ten seconds before taking
-        // over the data directory. An upgrade after SIGKILL is tested once, after this loop.
+        // When upgrading, stop the old release gracefully (SIGTERM). After SIGKILL, the new release would wait ten
+        // seconds before taking over the data directory. An upgrade after SIGKILL is tested once, after this loop.
         await restart(two, release, workload, release === '0.1.0' ? 'SIGKILL' : 'SIGTERM');
         assert.equal((await statusOf(three)).clusterVersion, 1);
       }

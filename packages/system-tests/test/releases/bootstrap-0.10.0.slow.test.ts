@@ -1,6 +1,6 @@
 /**
- * A first leader of release 0.10.0 records only its own data directory, and later ones also record those of their voters. Members of both
- * kinds must accept both records.
+ * A first leader of release 0.10.0 records only its own data directory, and later ones also record those of their
+ * voters. Members of both kinds must accept both records.
  */
 import assert from 'node:assert/strict';
 import path from 'node:path';
@@ -96,8 +96,9 @@ for (const [program, from, to] of [
     await Promise.all(initial.map((member) => member.kill()));
     await start(to, ...initial);
 
-    if (isEtcd)
+    if (isEtcd) {
       await cluster.waitFor(() => clientOf(first).cluster.add([`http://${added.peerAddress}`]), 'a member is added');
+    }
     await start(to, added);
 
     await second.kill();

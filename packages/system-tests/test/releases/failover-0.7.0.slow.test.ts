@@ -1,4 +1,7 @@
-/** Tests that clients and members of release 0.7.0, the first with client sessions, fail over together with those of this release. */
+/**
+ * Tests that clients and members of release 0.7.0, the first with client sessions, fail over together with those of
+ * this release.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type ClientStore, connect } from '@quorate/client';

@@ -1,4 +1,7 @@
-/** Tests that this release and 0.7.0 respect each other's lock on a data directory. Each system has its own kind of lock. */
+/**
+ * Tests that this release and 0.7.0 respect each other's lock on a data directory. Each system has its own kind of
+ * lock.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,7 +12,8 @@ import { freePorts } from '@quorate/testkit';
 import { unpack } from '@quorate/testkit/releases/frozen';
 import { NodeProcess } from '../processes/node-process.js';
 
-// The old release finds its dependencies within the checkout. A link to them would not do, because Wine cannot make one.
+// The old release finds its dependencies within the checkout. A link to them would not do, because Wine cannot make
+// one.
 const old = mkdtempSync(fileURLToPath(new URL('0.7.0-', import.meta.url)));
 const data = mkdtempSync(path.join(tmpdir(), 'quorate-held-'));
 after(() => {

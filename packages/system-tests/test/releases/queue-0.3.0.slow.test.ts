@@ -82,8 +82,9 @@ test('both releases count the attempts at a job together, and retry the failed j
       await ours.queue('q').promote('a');
     }
     assert.deepEqual(attempts, [1, 2, 3, 4]);
-    for (const store of [old, ours])
+    for (const store of [old, ours]) {
       assert.deepEqual(await store.queue('q').failed(), [{ id: 'a', value: { to: 'ada' }, error: 'try 4' }]);
+    }
     assert.equal(await first.queue('q').retry('a'), true);
     assert.equal((await ours.queue('q').get('a'))?.failures, 0);
     await ours.queue('q').remove('a');

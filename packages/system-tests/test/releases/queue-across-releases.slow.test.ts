@@ -31,7 +31,7 @@ test('a worker of 0.7.0 leaves the jobs of a group to those that keep their orde
   assert.deepEqual(runs, ['old plain', 'new a 1', 'new b 1']);
 });
 
-for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0'] as const)
+for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0'] as const) {
   test(`workers of ${release} and of this release run the jobs of both once, however the jobs were added`, async (t) => {
     const { old, ours } = await storesOf(t, release);
     // The mixed round comes first, because prefetching stays off once a lone worker has run.
@@ -71,6 +71,7 @@ for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0'] a
       }
     }
   });
+}
 
 for (const [release, server] of [
   ['0.8.0', '0.8.0'],
@@ -81,7 +82,7 @@ for (const [release, server] of [
   ['0.10.0', 'present'],
   ['0.11.0', '0.11.0'],
   ['0.11.0', 'present'],
-] as const)
+] as const) {
   test(`groups keep their order beside producers and workers of ${release}, at a server of ${server}`, async (t) => {
     const programs = new Programs();
     const cluster = await programs.cluster([server]);
@@ -96,8 +97,9 @@ for (const [release, server] of [
     });
     const values = Array.from({ length: 30 }, (_, value) => value);
     const events: Record<string, number[]> = { a: [], b: [], c: [] };
-    for (const value of values)
+    for (const value of values) {
       await stores[value % 2]?.queue('q').addMany(Object.keys(events).map((group) => ({ value, group })));
+    }
     const workers = new Set<unknown>();
     for (const store of stores) {
       void store.queue<number>('q').work(
@@ -112,12 +114,14 @@ for (const [release, server] of [
       );
     }
     await waitUntil(() => Object.values(events).flat().length >= 180, 'all jobs are done');
-    for (const seen of Object.values(events))
+    for (const seen of Object.values(events)) {
       assert.deepEqual(
         seen,
         values.flatMap((value) => [value, value]),
       );
+    }
   });
+}
 
 for (const server of ['0.11.0', 'present'] as const) {
   test(`workers of 0.11.0 share a queue that has stacks and rememberMs: 0, at a server of ${server}`, async (t) => {

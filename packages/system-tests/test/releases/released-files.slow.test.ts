@@ -1,4 +1,7 @@
-/** Tests the data directories and continuous backups of the frozen releases. tools/freeze/data.ts describes their contents. */
+/**
+ * Tests the data directories and continuous backups of the frozen releases. tools/freeze/data.ts describes their
+ * contents.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -81,7 +84,8 @@ for (const version of frozenVersions('data')) {
       });
     });
 
-    // A key's TTL runs while the files lie in the repository, so a short one would fail these tests only after the freeze.
+    // A key's TTL runs while the files lie in the repository, so a short one would fail these tests only after the
+    // freeze.
     it('the data directory is still whole in twenty years', async (t) => {
       const site = new Site(t, version, 'plain');
       t.mock.method(systemWallClock, 'dateMs', () => Date.now() + CENTURY_MS / 5);

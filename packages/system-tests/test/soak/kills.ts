@@ -30,7 +30,10 @@ interface FailoverTrial {
 interface KillTrial {
   readonly trial: number;
   readonly victim: Victim;
-  /** Milliseconds until the first new write is acknowledged. Counted from the kill, or from the restart if all members were killed. */
+  /**
+   * Milliseconds until the first new write is acknowledged. Counted from the kill, or from the restart if all members
+   * were killed.
+   */
   readonly firstWriteMs: number;
   readonly acknowledgedWrites: number;
 }

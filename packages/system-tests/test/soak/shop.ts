@@ -1,11 +1,12 @@
 /**
- * Runs a small shop at full speed on three members with a backup, and checks that its use of memory and disk levels off.
+ * Runs a small shop at full speed on three members with a backup, and checks that its use of memory and disk levels
+ * off.
  *
  *     node packages/system-tests/dist/test/soak/shop.js [--minutes 20] [--customers 64]
  *
- * Exits with 1 if a call has failed, or if a figure's peak in the last third of the run is over a fifth above its peak before. Steady growth
- * would put it half above. A shorter stretch makes a poor baseline, because the figures follow the rate, which varies with the machine.
- * The members' figures are those of the largest member.
+ * Exits with 1 if a call has failed, or if a figure's peak in the last third of the run is over a fifth above its peak
+ * before. Steady growth would put it half above. A shorter stretch makes a poor baseline, because the figures follow
+ * the rate, which varies with the machine. The members' figures are those of the largest member.
  */
 import { readdirSync, statSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';

@@ -1,8 +1,8 @@
 /**
  * `make test-kubelet`: runs the manual's commands for Kubernetes. ../run.ts explains the arguments.
  *
- * The guest is the only node. The control plane and the steps run on the host, where they need no emulation. They get a new
- * network namespace, whose only link leads to the guest.
+ * The guest is the only node. The control plane and the steps run on the host, where they need no emulation. They get a
+ * new network namespace, whose only link leads to the guest.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -26,8 +26,9 @@ const [HOST, NODE, VOLUMES] = ['192.0.2.1', '192.0.2.2', 30];
 const NODE_PROGRAMS = ['kubernetes/bin/kubelet', 'kubernetes/bin/kube-proxy', 'coredns/bin/coredns'];
 
 function makeLink(): void {
-  if (Object.keys(networkInterfaces()).length > 0)
+  if (Object.keys(networkInterfaces()).length > 0) {
     throw new Error('The network namespace is not new: unset GUEST_FOLDER.');
+  }
   const commands = [
     'link set lo up',
     `tuntap add ${LINK} mode tap`,

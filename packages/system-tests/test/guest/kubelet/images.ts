@@ -1,8 +1,8 @@
 /**
  * Writes images.tar, with the images of this release, of the previous one, and of a pod's sandbox.
  *
- * The images hold only Quorate. node.sh mounts the guest's Node.js and a few tools into each container in place of a base image, which the
- * emulator would need minutes to import.
+ * The images hold only Quorate. node.sh mounts the guest's Node.js and a few tools into each container in place of a
+ * base image, which the emulator would need minutes to import.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

@@ -1,4 +1,5 @@
-// An application in a pod: it holds a lock, and counts through the Service. Each line of its output is a confirmed count, or a fault.
+// An application in a pod: it holds a lock, and counts through the Service. Each line of its output is a confirmed
+// count, or a fault.
 import { setTimeout as delay } from 'node:timers/promises';
 
 const { connect } = await import(process.argv[2]);

@@ -1,4 +1,7 @@
-/** Bundles tour.mjs for Node.js, with a bundler's default settings: `node bundle.mjs BUNDLER esm|cjs DIRECTORY [minify]`. */
+/**
+ * Bundles tour.mjs for Node.js, with a bundler's default settings:
+ * `node bundle.mjs BUNDLER esm|cjs DIRECTORY [minify]`.
+ */
 import path from 'node:path';
 
 const [bundler, format, directory, mode] = process.argv.slice(2);

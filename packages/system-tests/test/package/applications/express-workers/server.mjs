@@ -1,4 +1,7 @@
-/** A web server with sessions and a rate limit, in four workers on one data directory. It prints a line whenever a worker starts or ends. */
+/**
+ * A web server with sessions and a rate limit, in four workers on one data directory. It prints a line whenever a
+ * worker starts or ends.
+ */
 import cluster from 'node:cluster';
 
 if (cluster.isPrimary) {

@@ -1,4 +1,5 @@
-// Counts in the given data directory until it is killed, and prints each acknowledged number. The padding forces snapshots.
+// Counts in the given data directory until it is killed, and prints each acknowledged number. The padding forces
+// snapshots.
 import { open } from 'quorate';
 
 const { kv } = await open({ dir: process.argv[2], segmentBytes: 2 ** 20, snapshotLogBytesMin: 2 ** 20 });

@@ -9,7 +9,8 @@ import * as vitest from 'vitest';
 const store = await open({ dir: './data' });
 vitest.afterAll(() => store.close());
 
-// Three tests read values back within a TTL of one to three seconds. The syncs on a busy machine can take longer than that.
+// Three tests read values back within a TTL of one to three seconds. The syncs on a busy machine can take longer than
+// that.
 const timeless = testStore();
 const isHurried = () =>
   /sets a value that expires|should return array values/.test(vitest.expect.getState().currentTestName);
