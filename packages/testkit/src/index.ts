@@ -1,4 +1,7 @@
-/** @quorate/testkit: clusters of processes, contract suites and ways to wait. Tests import servers/ by module, since it loads the server. */
+/**
+ * @quorate/testkit: clusters of processes, contract suites and ways to wait. Tests import servers/ by module, since it
+ * loads the server.
+ */
 
 export { corruptedCopy, corruptField, isUserCodeError, USER_CODE_ERROR } from './common/any-value.js';
 export { compileErrorsOf } from './common/compiled.js';

@@ -23,8 +23,9 @@ function machine(t: TestContext, scripts: Readonly<Record<string, string>>): Mac
   t.after(() => rmSync(root, { recursive: true }));
   const [checkout = '', home = '', bin = ''] = ['checkout', 'home', 'bin'].map((name) => path.join(root, name));
   for (const folder of [home, bin]) mkdirSync(folder);
-  for (const file of [INSTALLER, MODULE, 'package.json'])
+  for (const file of [INSTALLER, MODULE, 'package.json']) {
     cpSync(path.join(TOOLS, '..', file), path.join(checkout, file));
+  }
   for (const name of ['sh', 'cat', 'dirname', 'grep', 'id', 'mkdir', 'mktemp', 'rm', 'sed']) {
     symlinkSync(findTool(name) ?? name, path.join(bin, name));
   }

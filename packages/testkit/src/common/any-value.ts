@@ -1,13 +1,13 @@
 /**
- * Values of every JavaScript type, for testing what untyped callers may pass. Each value is created anew by a factory function, because the
- * code under test may modify it.
+ * Values of every JavaScript type, for testing what untyped callers may pass. Each value is created anew by a factory
+ * function, because the code under test may modify it.
  */
 
 import { types } from 'node:util';
 
 /**
- * Weight of omitting a field, and of misspelling its name, when a corruption is picked at random. For comparison, replacing the field's
- * value has weight 1 for each value in ANY_VALUES.
+ * Weight of omitting a field, and of misspelling its name, when a corruption is picked at random. For comparison,
+ * replacing the field's value has weight 1 for each value in ANY_VALUES.
  */
 const FIELD_WEIGHT = 6;
 
@@ -30,7 +30,10 @@ function fail(): never {
   throw new Error(USER_CODE_ERROR);
 }
 
-/** Returns true if the error was thrown by the test value itself. Some of the values in ANY_VALUES throw when they are read or called. */
+/**
+ * Returns true if the error was thrown by the test value itself. Some of the values in ANY_VALUES throw when they are
+ * read or called.
+ */
 export function isUserCodeError(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   return error.message === USER_CODE_ERROR || /proxy that has been revoked|^Class constructor Some/.test(error.message);
@@ -62,8 +65,8 @@ function sparse(): unknown[] {
 }
 
 /**
- * Values that tests pass as arbitrary arguments. The list has no host names, absolute paths or parent directories, because the code under
- * test might access them.
+ * Values that tests pass as arbitrary arguments. The list has no host names, absolute paths or parent directories,
+ * because the code under test might access them.
  */
 export const ANY_VALUES: readonly (() => unknown)[] = [
   () => undefined,
@@ -164,8 +167,9 @@ export function corruptedCopy<Value extends object>(value: Value, where: number,
 }
 
 /**
- * Corrupts one field of an object or array, at any depth. The corruption replaces the field's value, removes the field, or misspells its
- * name. `where` selects the field and `what` selects the corruption; both are non-negative integers. Frozen objects are not changed.
+ * Corrupts one field of an object or array, at any depth. The corruption replaces the field's value, removes the field,
+ * or misspells its name. `where` selects the field and `what` selects the corruption; both are non-negative integers.
+ * Frozen objects are not changed.
  */
 export function corruptField(value: object, where: number, what: number): void {
   const fields = fieldsIn(value);

@@ -1,4 +1,7 @@
-/** The `skip` options of tests that need a capability which some systems lack. Each is false, or names the missing capability. */
+/**
+ * The `skip` options of tests that need a capability which some systems lack. Each is false, or names the missing
+ * capability.
+ */
 import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { operatingSystem } from '@quorate/io/node';

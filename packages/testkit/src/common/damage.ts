@@ -11,7 +11,10 @@ export function flipBitAt(file: string, offset: number): void {
   closeSync(descriptor);
 }
 
-/** Flips a bit in the first copy of `text` in a data directory's log or snapshot. Returns the file's path within the directory. */
+/**
+ * Flips a bit in the first copy of `text` in a data directory's log or snapshot. Returns the file's path within the
+ * directory.
+ */
 export function flipBitOf(text: string, dir: string, folder: 'wal' | 'snapshots'): string {
   const names = existsSync(path.join(dir, folder)) ? readdirSync(path.join(dir, folder)) : [];
   for (const name of names.filter((one) => !one.endsWith('.tmp')).toSorted()) {

@@ -5,10 +5,11 @@ import type { TestContext } from 'node:test';
 import { assertToolsAllowed, TOOLS } from './tools.js';
 
 /**
- * Returns the path of a program of etcd 3.7. The path comes from the variable `ETCD`, `ETCDCTL` or `ETCDUTL`, and defaults to the directory
- * where the installer builds these programs.
+ * Returns the path of a program of etcd 3.7. The path comes from the variable `ETCD`, `ETCDCTL` or `ETCDUTL`, and
+ * defaults to the directory where the installer builds these programs.
  *
- * If the program is missing, skips the test and returns undefined. Unlike optionalTool(), this function does not fail in CI.
+ * If the program is missing, skips the test and returns undefined. Unlike optionalTool(), this function does not fail
+ * in CI.
  */
 export function newEtcdTool(t: TestContext, name: 'etcd' | 'etcdctl' | 'etcdutl'): string | undefined {
   assertToolsAllowed(name);

@@ -1,6 +1,7 @@
 /**
- * A sample shop application for leak tests. It uses every kind of key that should expire by itself: sessions, rate limits, idempotency
- * records, jobs, a schedule and a lock. Each visit has a new customer, so any leaked key makes the store grow.
+ * A sample shop application for leak tests. It uses every kind of key that should expire by itself: sessions, rate
+ * limits, idempotency records, jobs, a schedule and a lock. Each visit has a new customer, so any leaked key makes the
+ * store grow.
  */
 import type { Store } from '@quorate/api';
 

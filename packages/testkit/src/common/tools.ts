@@ -34,8 +34,8 @@ const INSTALLERS: Readonly<Record<string, string>> = {
 process.env['PATH'] = [path.join(TOOLS, 'bin'), process.env['PATH'] ?? ''].join(path.delimiter);
 
 /**
- * Throws in a quick test (any file but *.slow.test.ts), which must need no external tool. Skipping instead would hide the test from CI,
- * which runs each file once.
+ * Throws in a quick test (any file but *.slow.test.ts), which must need no external tool. Skipping instead would hide
+ * the test from CI, which runs each file once.
  */
 export function assertToolsAllowed(name: string): void {
   if (process.env['QUICK_TEST'] !== 'true') return;
@@ -59,8 +59,8 @@ export function findTool(name: string): string | undefined {
 }
 
 /**
- * Returns the `skip` option of node:test for a test that runs this tool. CI on Linux never skips a test whose tool the installer could
- * have provided, so that test fails.
+ * Returns the `skip` option of node:test for a test that runs this tool. CI on Linux never skips a test whose tool the
+ * installer could have provided, so that test fails.
  */
 export function skipWithout(name: string): string | false {
   if (findTool(name) !== undefined) return false;
@@ -70,7 +70,10 @@ export function skipWithout(name: string): string | false {
   return process.env['CI'] !== 'true' && `${name} is not installed: run tools/install-test-tools.sh`;
 }
 
-/** Returns whether the tool is installed. If not, skips the running test, or throws where skipWithout() does not allow that. */
+/**
+ * Returns whether the tool is installed. If not, skips the running test, or throws where skipWithout() does not allow
+ * that.
+ */
 export function optionalTool(t: TestContext, name: string): boolean {
   if (findTool(name) !== undefined) return true;
   const reason = skipWithout(name);

@@ -1,4 +1,7 @@
-/** A test store whose processes act as a non-root user, so that tests with a fake clock also go through permission checks. */
+/**
+ * A test store whose processes act as a non-root user, so that tests with a fake clock also go through permission
+ * checks.
+ */
 import assert from 'node:assert/strict';
 import { nodePlatform } from '@quorate/io/node';
 import {
@@ -13,7 +16,10 @@ import { type AuthChange, decodeCommand, type KeyRange, ROOT } from '@quorate/st
 
 const USER = 'anna';
 
-/** Executes the embedding application's commands as USER. Compaction requires root, so it keeps the application's full permissions. */
+/**
+ * Executes the embedding application's commands as USER. Compaction requires root, so it keeps the application's full
+ * permissions.
+ */
 class UnprivilegedDoor extends UserDoor {
   readonly #privilegedDoor: ServedDoor;
 
@@ -29,7 +35,10 @@ class UnprivilegedDoor extends UserDoor {
   }
 }
 
-/** Returns the environment for a TestStore in which authentication is enabled, and every process may read and write only `ranges`. */
+/**
+ * Returns the environment for a TestStore in which authentication is enabled, and every process may read and write only
+ * `ranges`.
+ */
 export function userWorld(ranges: readonly KeyRange[]): TestWorld {
   const world = testWorld();
   const door = world.member.door as ServedDoor;

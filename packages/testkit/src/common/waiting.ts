@@ -1,6 +1,6 @@
 /**
- * Lets tests wait for a condition instead of sleeping for a fixed time. The timeout is long, so that it expires only if something is
- * broken.
+ * Lets tests wait for a condition instead of sleeping for a fixed time. The timeout is long, so that it expires only if
+ * something is broken.
  */
 
 import { sleep } from '@quorate/io/node';
@@ -10,8 +10,9 @@ export const CONDITION_TIMEOUT_MS: number =
   // Wine sends each file access through a server process, so a member may take a minute to start on a busy machine.
   process.env['UNDER_WINE'] === undefined ? 30_000 : 180_000;
 /**
- * Election timeout for clusters whose leader must not change. On a busy machine a process or a sync can stall for over a second, which
- * would depose the leader, or fail the requests that wait for a handover. A start and a handover do not wait for this timeout.
+ * Election timeout for clusters whose leader must not change. On a busy machine a process or a sync can stall for over
+ * a second, which would depose the leader, or fail the requests that wait for a handover. A start and a handover do not
+ * wait for this timeout.
  */
 export const STEADY_ELECTION_MS = 3_000;
 const POLL_MS_MIN = 5;
@@ -31,8 +32,9 @@ export interface ConditionOptions {
 }
 
 /**
- * Polls a condition until it returns something other than undefined or false, and resolves with that value. If the condition throws,
- * polling continues. On a timeout, the last attempt's error becomes the `cause`. The second argument describes the condition.
+ * Polls a condition until it returns something other than undefined or false, and resolves with that value. If the
+ * condition throws, polling continues. On a timeout, the last attempt's error becomes the `cause`. The second argument
+ * describes the condition.
  */
 export async function waitUntil<T>(
   condition: () => Promise<T | undefined | false> | T | undefined | false,

@@ -39,8 +39,9 @@ const CASES: Readonly<Record<string, Case>> = {
     for (let number = 0; number < 300; number += 1) {
       // Wait for earlier frames to arrive, so that the send queue never overflows and drops a frame.
       const sent = number;
-      if (sent % cluster.queueFrames === 0)
+      if (sent % cluster.queueFrames === 0) {
         await cluster.until(() => two.received.length === sent, 'those before have arrived');
+      }
       const channel = CHANNELS_MIXED[number % 3] as PeerChannel;
       const text = `${number}:${'x'.repeat((number * 97) % 7000)}`;
       expected.get(channel)?.push(text);
@@ -141,8 +142,8 @@ async function startConnectedPair(cluster: ContractCluster): Promise<readonly [C
   one.network.setPeers([one, two]);
   two.network.setPeers([one, two]);
   await cluster.until(() => one.introduced.length > 0 && two.introduced.length > 0, 'both have met');
-  // A received handshake (introduced()) proves only that the inbound connection works. Exchange frames to confirm that each member can also
-  // send.
+  // A received handshake (introduced()) proves only that the inbound connection works. Exchange frames to confirm that
+  // each member can also send.
   await cluster.until(() => {
     if (one.received.length === 0) two.network.send(1, 'control', [bytesOf('hello')]);
     if (two.received.length === 0) one.network.send(2, 'control', [bytesOf('hello')]);

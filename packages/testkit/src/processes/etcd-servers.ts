@@ -1,6 +1,6 @@
 /**
- * Runs a cluster of etcd processes, or of any program that accepts etcd's flags. The processes listen on free ports and keep their data in
- * a temporary directory, which stop() removes.
+ * Runs a cluster of etcd processes, or of any program that accepts etcd's flags. The processes listen on free ports and
+ * keep their data in a temporary directory, which stop() removes.
  */
 
 import { mkdtempSync } from 'node:fs';
@@ -27,7 +27,9 @@ export interface EtcdServersOptions {
   readonly command: readonly string[];
   /** Number of members; default 1. */
   readonly members?: number;
-  /** Extra flags, which may override the generated names and addresses. An array is appended to the command line as is. */
+  /**
+   * Extra flags, which may override the generated names and addresses. An array is appended to the command line as is.
+   */
   readonly flags?: EtcdFlags | readonly string[];
   /** Returns the flags that only this member gets. */
   readonly ownFlags?: (index: number) => EtcdFlags;

@@ -1,11 +1,11 @@
 /**
  * Free ports for processes that are killed and restarted with the same addresses.
  *
- * The system's own free ports (port 0) are not safe: after a kill, an outgoing connection of another process may take the port. So these
- * ports are below the range for outgoing connections.
+ * The system's own free ports (port 0) are not safe: after a kill, an outgoing connection of another process may take
+ * the port. So these ports are below the range for outgoing connections.
  *
- * Each process reserves a block of ports for its lifetime by listening on the block's first port. Tests that run at the same time therefore
- * never share a port.
+ * Each process reserves a block of ports for its lifetime by listening on the block's first port. Tests that run at the
+ * same time therefore never share a port.
  */
 import { createServer, type Server } from 'node:net';
 

@@ -1,13 +1,14 @@
 /**
- * Converts recorded HTTP requests and their results into a history for the linearizability checker. docs/internals/simulation.md
- * describes the format.
+ * Converts recorded HTTP requests and their results into a history for the linearizability checker.
+ * docs/internals/simulation.md describes the format.
  */
 
 export type RecordedKind = 'create' | 'put' | 'delete' | 'read';
 
 /**
  * The outcome of a request:
- * - `acknowledged`: it was executed as the response says. This includes no-ops: creating a key that exists, or deleting a missing key.
+ * - `acknowledged`: it was executed as the response says. This includes no-ops: creating a key that exists, or deleting
+ *   a missing key.
  * - `refused`: it was not applied.
  * - `unknown`: it may have been applied, or may still be applied later.
  */

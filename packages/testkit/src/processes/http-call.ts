@@ -39,7 +39,10 @@ export function sendRequest(
   });
 }
 
-/** Calls a member. Network errors and timeouts are returned as results, which say whether the member may have received the request. */
+/**
+ * Calls a member. Network errors and timeouts are returned as results, which say whether the member may have received
+ * the request.
+ */
 export async function httpCall(call: HttpCall): Promise<HttpResult> {
   const { address, method, path, agent = false, timeoutMs = HTTP_TIMEOUT_MS } = call;
   const body = call.body === undefined ? undefined : JSON.stringify(call.body);
@@ -63,7 +66,9 @@ export async function httpCall(call: HttpCall): Promise<HttpResult> {
   }
 }
 
-/** Returns the error message. If a host name resolved to several addresses, joins the errors of all connection attempts. */
+/**
+ * Returns the error message. If a host name resolved to several addresses, joins the errors of all connection attempts.
+ */
 function reasonOf(error: Error): string {
   if (error instanceof AggregateError) return error.errors.map((one: unknown) => String(one)).join('; ');
   return error.message;

@@ -1,6 +1,7 @@
 /**
- * A cluster of real processes on this machine, for tests and measurements. Each member gets a temporary directory and free ports, and is
- * configured through an env file, as in a real deployment. Members can be killed, paused, wiped and restarted.
+ * A cluster of real processes on this machine, for tests and measurements. Each member gets a temporary directory and
+ * free ports, and is configured through an env file, as in a real deployment. Members can be killed, paused, wiped and
+ * restarted.
  *
  *     const cluster = await ProcessCluster.start({ size: 3, command: () => [process.execPath, bin, 'serve'] });
  *     try {
@@ -10,8 +11,8 @@
  *       await cluster.stop();
  *     }
  *
- * The methods wait for conditions rather than for fixed times. If a wait times out, the error names the condition and ends with the
- * members' last log lines. The timeouts are generous.
+ * The methods wait for conditions rather than for fixed times. If a wait times out, the error names the condition and
+ * ends with the members' last log lines. The timeouts are generous.
  */
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -29,7 +30,10 @@ export interface ProcessClusterOptions {
   readonly folder?: string;
   /** Environment variables for all members. They override the harness's defaults. */
   readonly env?: Readonly<Record<string, string>>;
-  /** HTTP port and Raft port of the first member. Further members use the following port numbers. By default, any free ports are used. */
+  /**
+   * HTTP port and Raft port of the first member. Further members use the following port numbers. By default, any free
+   * ports are used.
+   */
   readonly basePorts?: { readonly http: number; readonly peer: number };
 }
 
@@ -165,7 +169,10 @@ export class ProcessCluster {
     );
   }
 
-  /** Resolves when all running members have applied the same log, and throws if their states differ. No client may write meanwhile. */
+  /**
+   * Resolves when all running members have applied the same log, and throws if their states differ. No client may write
+   * meanwhile.
+   */
   async waitConverged(timeoutMs: number = CONDITION_TIMEOUT_MS): Promise<void> {
     const statuses = await this.waitFor(
       async () => {

@@ -1,4 +1,6 @@
-/** One member as a real process, controlled only through its command line, signals, HTTP interface and data directory. */
+/**
+ * One member as a real process, controlled only through its command line, signals, HTTP interface and data directory.
+ */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -166,7 +168,8 @@ export class ProcessMember {
     const isReady = await waitUntil(
       async () => {
         if (!this.isRunning) return 'ended';
-        // Query only the linearizable_read check. The full /readyz fails on a learner, although a learner can serve linearizable reads.
+        // Query only the linearizable_read check. The full /readyz fails on a learner, although a learner can serve
+        // linearizable reads.
         const result = await this.call({
           method: 'GET',
           path: '/readyz/linearizable_read',
@@ -199,7 +202,10 @@ export class ProcessMember {
     return this.#lines.slice(Math.max(0, sincePosition - this.#linesDropped));
   }
 
-  /** Resolves with the first matching log line from `sincePosition` on. By default, searches the output since the last start. */
+  /**
+   * Resolves with the first matching log line from `sincePosition` on. By default, searches the output since the last
+   * start.
+   */
   waitLog(pattern: RegExp, sincePosition: number = this.#startPosition): Promise<string> {
     return waitUntil(
       () => this.logLines(sincePosition).find((line) => pattern.test(line)),
@@ -224,7 +230,10 @@ export class ProcessMember {
   }
 }
 
-/** Returns this process's environment without the variables that would configure a member or connect it to the test runner. */
+/**
+ * Returns this process's environment without the variables that would configure a member or connect it to the test
+ * runner.
+ */
 function cleanEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(
     Object.entries(process.env).filter(

@@ -3,12 +3,18 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { skipWithout } from '../common/tools.js';
 
-/** Node.js command for short-lived members. Disables V8's optimizing compiler, which would take a third of their CPU time. */
+/**
+ * Node.js command for short-lived members. Disables V8's optimizing compiler, which would take a third of their CPU
+ * time.
+ */
 export const SHORT_LIVED_NODE: readonly string[] = [process.execPath, '--no-opt'];
 
 const PROGRAMS = fileURLToPath(new URL('../../../../server/dist/programs', import.meta.url));
 
-/** Returns the command of a short-lived program. tools/run-tests.ts may have precompiled the programs, which then start faster. */
+/**
+ * Returns the command of a short-lived program. tools/run-tests.ts may have precompiled the programs, which then start
+ * faster.
+ */
 export function shortLived(name: 'quorate' | 'quorate-etcd'): readonly string[] {
   const { PRECOMPILED_PROGRAMS: folder } = process.env;
   if (folder === undefined) return [...SHORT_LIVED_NODE, path.join(PROGRAMS, `${name}.js`)];

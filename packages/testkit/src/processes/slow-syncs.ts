@@ -1,6 +1,7 @@
 /**
- * Slows the syncs of real processes, as a throttled volume does. A preloaded library blocks the calling thread after each sync, and after
- * each write to a file with O_DSYNC. Programs that bypass the C library, such as etcd, are not slowed.
+ * Slows the syncs of real processes, as a throttled volume does. A preloaded library blocks the calling thread after
+ * each sync, and after each write to a file with O_DSYNC. Programs that bypass the C library, such as etcd, are not
+ * slowed.
  *
  *     const syncs = new SlowSyncs();
  *     const cluster = await ProcessCluster.start({ size: 3, command: () => syncs.wrap(command) });
@@ -14,7 +15,10 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { removeFolderOnExit } from './process-member.js';
 
-/** C source of the preloaded library. It reads the delay in milliseconds from a file's size, because a size changes atomically. */
+/**
+ * C source of the preloaded library. It reads the delay in milliseconds from a file's size, because a size changes
+ * atomically.
+ */
 const SOURCE = String.raw`
 #define _GNU_SOURCE
 #include <fcntl.h>

@@ -1,8 +1,8 @@
 /**
  * Clients that write and read through HTTP while members fail, and record the results.
  *
- * They create, overwrite, delete and read the same keys, with values that are never used twice. A checker then decides whether the history
- * is linearizable. Each client switches to another member periodically and after every failure.
+ * They create, overwrite, delete and read the same keys, with values that are never used twice. A checker then decides
+ * whether the history is linearizable. Each client switches to another member periodically and after every failure.
  */
 import { writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
@@ -20,7 +20,10 @@ import {
 import { type HttpCall, type HttpResult, httpCall } from './http-call.js';
 
 export interface WorkloadOptions {
-  /** Returns the host:port of each member that clients may contact, including members that are down. Called before each operation. */
+  /**
+   * Returns the host:port of each member that clients may contact, including members that are down. Called before each
+   * operation.
+   */
   readonly addresses: () => readonly string[];
   /** Sends a request, for example with TLS and a user; default: httpCall(). */
   readonly call?: (call: HttpCall) => Promise<HttpResult>;
@@ -114,7 +117,9 @@ export class Workload {
     this.#throwClientError();
   }
 
-  /** Earliest completion time among the acknowledged writes that started after `momentMs`; undefined if there are none. */
+  /**
+   * Earliest completion time among the acknowledged writes that started after `momentMs`; undefined if there are none.
+   */
   firstWriteAfter(momentMs: number): number | undefined {
     let firstMs: number | undefined;
     for (const operation of this.#operations) {
@@ -125,8 +130,8 @@ export class Workload {
   }
 
   /**
-   * Stops the clients, reads all keys through each member, and throws if the history is not linearizable. The error names a file with the
-   * history.
+   * Stops the clients, reads all keys through each member, and throws if the history is not linearizable. The error
+   * names a file with the history.
    */
   async verify(addresses: readonly string[], check: LinearizabilityCheck): Promise<void> {
     await this.stop();
@@ -160,8 +165,9 @@ export class Workload {
     while (!this.#isStopping) {
       if (this.#operations.length >= OPERATIONS_MAX) throw new Error(`a workload of ${OPERATIONS_MAX} operations`);
       const addresses = this.#options.addresses();
-      if (Math.random() < SWITCH_MEMBER_CHANCE)
+      if (Math.random() < SWITCH_MEMBER_CHANCE) {
         addressIndex += 1 + Math.floor(Math.random() * Math.max(1, addresses.length - 1));
+      }
       const address = addresses[addressIndex % addresses.length];
       if (address === undefined) {
         await sleep(REFUSED_PAUSE_MS);
@@ -238,8 +244,9 @@ export class Workload {
   }
 
   #throwClientError(): void {
-    if (this.#clientError !== undefined)
+    if (this.#clientError !== undefined) {
       throw new Error('a client got a response that it does not know', { cause: this.#clientError });
+    }
   }
 
   #writesSince(fromMs: number): number {
@@ -282,7 +289,8 @@ function outcomeOf(kind: RecordedKind, result: HttpResult): RecordedOutcome {
 }
 
 /**
- * Returns the key's value from the response to a read, or null if there is none. The response body has the form `{ "<key>": "<value>" }`.
+ * Returns the key's value from the response to a read, or null if there is none. The response body has the form
+ * `{ "<key>": "<value>" }`.
  */
 function valueOf(key: string, result: HttpResult): string | null {
   if (result.kind !== 'answer' || result.status === 404) return null;

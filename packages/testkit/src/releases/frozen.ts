@@ -1,7 +1,8 @@
 /**
  * Finds, packs and unpacks the files that tools/freeze keeps of each release.
  *
- * An archive is gzipped JSON that maps each file's path to its content: text for programs and the chart, and Base64 for data.
+ * An archive is gzipped JSON that maps each file's path to its content: text for programs and the chart, and Base64 for
+ * data.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -37,7 +38,10 @@ export function frozenVersions(part: Part): readonly ReleaseVersion[] {
     .toSorted(compareVersions);
 }
 
-/** Returns the release in the changelog's second section. The first section describes the present code, with or without a version. */
+/**
+ * Returns the release in the changelog's second section. The first section describes the present code, with or without
+ * a version.
+ */
 export function previousRelease(): ReleaseVersion {
   const headings = readFileSync(path.join(ROOT, 'CHANGELOG.md'), 'utf8').match(/(?<=^## ).*/gm);
   return headings?.[1] as ReleaseVersion;

@@ -31,7 +31,10 @@ export function releasedNames(text: string = readFileSync(NAMES_FILE, 'utf8')): 
   return { releases: first.split(' ') as ReleaseVersion[], sections };
 }
 
-/** Adds a release's names, given by section. A release that is frozen again before its publication replaces its own additions. */
+/**
+ * Adds a release's names, given by section. A release that is frozen again before its publication replaces its own
+ * additions.
+ */
 export function withRelease(
   list: ReleasedNames,
   version: ReleaseVersion,

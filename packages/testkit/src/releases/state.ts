@@ -1,4 +1,7 @@
-/** Describes a store's contents as JSON, so that a test can compare what it reads today with what a release read when it was frozen. */
+/**
+ * Describes a store's contents as JSON, so that a test can compare what it reads today with what a release read when it
+ * was frozen.
+ */
 import type { ClientStore } from '@quorate/client';
 import type { MemberStore } from '@quorate/replica';
 

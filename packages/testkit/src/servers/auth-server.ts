@@ -82,7 +82,10 @@ export interface AuthServerProcess {
   readonly revision: number;
 }
 
-/** Starts etcd or `quorate-etcd`. Returns test clients that have logged in with passwords and hold etcd's "simple" tokens. */
+/**
+ * Starts etcd or `quorate-etcd`. Returns test clients that have logged in with passwords and hold etcd's "simple"
+ * tokens.
+ */
 export async function startWithPasswords(t: TestContext, command: readonly string[]): Promise<AuthServerProcess> {
   const servers = await EtcdServers.start({ command, flags: { 'bcrypt-cost': '4' } });
   const client = new Client({ endpoints: servers.endpoints });
@@ -92,11 +95,13 @@ export async function startWithPasswords(t: TestContext, command: readonly strin
   return { callers, revision: (await client.auth.status()).revision };
 }
 
-/** Starts etcd or `quorate-etcd`. Returns test clients that authenticate with client certificates or JSON Web Tokens. */
+/**
+ * Starts etcd or `quorate-etcd`. Returns test clients that authenticate with client certificates or JSON Web Tokens.
+ */
 export async function startWithCertificates(t: TestContext, command: readonly string[]): Promise<AuthServerProcess> {
   const ca = new TestCa(t);
-  // Give the server's certificate the name "root". If the JSON gateway wrongly authenticated with that certificate, every caller would
-  // become root, and the tests would notice.
+  // Give the server's certificate the name "root". If the JSON gateway wrongly authenticated with that certificate,
+  // every caller would become root, and the tests would notice.
   const server = ca.issue('root', 'server');
   const secret = 'the secret that signs the tokens';
   const [plain = '', secure = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);

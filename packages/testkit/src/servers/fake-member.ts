@@ -1,6 +1,6 @@
 /**
- * A fake Member that keeps keys and revisions in a Map. Tests can make it simulate a lost leader, writes with an unknown outcome, overload
- * or slow calls.
+ * A fake Member that keeps keys and revisions in a Map. Tests can make it simulate a lost leader, writes with an
+ * unknown outcome, overload or slow calls.
  */
 import {
   type AddByUrls,
@@ -52,8 +52,8 @@ export class FakeMember implements Member {
   }
 
   /**
-   * The callback-based API that protocol servers use. It obeys `failureMode` too, but has a store of its own: writes through `door` do not
-   * appear in `entries`.
+   * The callback-based API that protocol servers use. It obeys `failureMode` too, but has a store of its own: writes
+   * through `door` do not appear in `entries`.
    */
   readonly door: MemberDoor = this.#withFailures(directDoor(openStandalone().door));
   readonly kv: Kv = {
@@ -158,10 +158,11 @@ export class FakeMember implements Member {
   #withFailures(door: MemberDoor): MemberDoor {
     const after = (kind: 'read' | 'write', failed: (failure: Failure) => void, then: () => void): void => {
       if (this.failureMode === 'none') then();
-      else
+      else {
         this.#injectFailure(kind).then(then, ({ code, outcome, message }: Failure) =>
           failed({ ok: false, code, outcome, message }),
         );
+      }
     };
     const calls: Pick<MemberDoor, 'execute' | 'read'> = {
       execute: (command, done) => after('write', done, () => door.execute(command, done)),

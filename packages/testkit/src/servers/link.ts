@@ -4,7 +4,10 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 /** Interval at which received data is passed on. */
 const STEP_MS = 10;
 
-/** A server's `host:port` or URL, or a function that chooses one for each new connection. Returning undefined drops that connection. */
+/**
+ * A server's `host:port` or URL, or a function that chooses one for each new connection. Returning undefined drops that
+ * connection.
+ */
 type Target = string | (() => string | undefined);
 
 export class Link {

@@ -1,4 +1,7 @@
-/** The modes in which the command line's suites run: plain, and with TLS and users, where root has a password or a certificate. */
+/**
+ * The modes in which the command line's suites run: plain, and with TLS and users, where root has a password or a
+ * certificate.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -108,8 +111,9 @@ export class Mode {
   clientOptions(addresses: readonly string[]): ClientOptions {
     if (this.login === 'none') return { endpoints: addresses };
     const endpoints = addresses.map((address) => address.replace(/^(?:https:\/\/)?/, 'https://'));
-    if (this.login === 'password')
+    if (this.login === 'password') {
       return { endpoints, tls: { ca: ca.cert }, auth: { user: 'root', password: PASSWORD } };
+    }
     return { endpoints, tls: { ca: ca.cert, cert: readFileSync(root.certFile), key: readFileSync(root.keyFile) } };
   }
 

@@ -21,7 +21,9 @@ export interface PageResponse {
 }
 
 export interface PageStream {
-  /** Resolves with the next message. The last message of a failed stream is `{ error }`, and undefined follows the last. */
+  /**
+   * Resolves with the next message. The last message of a failed stream is `{ error }`, and undefined follows the last.
+   */
   next(): Promise<AnyJson>;
   close(): void;
 }

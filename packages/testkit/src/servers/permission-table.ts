@@ -1,6 +1,6 @@
 /**
- * Lists every method of etcd's API and who may call it. guards/permissions.slow.test.ts checks the table over each protocol, and
- * foreign/users.slow.test.ts checks it against a real etcd.
+ * Lists every method of etcd's API and who may call it. guards/permissions.slow.test.ts checks the table over each
+ * protocol, and foreign/users.slow.test.ts checks it against a real etcd.
  */
 import { type AnyMethod, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 
@@ -27,7 +27,10 @@ export interface PermissionRow {
   /** Callers who have permission to make this call. */
   readonly allowedCallers: readonly CallerName[];
   readonly name?: string;
-  /** Set if the row cannot be tested against a real etcd, because etcd lacks the method or does not check its permissions. */
+  /**
+   * Set if the row cannot be tested against a real etcd, because etcd lacks the method or does not check its
+   * permissions.
+   */
   readonly isOurs?: true;
   /** HTTP requests under `/key` and `/cluster` that need the same permission as this method. */
   readonly http?: readonly RouteCall[];
@@ -47,7 +50,8 @@ const FORBIDDEN_KEY = bytes('other');
 /** The lease that the key `mine` is attached to. */
 export const LEASE = 77n;
 /**
- * The lease for all lock and election requests. Requests with the same lease count as the same owner, so no caller has to wait for another.
+ * The lease for all lock and election requests. Requests with the same lease count as the same owner, so no caller has
+ * to wait for another.
  */
 export const LOCK_LEASE = 78n;
 
@@ -76,7 +80,8 @@ const putOther = { requestPut: { key: FORBIDDEN_KEY, value: bytes('1') } };
 
 /** The requests to test. No request changes state that later requests depend on. */
 export const ROWS: readonly PermissionRow[] = [
-  // The lease requests must come first. They need the key `mine` to be attached to its lease, and later requests detach the key.
+  // The lease requests must come first. They need the key `mine` to be attached to its lease, and later requests detach
+  // the key.
   row(KV.Put, { key: GRANTED_KEY, value: bytes('1'), lease: LEASE }, WRITER, { name: 'Put, with a lease' }),
   row(LEASES.LeaseGrant, { TTL: 100 }, USERS),
   row(LEASES.LeaseTimeToLive, { ID: LEASE }, USERS),
@@ -164,8 +169,8 @@ export const ROWS: readonly PermissionRow[] = [
   row(MAINTENANCE.MoveLeader, { targetID: 4711n }, ADMIN, { http: [['POST', '/cluster/transfer-leadership', []]] }),
   row(MAINTENANCE.Downgrade, { action: 'VALIDATE', version: '3.6.0' }, ADMIN),
   row(AUTH.AuthStatus, {}, ['nobody', 'old JWT of root', ...USERS]),
-  // The test sends GET, which the server refuses only after the permission check. A POST would rotate the token key and invalidate the
-  // tokens of all callers.
+  // The test sends GET, which the server refuses only after the permission check. A POST would rotate the token key and
+  // invalidate the tokens of all callers.
   row(AUTH.AuthEnable, {}, ADMIN, { http: [['GET', '/cluster/rotate-token-key']] }),
   row(AUTH.UserAdd, { name: 'root', password: 'long enough' }, ADMIN),
   row(AUTH.UserList, {}, ADMIN),
@@ -180,11 +185,15 @@ export const ROWS: readonly PermissionRow[] = [
   row(AUTH.RoleDelete, { role: 'missing' }, ADMIN),
   row(AUTH.RoleGrantPermission, { name: 'missing', perm: { key: GRANTED_KEY } }, ADMIN),
   row(AUTH.RoleRevokePermission, { role: 'missing', key: GRANTED_KEY }, ADMIN),
-  // This request must come last, because it disables authentication. For the same reason, root must be the last caller to send it.
+  // This request must come last, because it disables authentication. For the same reason, root must be the last caller
+  // to send it.
   row(AUTH.AuthDisable, {}, ADMIN),
 ];
 
-/** Returns how a caller without permission is refused: the error message in etcd's API, and the status code in the HTTP API at /key. */
+/**
+ * Returns how a caller without permission is refused: the error message in etcd's API, and the status code in the HTTP
+ * API at /key.
+ */
 export function refusalOf(caller: CallerName): readonly [text: string, status: number] {
   if (caller === 'nobody') return ['user name is empty', 401];
   if (caller === 'old JWT of root') return ['revision of auth store is old', 401];

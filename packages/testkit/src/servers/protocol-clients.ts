@@ -1,5 +1,6 @@
 /**
- * Sends a request from servers/permission-table.ts over gRPC, the JSON gateway or the HTTP API at /key. For a stream, returns only the first message.
+ * Sends a request from servers/permission-table.ts over gRPC, the JSON gateway or the HTTP API at /key. For a stream,
+ * returns only the first message.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -21,7 +22,9 @@ export interface TestLogin {
   readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
 }
 
-/** Calls each of a server's APIs as one caller. Calls to etcd's API return `ok`, or the gRPC status name and message. */
+/**
+ * Calls each of a server's APIs as one caller. Calls to etcd's API return `ok`, or the gRPC status name and message.
+ */
 export class ProtocolClients {
   readonly #login: TestLogin;
   readonly #client: Client;
@@ -38,7 +41,8 @@ export class ProtocolClients {
 
   grpc({ method, request }: PermissionRow): Promise<string> {
     const { token } = this.#login;
-    // Use a bidirectional stream for every kind of call. In gRPC's wire format, unary and streaming calls look the same.
+    // Use a bidirectional stream for every kind of call. In gRPC's wire format, unary and streaming calls look the
+    // same.
     const stream = this.#client.makeBidiStreamRequest(
       method.path,
       (message: object) => Buffer.from(method.request.encode(message)),

@@ -1,6 +1,7 @@
 /**
- * Runs a real S3 server, SeaweedFS, which checks signatures. It listens on loopback only and sends no telemetry. A start takes half a second
- * of CPU time but 18 s of waiting, so the tests of a file should share one server, each with its own prefix.
+ * Runs a real S3 server, SeaweedFS, which checks signatures. It listens on loopback only and sends no telemetry. A
+ * start takes half a second of CPU time but 18 s of waiting, so the tests of a file should share one server, each with
+ * its own prefix.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -102,8 +103,9 @@ export async function startS3Server(): Promise<S3Server> {
     await server.kill();
     removeTemporaryFolder(folder);
     // SeaweedFS always puts these sockets in /tmp, so remove them separately.
-    for (const [at, name] of SERVICES.entries())
+    for (const [at, name] of SERVICES.entries()) {
       rmSync(`/tmp/seaweedfs-${name}-grpc-${ports[2 * at + 1]}.sock`, { force: true });
+    }
   };
   server.start();
   try {

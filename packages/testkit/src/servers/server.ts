@@ -39,7 +39,9 @@ export interface RunningEtcd {
   readonly client: Client;
   /** Errors that handlers have thrown. */
   readonly faults: unknown[];
-  /** Entries of the audit log. The HTTP API always writes to this log; the etcd API does so only if `isAudited` is set. */
+  /**
+   * Entries of the audit log. The HTTP API always writes to this log; the etcd API does so only if `isAudited` is set.
+   */
   readonly entries: readonly AuditEntry[];
 }
 
@@ -47,7 +49,8 @@ export interface TestEtcdOptions extends Partial<EtcdSettings> {
   /** The audit log of both APIs, in place of `entries`. */
   readonly auditLog?: Audit;
   /**
-   * Wraps the member's low-level interface. Tests use this to simulate behaviour that a standalone member (one without Raft) never shows.
+   * Wraps the member's low-level interface. Tests use this to simulate behaviour that a standalone member (one without
+   * Raft) never shows.
    */
   readonly door?: (door: MemberDoor) => MemberDoor;
   /** Serves the routes under /cluster from another member. */
@@ -137,8 +140,8 @@ export function doorWith<Door extends MemberDoor>(door: Door, changes: Partial<M
 }
 
 /**
- * Makes the member build a write's whole response at once instead of incrementally, as a follower does while it asks the leader about lost
- * responses.
+ * Makes the member build a write's whole response at once instead of incrementally, as a follower does while it asks
+ * the leader about lost responses.
  */
 export const UNSLICED_WRITE_RESPONSES: TestEtcdOptions = {
   door: (door) => doorWith(door, { execute: (command, done) => door.execute(command, done) }),
@@ -146,7 +149,8 @@ export const UNSLICED_WRITE_RESPONSES: TestEtcdOptions = {
 
 const LIMITS = { keyBytesMax: 100, valueBytesMax: 200, keysMax: 1000 };
 
-// ---- gRPC ------------------------------------------------------------------------------------------------------------
+// ---- gRPC
+// ------------------------------------------------------------------------------------------------------------
 
 const encoding =
   <T>(codec: Codec<T>) =>
@@ -178,7 +182,8 @@ export function call<Request, Response>(
       decoding(method.response),
       request,
       metadataOf(fields),
-      // The deadline only guards against a hang. Many large calls at once take seconds of CPU time, which a busy machine stretches.
+      // The deadline only guards against a hang. Many large calls at once take seconds of CPU time, which a busy
+      // machine stretches.
       { deadline: Date.now() + 4 * CONDITION_TIMEOUT_MS },
       (error, response) => (response === undefined ? reject(error ?? new Error('no response')) : resolve(response)),
     );
@@ -282,7 +287,8 @@ export class WatchCall extends DuplexCall<WatchRequest, WatchResponse> {
 
 const isProgress = ({ watchId, canceled }: WatchResponse): boolean => watchId === -1 && !canceled;
 
-// ---- JSON ------------------------------------------------------------------------------------------------------------
+// ---- JSON
+// ------------------------------------------------------------------------------------------------------------
 
 // oxlint-disable-next-line typescript/no-explicit-any -- what the server sends is what is tested
 export type AnyJson = any;

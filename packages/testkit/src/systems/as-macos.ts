@@ -1,8 +1,10 @@
 /**
- * Makes a Node.js on Linux take Quorate's branches for macOS: `NODE_OPTIONS=--import=URL`, with the URL of this file's compiled form.
+ * Makes a Node.js on Linux take Quorate's branches for macOS: `NODE_OPTIONS=--import=URL`, with the URL of this file's
+ * compiled form.
  *
- * The process reports macOS's name, sees neither /proc nor /dev/shm, and can listen at only one IPv4 loopback address. O_EXLOCK and
- * `ps -E` are translated for Linux. The kernel and the file system are still Linux's, so this shows nothing about those of macOS.
+ * The process reports macOS's name, sees neither /proc nor /dev/shm, and can listen at only one IPv4 loopback address.
+ * O_EXLOCK and `ps -E` are translated for Linux. The kernel and the file system are still Linux's, so this shows
+ * nothing about those of macOS.
  */
 import childProcess from 'node:child_process';
 import fs from 'node:fs';
@@ -39,8 +41,9 @@ wrap(fs, 'openSync', (original, [file, flags, mode]) => {
   const fd = original(file, flags, mode) as number;
   if (typeof flags !== 'number' || (flags & O_EXLOCK) === 0) return fd;
   // The lock belongs to the open file, so it outlasts the program that takes it.
-  if (childProcess.spawnSync('/usr/bin/flock', ['--nonblock', '0'], { stdio: [fd, 'ignore', 'ignore'] }).status === 0)
+  if (childProcess.spawnSync('/usr/bin/flock', ['--nonblock', '0'], { stdio: [fd, 'ignore', 'ignore'] }).status === 0) {
     return fd;
+  }
   fs.closeSync(fd);
   throw systemError('EAGAIN');
 });

@@ -1,4 +1,7 @@
-/** Works around faults of Wine that Windows does not have. `make test-windows` loads this file into every Node.js process. */
+/**
+ * Works around faults of Wine that Windows does not have. `make test-windows` loads this file into every Node.js
+ * process.
+ */
 import module from 'node:module';
 
 interface Resolved {
@@ -18,5 +21,6 @@ type Resolve = (specifier: string, context: object) => Resolved;
 const { TCP } = (process as unknown as { binding(name: string): { TCP: { prototype: object } } }).binding('tcp_wrap');
 Object.assign(TCP.prototype, { setKeepAlive: (): number => 0 });
 
-// Release 0.7.0 makes a process report at its start, which can stall under Wine. On Windows, it finds nothing in the report.
+// Release 0.7.0 makes a process report at its start, which can stall under Wine. On Windows, it finds nothing in the
+// report.
 Object.assign(process.report, { getReport: (): object => ({}) });
