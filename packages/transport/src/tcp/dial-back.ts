@@ -1,10 +1,12 @@
 /**
- * Dial-back: a fallback for stale DNS. A link also dials the IP address from which its peer has connected. A restarted pod has a new
- * address, and dials the other members long before their DNS caches learn it.
+ * Dial-back: a fallback for stale DNS. A link also dials the IP address from which its peer has connected. A restarted
+ * pod has a new address, and dials the other members long before their DNS caches learn it.
  *
- * The IP address replaces only the DNS lookup. The port, the name that the certificate must have, and the handshake stay the same.
+ * The IP address replaces only the DNS lookup. The port, the name that the certificate must have, and the handshake
+ * stay the same.
  *
- * Behind a NAT or a proxy, the IP address is not the peer's. So the host name is dialled first, and never waits for a dial-back.
+ * Behind a NAT or a proxy, the IP address is not the peer's. So the host name is dialled first, and never waits for a
+ * dial-back.
  */
 import type { Socket } from 'node:net';
 import { clearTimer, realSetTimeout } from '@quorate/io/node';

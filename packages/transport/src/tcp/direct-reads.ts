@@ -1,19 +1,21 @@
 /**
- * Makes a socket cheaper to read from. When each chunk holds one small message, Node's own work per chunk costs as much as handling the
- * message. This module avoids two parts of that work.
+ * Makes a socket cheaper to read from. When each chunk holds one small message, Node's own work per chunk costs as much
+ * as handling the message. This module avoids two parts of that work.
  *
- * First, for each chunk a Node.js stream updates its buffer state and schedules a process.nextTick() to ask for more data. A flowing socket
- * needs neither step, because it keeps reading until push() returns false. So this module emits the chunk at once.
+ * First, for each chunk a Node.js stream updates its buffer state and schedules a process.nextTick() to ask for more
+ * data. A flowing socket needs neither step, because it keeps reading until push() returns false. So this module emits
+ * the chunk at once.
  *
- * Second, for each chunk Node.js allocates 64 KiB, shrinks that memory, and later frees it in the garbage collector. The `onread` option
- * reads into a given buffer instead. net.Server does not offer that option for accepted sockets, so this module sets the option's internal
- * fields. If a release of Node.js lacks these fields, the socket keeps allocating its chunks.
+ * Second, for each chunk Node.js allocates 64 KiB, shrinks that memory, and later frees it in the garbage collector.
+ * The `onread` option reads into a given buffer instead. net.Server does not offer that option for accepted sockets, so
+ * this module sets the option's internal fields. If a release of Node.js lacks these fields, the socket keeps
+ * allocating its chunks.
  */
 import type { Readable } from 'node:stream';
 
 /**
- * The part of a socket that readDirectly() changes. Node's Socket type cannot be used here, because some packages that import this
- * declaration lack Node's type definitions.
+ * The part of a socket that readDirectly() changes. Node's Socket type cannot be used here, because some packages that
+ * import this declaration lack Node's type definitions.
  */
 export interface Pushable {
   push(chunk: unknown): boolean;
@@ -26,21 +28,21 @@ interface Internals extends Pushable {
 }
 
 /**
- * Maximum bytes per socket read. Client connections use `small`, so that one busy client cannot hold up the others. Connections between
- * members use `large`, so that one read can hold a whole frame.
+ * Maximum bytes per socket read. Client connections use `small`, so that one busy client cannot hold up the others.
+ * Connections between members use `large`, so that one read can hold a whole frame.
  */
 const CHUNK_BYTES_MAX = { small: 64 * 1024, large: 512 * 1024 };
 /** All sockets share this buffer, because each read is handled before the next one begins. */
 const sharedBuffer = Buffer.allocUnsafeSlow(CHUNK_BYTES_MAX.large);
 /**
- * Node's internal symbols for two socket fields: the buffer and the callback of the `onread` option. The symbols are the same for all
- * sockets.
+ * Node's internal symbols for two socket fields: the buffer and the callback of the `onread` option. The symbols are
+ * the same for all sockets.
  */
 let fields: readonly (symbol | undefined)[] | undefined;
 
 /**
- * Makes the socket read into a shared buffer. Each chunk is then valid only during its `data` event, so listeners must copy the bytes that
- * they keep.
+ * Makes the socket read into a shared buffer. Each chunk is then valid only during its `data` event, so listeners must
+ * copy the bytes that they keep.
  *
  * The socket must not have an encoding. Pausing and backpressure work as usual.
  */
@@ -59,8 +61,8 @@ export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'smal
   );
   const [buffer, callback] = fields;
   if (buffer === undefined || callback === undefined || handle?.useUserBuffer === undefined) return;
-  // Do not use the shared read buffer for TLS sockets. A TLS socket can deliver incoming data during a write call, and so overwrite a chunk
-  // that another socket's listener is still reading.
+  // Do not use the shared read buffer for TLS sockets. A TLS socket can deliver incoming data during a write call, and
+  // so overwrite a chunk that another socket's listener is still reading.
   if (internals.encrypted === true) return;
   const target = sharedBuffer.subarray(0, CHUNK_BYTES_MAX[chunks]);
   internals[buffer] = target;

@@ -1,6 +1,6 @@
 /**
- * A bounded queue of outgoing frames for one peer and channel. When full, it drops the oldest frames: Raft's newest messages matter most,
- * and lost messages are resent. The simulated network uses this queue too.
+ * A bounded queue of outgoing frames for one peer and channel. When full, it drops the oldest frames: Raft's newest
+ * messages matter most, and lost messages are resent. The simulated network uses this queue too.
  */
 
 /** Size limits of one queue. The newest frame is never dropped, even if that frame alone exceeds `bytes`. */
@@ -14,7 +14,9 @@ export interface QueuedFrame {
   readonly bytes: number;
 }
 
-/** The queue's array is compacted once this many frames have been dequeued and at least half of its slots are unused. */
+/**
+ * The queue's array is compacted once this many frames have been dequeued and at least half of its slots are unused.
+ */
 const COMPACT_FRAMES = 1024;
 
 export class FrameQueue {

@@ -1,9 +1,10 @@
 /**
- * Defines the frame format on a connection: the payload's length (u32), the payload's CRC-32 (u32), and the payload. Integers are
- * little-endian. An empty frame is a keepalive.
+ * Defines the frame format on a connection: the payload's length (u32), the payload's CRC-32 (u32), and the payload.
+ * Integers are little-endian. An empty frame is a keepalive.
  *
- * The CRC is needed because TCP's own checksum misses about one damaged segment in 65,000. TCP also cannot detect damage that happens
- * inside a host. A wrong CRC closes the connection, because the rest of the stream cannot be trusted.
+ * The CRC is needed because TCP's own checksum misses about one damaged segment in 65,000. TCP also cannot detect
+ * damage that happens inside a host. A wrong CRC closes the connection, because the rest of the stream cannot be
+ * trusted.
  */
 
 import { readU32, writeU32 } from '@quorate/common/integers';
@@ -33,14 +34,18 @@ export class FrameError extends Error {
 /** A keepalive is an empty frame. Its header is all zeros, because the CRC-32 of an empty payload is 0. */
 export const KEEPALIVE_FRAME: Uint8Array = new Uint8Array(FRAME_HEADER_BYTES);
 
-/** Encodes frames for the socket. Small chunks are copied into one shared buffer, and large chunks are passed on without copying. */
+/**
+ * Encodes frames for the socket. Small chunks are copied into one shared buffer, and large chunks are passed on without
+ * copying.
+ */
 export function frameBatch(platform: Platform, frames: readonly QueuedFrame[]): readonly Uint8Array[] {
   let copiedBytes = 0;
   for (const { chunks } of frames) {
     copiedBytes += FRAME_HEADER_BYTES;
     for (const chunk of chunks) if (chunk.length < COPY_BYTES_MAX) copiedBytes += chunk.length;
   }
-  // It is fine to allocate from Node's shared Buffer pool here, because the buffer lives only until the socket has written it.
+  // It is fine to allocate from Node's shared Buffer pool here, because the buffer lives only until the socket has
+  // written it.
   const copied = Buffer.allocUnsafe(copiedBytes);
   const buffers: Uint8Array[] = [];
   let start = 0;
@@ -66,7 +71,10 @@ export function frameBatch(platform: Platform, frames: readonly QueuedFrame[]): 
   return buffers;
 }
 
-/** Finds the frames in a stream of chunks. A frame within one chunk is delivered as a view of it; only split frames are copied. */
+/**
+ * Finds the frames in a stream of chunks. A frame within one chunk is delivered as a view of it; only split frames are
+ * copied.
+ */
 export class FrameParser {
   readonly #platform: Platform;
   readonly #frameBytesMax: number;
@@ -83,8 +91,8 @@ export class FrameParser {
   }
 
   /**
-   * Calls `deliver` for each complete frame. Stops if `deliver` returns false, which means that the connection was closed. Frames are valid
-   * only during the call. After a FrameError the parser must not be used again.
+   * Calls `deliver` for each complete frame. Stops if `deliver` returns false, which means that the connection was
+   * closed. Frames are valid only during the call. After a FrameError the parser must not be used again.
    */
   push(chunk: Uint8Array, deliver: (frame: Uint8Array) => boolean): void {
     let offset = this.#resumeFrame(chunk, deliver);
@@ -98,7 +106,10 @@ export class FrameParser {
     if (offset >= 0 && offset < chunk.length) this.#bufferPartialFrame(chunk.subarray(offset));
   }
 
-  /** Resumes parsing a frame that began in an earlier chunk. Returns the next frame's offset, or -1 if this chunk is exhausted. */
+  /**
+   * Resumes parsing a frame that began in an earlier chunk. Returns the next frame's offset, or -1 if this chunk is
+   * exhausted.
+   */
   #resumeFrame(chunk: Uint8Array, deliver: (frame: Uint8Array) => boolean): number {
     let offset = 0;
     if (this.#headerBytes === 0) return offset;
@@ -131,13 +142,14 @@ export class FrameParser {
   }
 
   /**
-   * Returns a buffer for a frame's payload. The buffer may be reused for later frames, which is safe because receivers may read a frame
-   * only during the delivery callback.
+   * Returns a buffer for a frame's payload. The buffer may be reused for later frames, which is safe because receivers
+   * may read a frame only during the delivery callback.
    */
   #payloadBuffer(bytes: number): Uint8Array {
     if (bytes > REUSED_BYTES_MAX) return Buffer.allocUnsafe(bytes);
-    if (this.#reusedBuffer.length < bytes)
+    if (this.#reusedBuffer.length < bytes) {
       this.#reusedBuffer = Buffer.allocUnsafeSlow(Math.min(REUSED_BYTES_MAX, 2 * bytes));
+    }
     return this.#reusedBuffer.subarray(0, bytes);
   }
 

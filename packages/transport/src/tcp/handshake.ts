@@ -1,17 +1,18 @@
 /**
- * The handshake on a new connection. The dialling member sends a hello, and the accepting member sends a response. Both messages have this
- * form:
+ * The handshake on a new connection. The dialling member sends a hello, and the accepting member sends a response. Both
+ * messages have this form:
  *
  * 4 bytes magic, u32 length, u32 CRC-32 of the body, body of at most HANDSHAKE_BYTES_MAX bytes
  *
- * The body starts with the highest protocol version that the sender supports. Since version 2, the lowest supported version follows. The
- * layout of this prefix never changes, so any two members can find their highest common version. A version 1 member refuses newer hellos;
- * the dialling member then retries with a version 1 hello (tcp/link.ts).
+ * The body starts with the highest protocol version that the sender supports. Since version 2, the lowest supported
+ * version follows. The layout of this prefix never changes, so any two members can find their highest common version. A
+ * version 1 member refuses newer hellos; the dialling member then retries with a version 1 hello (tcp/link.ts).
  *
- * A process that has not joined a cluster yet sends a membership query instead, and gets the peer's view of the cluster (tcp/query.ts).
- * Members that have a join token prove it before the response or the view (tcp/proof.ts).
+ * A process that has not joined a cluster yet sends a membership query instead, and gets the peer's view of the cluster
+ * (tcp/query.ts). Members that have a join token prove it before the response or the view (tcp/proof.ts).
  *
- * Other clients, such as browsers, port scanners and members of other clusters, are refused after at most a few hundred bytes.
+ * Other clients, such as browsers, port scanners and members of other clusters, are refused after at most a few hundred
+ * bytes.
  */
 
 import type { ByteReader } from '@quorate/common/byte-reader';
@@ -36,10 +37,14 @@ export interface Hello {
   readonly from: number;
   readonly to: number;
   readonly channel: PeerChannel;
-  /** host:port at which the dialling member accepts connections; '' if the address does not fit into a handshake message. */
+  /**
+   * host:port at which the dialling member accepts connections; '' if the address does not fit into a handshake
+   * message.
+   */
   readonly address: string;
   /**
-   * The ids of the members' data directories, as far as the dialling member knows them (wire/directory-ids.ts). Absent if it knows none.
+   * The ids of the members' data directories, as far as the dialling member knows them (wire/directory-ids.ts). Absent
+   * if it knows none.
    */
   readonly marks?: readonly DirectoryId[];
 }
@@ -48,8 +53,9 @@ export interface Hello {
 export const HELLO_DIRECTORY_IDS_MAX = 9;
 
 /**
- * Why a connection was refused. `other-member` means that the address belongs to a different member than the one dialled. From
- * the dialled member, it means that the sender's id is connected from another address. NetworkInput.refused() describes the other reasons.
+ * Why a connection was refused. `other-member` means that the address belongs to a different member than the one
+ * dialled. From the dialled member, it means that the sender's id is connected from another address.
+ * NetworkInput.refused() describes the other reasons.
  */
 export type RefusalReason = 'version' | 'other-cluster' | 'other-member' | 'removed';
 
@@ -83,7 +89,9 @@ export interface ReplacementRequest extends ReplaceRequest {
   readonly clusterId: number;
 }
 
-/** A number asks for the peer's view of the cluster. That number is the sender's prospective member id, or 0 if unknown. */
+/**
+ * A number asks for the peer's view of the cluster. That number is the sender's prospective member id, or 0 if unknown.
+ */
 export type Query = number | ReplacementRequest;
 
 export type HandshakeMessageType = 'hello' | 'answer' | 'query' | 'view' | 'challenge' | 'proof' | 'confirmation';
@@ -129,16 +137,17 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
   writer.varint(hello.to);
   writer.u8(CHANNELS.indexOf(hello.channel));
   writer.shortString(hello.address, ADDRESS_CHARS_MAX);
-  if (hello.speaks.highest >= SINCE.directoryMarks)
+  if (hello.speaks.highest >= SINCE.directoryMarks) {
     writeDirectoryIds(writer, hello.marks?.slice(0, HELLO_DIRECTORY_IDS_MAX) ?? [], hello.speaks.highest);
+  }
   return envelope(platform, 'hello', writer.take());
 }
 
 /**
  * Decodes the dialling member's handshake message. Throws a WireError if the message is malformed.
  *
- * `own` is this member's range of protocol versions. If the peer supports none of those versions, the result contains only the peer's
- * range.
+ * `own` is this member's range of protocol versions. If the peer supports none of those versions, the result contains
+ * only the peer's range.
  */
 export function decodeHello(
   platform: Platform,
@@ -234,8 +243,8 @@ function readVersions(reader: ByteReader): VersionRange {
 }
 
 /**
- * Rejects trailing bytes in a handshake message from a sender that supports only protocol version 1. Newer senders may append fields that
- * this member does not know, so their trailing bytes are ignored.
+ * Rejects trailing bytes in a handshake message from a sender that supports only protocol version 1. Newer senders may
+ * append fields that this member does not know, so their trailing bytes are ignored.
  */
 function checkTrailingBytes(reader: ByteReader, { highest }: VersionRange): void {
   if (highest <= FIRST_VERSION.highest) reader.finish();
@@ -255,7 +264,10 @@ export function encodeQuery(platform: Platform, query: Query): Uint8Array {
   return envelope(platform, 'query', writer.take());
 }
 
-/** Returns the member id in a query, or undefined if the query's version is unsupported. Throws a WireError if malformed. */
+/**
+ * Returns the member id in a query, or undefined if the query's version is unsupported. Throws a WireError if
+ * malformed.
+ */
 export function decodeQuery(body: Uint8Array): number | undefined {
   const reader = frameReader(body);
   if (reader.varint() !== QUERY_VERSION) return undefined;
@@ -284,8 +296,8 @@ export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns the JSON from the response to a membership query, or undefined if the response has an unsupported version. Throws a WireError if
- * the response is malformed.
+ * Returns the JSON from the response to a membership query, or undefined if the response has an unsupported version.
+ * Throws a WireError if the response is malformed.
  */
 export function decodeView(body: Uint8Array): Uint8Array | undefined {
   const reader = frameReader(body);
@@ -305,7 +317,10 @@ export class HandshakeReader {
     this.#candidateTypes = types;
   }
 
-  /** Returns the message and the bytes after it, or undefined if more bytes are needed. Throws a WireError at the first wrong byte. */
+  /**
+   * Returns the message and the bytes after it, or undefined if more bytes are needed. Throws a WireError at the first
+   * wrong byte.
+   */
   push(chunk: Uint8Array): HandshakeMessage | undefined {
     const before = this.#bufferedBytes;
     const bytesMax = Math.max(...this.#candidateTypes.map((type) => FORMATS[type].bytesMax));

@@ -1,9 +1,9 @@
 /**
- * One accepted connection: checks the peer's handshake message (the hello), responds, and then receives frames. This side sends only its
- * part of the handshake and acknowledgements (tcp/link.ts).
+ * One accepted connection: checks the peer's handshake message (the hello), responds, and then receives frames. This
+ * side sends only its part of the handshake and acknowledgements (tcp/link.ts).
  *
- * The hello must arrive within handshakeTimeoutMs, and at most a few hundred bytes are buffered for it. Malformed input closes the
- * connection and has no other effect.
+ * The hello must arrive within handshakeTimeoutMs, and at most a few hundred bytes are buffered for it. Malformed input
+ * closes the connection and has no other effect.
  */
 
 import type { Socket } from 'node:net';
@@ -41,7 +41,9 @@ export interface TcpInboundOptions {
   readonly limits: TcpLimits;
   readonly versions: VersionRange;
   readonly token: JoinToken | undefined;
-  /** Decides whether to accept a peer, given its handshake message. Called only if the protocol versions are compatible. */
+  /**
+   * Decides whether to accept a peer, given its handshake message. Called only if the protocol versions are compatible.
+   */
   readonly checkHello: (hello: Hello) => HandshakeResponse['refusal'];
   /** Returns this member's view of the cluster, for a query from a process that is not a member yet. */
   readonly view: (senderId: number) => Uint8Array;
@@ -52,7 +54,10 @@ export interface TcpInboundOptions {
   readonly onAccepted: (inbound: TcpInbound, hello: Hello) => PeerCounters;
   /** Receives each frame. If this callback throws a WireError, the connection is closed. */
   readonly onFrame: (inbound: TcpInbound, hello: Hello, frame: Uint8Array) => void;
-  /** Called when the connection is closed. The last argument is true if the other side broke the protocol or was refused. */
+  /**
+   * Called when the connection is closed. The last argument is true if the other side broke the protocol or was
+   * refused.
+   */
   readonly onClosed: (inbound: TcpInbound, reason: string, bad: boolean) => void;
 }
 
@@ -104,7 +109,8 @@ export class TcpInbound {
   }
 
   /**
-   * Acknowledges received data, or closes a connection that is silent or no longer exempt from the join token. Called every keepaliveMs.
+   * Acknowledges received data, or closes a connection that is silent or no longer exempt from the join token. Called
+   * every keepaliveMs.
    */
   tick(): void {
     if (this.#hello === undefined) return;
@@ -183,8 +189,8 @@ export class TcpInbound {
       replace(replacement, respond);
       return;
     }
-    // If the query's version is unsupported, send a response without content. That response still tells the sender which query version
-    // this member uses.
+    // If the query's version is unsupported, send a response without content. That response still tells the sender
+    // which query version this member uses.
     const senderId = decodeQuery(body);
     respond(senderId === undefined ? new Uint8Array(0) : view(senderId));
   }

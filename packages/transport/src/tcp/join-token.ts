@@ -1,9 +1,10 @@
 /**
  * Decides who must prove the join token on the peer port, and computes the proofs. tcp/proof.ts exchanges them.
  *
- * Releases before protocol version 4 cannot prove the token, and a rolling upgrade must admit them. The version that a caller announces
- * cannot be trusted, nor is a low cluster version enough: a member that is catching up has one too. So old callers are admitted only while
- * a member that this one has dialled itself responds with an old version, and never once the cluster is at version 4.
+ * Releases before protocol version 4 cannot prove the token, and a rolling upgrade must admit them. The version that a
+ * caller announces cannot be trusted, nor is a low cluster version enough: a member that is catching up has one too. So
+ * old callers are admitted only while a member that this one has dialled itself responds with an old version, and never
+ * once the cluster is at version 4.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -36,7 +37,9 @@ export class JoinToken {
     this.#options = options;
   }
 
-  /** Whether this member challenges the caller on a connection. A verified certificate proves more than the token does. */
+  /**
+   * Whether this member challenges the caller on a connection. A verified certificate proves more than the token does.
+   */
   challenges(socket: Socket): boolean {
     return this.#options.versionMax >= SINCE.joinTokenProof && !('authorized' in socket && socket.authorized === true);
   }
@@ -63,8 +66,8 @@ export class JoinToken {
   }
 
   /**
-   * Computes the HMAC that proves knowledge of the token. `transcript` holds the first message and both sides' nonces, so a proof is valid
-   * for one connection and one direction.
+   * Computes the HMAC that proves knowledge of the token. `transcript` holds the first message and both sides' nonces,
+   * so a proof is valid for one connection and one direction.
    */
   proof(prover: Prover, transcript: readonly Uint8Array[]): Uint8Array {
     const hmac = createHmac('sha256', this.#options.token).update(`quorate peer ${prover}\n`);

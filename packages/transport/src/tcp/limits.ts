@@ -16,8 +16,8 @@ export interface TcpLimits {
    */
   readonly handoverBytes: number;
   /**
-   * Handshake timeout in milliseconds. The accepting side waits this long for the peer's first message. The dialling side has this long to
-   * connect and get a response.
+   * Handshake timeout in milliseconds. The accepting side waits this long for the peer's first message. The dialling
+   * side has this long to connect and get a response.
    */
   readonly handshakeTimeoutMs: number;
   /** Interval between keepalives on idle connections, and between the receiver's acknowledgements. */

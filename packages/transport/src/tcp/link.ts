@@ -2,25 +2,27 @@
  * One outgoing connection (a link): to one member, for one channel, used in one direction only. Its states are:
  *   idle --(something to send)--> dialling --(accepted)--> open --(lost)--> waiting --(pause over)--> dialling
  *
- * The channels `control` and `append` connect immediately and always reconnect. The channel `snapshot` dials when there is something to
- * send, and disconnects when idle.
+ * The channels `control` and `append` connect immediately and always reconnect. The channel `snapshot` dials when there
+ * is something to send, and disconnects when idle.
  *
- * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has room. A frame can be dropped only while it is
- * in the queue. A failed dial drops all queued frames, because a command must not arrive minutes after its client gave up. Raft resends the
- * messages that it still needs.
+ * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has room. A frame can be
+ * dropped only while it is in the queue. A failed dial drops all queued frames, because a command must not arrive
+ * minutes after its client gave up. Raft resends the messages that it still needs.
  *
- * Writing does not reveal a dead peer, because the kernel may keep accepting small writes for hours. Dead peers are detected as follows:
+ * Writing does not reveal a dead peer, because the kernel may keep accepting small writes for hours. Dead peers are
+ * detected as follows:
  * - The receiver acknowledges incoming data with one byte (an ack), at most once every keepaliveMs.
- * - The sender checks the link every keepaliveMs, in tick(). If the link is idle, the sender writes a keepalive to get an ack.
+ * - The sender checks the link every keepaliveMs, in tick(). If the link is idle, the sender writes a keepalive to get
+ *   an ack.
  * - After several checks without an ack, the sender reconnects.
  *
- * The sender counts these checks instead of measuring elapsed time. Otherwise a paused process would time out as soon as it resumed, before
- * reading the acks that arrived during the pause.
+ * The sender counts these checks instead of measuring elapsed time. Otherwise a paused process would time out as soon
+ * as it resumed, before reading the acks that arrived during the pause.
  *
- * A link dials at once when its peer connects to this member. After a refused handshake, the link waits for the maximum backoff before it
- * dials again, and tcp/network.ts reports the refusal. A response from the wrong member (`other-member`) is not reported as a refusal: the
- * intended peer just counts as unreachable. If the peer's host name does not reach the peer, the link also dials the peer's source IP
- * (tcp/dial-back.ts).
+ * A link dials at once when its peer connects to this member. After a refused handshake, the link waits for the maximum
+ * backoff before it dials again, and tcp/network.ts reports the refusal. A response from the wrong member
+ * (`other-member`) is not reported as a refusal: the intended peer just counts as unreachable. If the peer's host name
+ * does not reach the peer, the link also dials the peer's source IP (tcp/dial-back.ts).
  */
 
 import type { Socket } from 'node:net';
@@ -51,7 +53,10 @@ export interface TcpLinkOptions extends Pick<DialBackOptions, 'peerSourceIp'> {
   readonly channel: PeerChannel;
   /** Dials the peer's address. If given, `ip` replaces the DNS lookup. */
   readonly dial: (ip: string | undefined) => Socket;
-  /** Returns the IP address at which another link has reached the peer without DNS (dial-back.ts), while that link is open. */
+  /**
+   * Returns the IP address at which another link has reached the peer without DNS (dial-back.ts), while that link is
+   * open.
+   */
   readonly verifiedIp: () => string | undefined;
   readonly token: JoinToken | undefined;
   readonly platform: Platform;
@@ -70,13 +75,17 @@ export interface TcpLinkOptions extends Pick<DialBackOptions, 'peerSourceIp'> {
   readonly onLost: () => void;
   /** Called when the peer's address has refused a connection, or closed it without a byte. A timeout does not count. */
   readonly onNoListener: () => void;
-  /** Called when the peer refuses the connection. If the reason is incompatible protocol versions, `why` describes the mismatch. */
+  /**
+   * Called when the peer refuses the connection. If the reason is incompatible protocol versions, `why` describes the
+   * mismatch.
+   */
   readonly onRefused: (reason: RefusalReason | 'duplicate', why: string | undefined) => void;
   readonly trace: Tracer;
 }
 
 /**
- * Connection errors meaning that no process listens at the address. A dying process, or a proxy in front of it, accepts and then resets.
+ * Connection errors meaning that no process listens at the address. A dying process, or a proxy in front of it, accepts
+ * and then resets.
  */
 const NO_LISTENER_CODES: ReadonlySet<string | undefined> = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
 
@@ -92,7 +101,10 @@ export class TcpLink {
   #state: LinkState = 'idle';
   /** The IP address that replaced the peer's name in the latest dial, if any. */
   #ip: string | undefined;
-  /** True if the peer has dialled in from another IP address since its last ack. A machine that vanishes closes no connection. */
+  /**
+   * True if the peer has dialled in from another IP address since its last ack. A machine that vanishes closes no
+   * connection.
+   */
   #mayHaveMoved = false;
   #socket: Socket | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -155,18 +167,22 @@ export class TcpLink {
   }
 
   /**
-   * Connects now, unless the link is already connected or connecting. Any remaining backoff is skipped, which is useful when the peer is
-   * known to be back.
+   * Connects now, unless the link is already connected or connecting. Any remaining backoff is skipped, which is useful
+   * when the peer is known to be back.
    */
   dial(): void {
     if (this.#state !== 'idle' && this.#state !== 'waiting') return;
-    // After a failed dial by IP address, dial the host name alone. Otherwise a wrong IP address that connects faster would win every race.
+    // After a failed dial by IP address, dial the host name alone. Otherwise a wrong IP address that connects faster
+    // would win every race.
     const mayRace = this.#ip === undefined;
     this.#dial(this.#options.versions, mayRace ? this.#options.verifiedIp() : undefined);
     if (mayRace && this.#socket !== undefined) this.#dialBack.race(this.#socket);
   }
 
-  /** Called when the peer has connected to this member, and so is alive. The link stops waiting for its backoff or for a dead address. */
+  /**
+   * Called when the peer has connected to this member, and so is alive. The link stops waiting for its backoff or for a
+   * dead address.
+   */
   onPeerConnected(): void {
     const socket = this.#socket;
     this.#dialBack.wrongIp = undefined;
@@ -190,8 +206,8 @@ export class TcpLink {
   }
 
   /**
-   * Skips the backoff to learn whether the peer's process is gone. Does so once per keepalive interval, so that a bad link cannot cause a
-   * busy loop.
+   * Skips the backoff to learn whether the peer's process is gone. Does so once per keepalive interval, so that a bad
+   * link cannot cause a busy loop.
    */
   probe(): void {
     if (this.#state !== 'waiting' || this.#hasProbed) return;
@@ -244,23 +260,26 @@ export class TcpLink {
     socket.on('drain', () => this.flush());
   }
 
-  /** Writes queued frames to the socket until its buffer reaches the `handoverBytes` limit. Writing resumes on the `drain` event. */
+  /**
+   * Writes queued frames to the socket until its buffer reaches the `handoverBytes` limit. Writing resumes on the
+   * `drain` event.
+   */
   flush(): void {
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
     this.#sendDirectoryIds(socket);
     while (this.#queue.length > 0 && socket.writable) {
       const freeBytes = this.#options.limits.handoverBytes - socket.writableLength;
-      // A full buffer is not enough reason to stop: the socket must also be due to emit `drain`, or writing would never resume. A socket
-      // emits `drain` only after reaching its high-water mark, which may be higher than handoverBytes.
+      // A full buffer is not enough reason to stop: the socket must also be due to emit `drain`, or writing would never
+      // resume. A socket emits `drain` only after reaching its high-water mark, which may be higher than handoverBytes.
       if (freeBytes <= 0 && socket.writableNeedDrain) return;
       this.#writeBatch(socket, freeBytes);
     }
   }
 
   /**
-   * Sends the data directory ids that this member knows, if they have changed. The frame bypasses the queue, so that no later frame can
-   * arrive without it [M9].
+   * Sends the data directory ids that this member knows, if they have changed. The frame bypasses the queue, so that no
+   * later frame can arrive without it [M9].
    */
   #sendDirectoryIds(socket: Socket): void {
     const directoryIds = this.#options.directoryIds();
@@ -302,8 +321,8 @@ export class TcpLink {
   }
 
   /**
-   * Stops sending and drops the frames still in the queue. If `graceful` is set, first writes as many frames as the socket will take, and
-   * gives the socket up to closeGraceMs to send them.
+   * Stops sending and drops the frames still in the queue. If `graceful` is set, first writes as many frames as the
+   * socket will take, and gives the socket up to closeGraceMs to send them.
    */
   close(graceful: boolean): void {
     if (this.#state === 'closed') return;
@@ -331,9 +350,9 @@ export class TcpLink {
       if (complete === undefined) return;
       const response = decodeHandshakeResponse(complete.body);
       const offer = response.refusal === 'version' ? nextOffer(this.#offeredVersions, response.speaks) : undefined;
-      if (response.refusal === undefined && response.from === this.#options.peer.id)
+      if (response.refusal === undefined && response.from === this.#options.peer.id) {
         this.#onAccepted(response, complete.isTokenExempt);
-      else if (offer === undefined) this.#onRefused(socket, response);
+      } else if (offer === undefined) this.#onRefused(socket, response);
       else this.#dialAgain(socket, offer);
     } catch (error) {
       socket.destroy(error as Error);
@@ -357,8 +376,8 @@ export class TcpLink {
   }
 
   /**
-   * Reconnects at once, and offers only the given protocol versions. Later connections offer all versions again, because the peer may have
-   * been upgraded.
+   * Reconnects at once, and offers only the given protocol versions. Later connections offer all versions again,
+   * because the peer may have been upgraded.
    */
   #dialAgain(socket: Socket, offer: VersionRange): void {
     this.#socket = undefined;
@@ -372,8 +391,8 @@ export class TcpLink {
     const reason = isWrongPeer || refusal === undefined ? 'other-member' : refusal;
     this.#socket = undefined;
     socket.destroy();
-    // Retry with the maximum backoff, because a refusal usually persists. Keep retrying, because the peer may be upgraded, or another
-    // member may take over its address.
+    // Retry with the maximum backoff, because a refusal usually persists. Keep retrying, because the peer may be
+    // upgraded, or another member may take over its address.
     this.#failures = Number.POSITIVE_INFINITY;
     this.#fail(`refused: ${reason}`);
     const why = reason === 'version' ? describeMismatch(this.#options.versions, speaks) : undefined;
@@ -397,7 +416,8 @@ export class TcpLink {
       this.#fail(reason);
       return;
     }
-    // Queued entries and snapshot chunks are useless after a gap. On a slow link, megabytes of them would delay the retransmission.
+    // Queued entries and snapshot chunks are useless after a gap. On a slow link, megabytes of them would delay the
+    // retransmission.
     if (this.#options.channel !== 'control') this.#options.counters.droppedFrames += this.#queue.clear();
     // Reconnect soon: a lost connection usually means that the peer is restarting.
     this.#ip = undefined;

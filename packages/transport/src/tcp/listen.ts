@@ -1,6 +1,6 @@
 /**
- * Listens on the same port at every address of a host name. By default Node.js binds only the first address: a server at `localhost` would
- * listen on ::1 and refuse connections to 127.0.0.1, or the reverse.
+ * Listens on the same port at every address of a host name. By default Node.js binds only the first address: a server
+ * at `localhost` would listen on ::1 and refuse connections to 127.0.0.1, or the reverse.
  */
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -26,16 +26,16 @@ export interface BoundServers<AnyListener extends Listener> {
 }
 
 /**
- * Error codes meaning that an IP address, or its whole family (IPv4 or IPv6), is unavailable on this machine. A host name may resolve to
- * such addresses.
+ * Error codes meaning that an IP address, or its whole family (IPv4 or IPv6), is unavailable on this machine. A host
+ * name may resolve to such addresses.
  */
 const UNAVAILABLE_ADDRESS_CODES: ReadonlySet<string | undefined> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EINVAL']);
 /** Maximum number of attempts to find a port that is free on all of the host's addresses. */
 const PORTS_TRIED_MAX = 20;
 
 /**
- * Creates and starts one server per address, using `search` to resolve host names. If resolving or listening fails, closes all the servers
- * and rejects with that error.
+ * Creates and starts one server per address, using `search` to resolve host names. If resolving or listening fails,
+ * closes all the servers and rejects with that error.
  */
 export async function listenAtHost<AnyListener extends Listener>(
   create: () => AnyListener,
@@ -57,8 +57,8 @@ export async function listenAtHost<AnyListener extends Listener>(
 }
 
 /**
- * Replaces port 0 in an address with a free port. This is done in advance because peers must be told the port before this member starts
- * listening.
+ * Replaces port 0 in an address with a free port. This is done in advance because peers must be told the port before
+ * this member starts listening.
  */
 export async function withFreePort(address: string): Promise<string> {
   const host = /^(.+):0$/.exec(address)?.[1];
@@ -76,7 +76,10 @@ async function addressesOf(name: string): Promise<readonly string[]> {
   return [...new Set(found.map(({ address }) => address))];
 }
 
-/** Starts a server on each address. Appends each started server to `servers`, so that the caller can close them all after an error. */
+/**
+ * Starts a server on each address. Appends each started server to `servers`, so that the caller can close them all
+ * after an error.
+ */
 async function listenAtAll<AnyListener extends Listener>(
   create: () => AnyListener,
   addresses: readonly string[],

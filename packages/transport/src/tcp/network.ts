@@ -1,15 +1,15 @@
 /**
  * The real Network: TCP connections between members.
  *
- * Each member opens one connection per channel to each peer. It sends frames only on the connections that it opened, and receives frames on
- * those that it accepted. Members therefore need not agree on who dials. Each channel stays ordered, and each direction reconnects
- * independently.
+ * Each member opens one connection per channel to each peer. It sends frames only on the connections that it opened,
+ * and receives frames on those that it accepted. Members therefore need not agree on who dials. Each channel stays
+ * ordered, and each direction reconnects independently.
  *
- * See tcp/link.ts for outgoing connections, tcp/inbound.ts for accepted connections, tcp/handshake.ts for the handshake and tcp/framing.ts
- * for framing. docs/internals/wire-format.md describes the wire format.
+ * See tcp/link.ts for outgoing connections, tcp/inbound.ts for accepted connections, tcp/handshake.ts for the handshake
+ * and tcp/framing.ts for framing. docs/internals/wire-format.md describes the wire format.
  *
- * Frames sent in the same event loop iteration are written as one batch. send() only queues a frame and schedules flush() as a microtask.
- * Callers may also call flush() earlier.
+ * Frames sent in the same event loop iteration are written as one batch. send() only queues a frame and schedules
+ * flush() as a microtask. Callers may also call flush() earlier.
  */
 import type { Server, Socket } from 'node:net';
 import {
@@ -47,11 +47,16 @@ export interface TcpNetworkOptions {
   readonly listenPort: number;
   /** The address (host:port) that other members use to reach this one. Default: the listening address. */
   readonly advertisedAddress?: string | undefined;
-  /** Returns this member's current address, which overrides `advertisedAddress`. A result of undefined means no override. */
+  /**
+   * Returns this member's current address, which overrides `advertisedAddress`. A result of undefined means no
+   * override.
+   */
   readonly currentAddress?: (() => string | undefined) | undefined;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly HostPort[] | undefined;
-  /** Responds to membership queries from processes that are not members yet (tcp/query.ts); default: an empty response. */
+  /**
+   * Responds to membership queries from processes that are not members yet (tcp/query.ts); default: an empty response.
+   */
   readonly view?: ((senderId: number) => Uint8Array) | undefined;
   /** Handles a member's request for a new id; default: an empty response. */
   readonly replace?: TcpInboundOptions['replace'];
@@ -59,14 +64,25 @@ export interface TcpNetworkOptions {
   readonly transport?: Transport | undefined;
   readonly clusterId: number;
   readonly memberId: number;
-  /** Returns true for a member that was removed from the cluster. Connections from that member are refused with the reason `removed`. */
+  /**
+   * Returns true for a member that was removed from the cluster. Connections from that member are refused with the
+   * reason `removed`.
+   */
   readonly isRemoved: (id: number) => boolean;
-  /** Returns the cluster version, which decides whether old releases get in without the join token. Default: they do not. */
+  /**
+   * Returns the cluster version, which decides whether old releases get in without the join token. Default: they do
+   * not.
+   */
   readonly clusterVersion?: (() => number) | undefined;
-  /** Returns the checker that detects peers with the same cluster id but another history, such as another restore. Default: no check. */
+  /**
+   * Returns the checker that detects peers with the same cluster id but another history, such as another restore.
+   * Default: no check.
+   */
   readonly history?: (() => HistoryChecker) | undefined;
   readonly platform: Platform;
-  /** Source of random numbers for the jitter of the reconnect backoff. Only its random stream named `network` is used. */
+  /**
+   * Source of random numbers for the jitter of the reconnect backoff. Only its random stream named `network` is used.
+   */
   readonly random: Random;
   readonly trace?: Tracer | undefined;
   readonly limits?: Partial<TcpLimits> | undefined;
@@ -87,9 +103,15 @@ export interface TcpNetworkStats {
   readonly peers: readonly PeerStats[];
   /** Number of inbound connections that are currently open. */
   readonly inboundConnections: number;
-  /** Number of inbound connections closed because of a refused or missing handshake, or a corrupt, oversized or malformed frame. */
+  /**
+   * Number of inbound connections closed because of a refused or missing handshake, or a corrupt, oversized or
+   * malformed frame.
+   */
   readonly badConnections: number;
-  /** Number of frames dropped before queueing, for example because the recipient is unknown or the frame exceeds frameBytesMax. */
+  /**
+   * Number of frames dropped before queueing, for example because the recipient is unknown or the frame exceeds
+   * frameBytesMax.
+   */
   readonly undeliverableFrames: number;
 }
 
@@ -146,8 +168,8 @@ export class TcpNetwork implements Network {
   }
 
   /**
-   * Starts listening and dials the peers. Resolves with the advertised address, which defaults to the listening address. If listening
-   * fails, rejects with an Error that names the failing address.
+   * Starts listening and dials the peers. Resolves with the advertised address, which defaults to the listening
+   * address. If listening fails, rejects with an Error that names the failing address.
    */
   async start(input: NetworkInput): Promise<{ readonly address: string; readonly port: number }> {
     if (this.#state !== 'new') throw new Error('a network starts once');
@@ -159,7 +181,8 @@ export class TcpNetwork implements Network {
     const listening = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
     this.#servers = listening.flatMap(({ servers }) => servers);
     const failed = outcomes.find((outcome) => outcome.status === 'rejected');
-    // close() may have changed the state during the await. The cast is needed because TypeScript assumes that the state is unchanged.
+    // close() may have changed the state during the await. The cast is needed because TypeScript assumes that the state
+    // is unchanged.
     if (failed !== undefined || (this.#state as string) === 'closed') {
       for (const server of this.#servers) server.close();
       throw failed === undefined ? new Error('closed while starting') : (failed.reason as Error);
@@ -241,8 +264,8 @@ export class TcpNetwork implements Network {
   }
 
   /**
-   * Stops listening and receiving; safe to call twice. Each open link writes as many queued frames as its socket will take, and drops the
-   * rest. The sockets get up to closeGraceMs to send the written frames.
+   * Stops listening and receiving; safe to call twice. Each open link writes as many queued frames as its socket will
+   * take, and drops the rest. The sockets get up to closeGraceMs to send the written frames.
    */
   close(): Promise<void> {
     if (this.#state !== 'closed') {
@@ -285,7 +308,8 @@ export class TcpNetwork implements Network {
         if (channel === 'control' && !this.#hasInboundFrom(id)) this.#input?.gone?.(id);
       },
       onRefused: (reason, why) => {
-        // Do not report a refusal if a different member responded at this address. The intended peer is merely unreachable.
+        // Do not report a refusal if a different member responded at this address. The intended peer is merely
+        // unreachable.
         if (reason !== 'other-member') this.#input?.refused(id, reason, why);
       },
       trace: this.#trace,
@@ -294,14 +318,17 @@ export class TcpNetwork implements Network {
     return link;
   }
 
-  /** Dials a peer at once when its connections have closed, because a refusal then starts an election if the peer was the leader. */
+  /**
+   * Dials a peer at once when its connections have closed, because a refusal then starts an election if the peer was
+   * the leader.
+   */
   #probe(id: number): void {
     if (!this.#hasInboundFrom(id)) this.#peers.get(id)?.links.get('control')?.probe();
   }
 
   /**
-   * Whether a connection from the peer is open. A leader is reported gone only without one, so that no late frame makes it seem alive
-   * again.
+   * Whether a connection from the peer is open. A leader is reported gone only without one, so that no late frame makes
+   * it seem alive again.
    */
   #hasInboundFrom(id: number): boolean {
     return this.#newestInboundFrom(id) !== undefined;
@@ -344,14 +371,15 @@ export class TcpNetwork implements Network {
   /**
    * Refuses members of other clusters, removed members, and connections meant for another member.
    *
-   * A peer with an unknown member id is accepted, because this member's configuration may be out of date. For example, a recently added
-   * member may have become the leader. This member learns of the addition only from that leader's log entries. Raft decides whether to
-   * accept an unknown peer's messages.
+   * A peer with an unknown member id is accepted, because this member's configuration may be out of date. For example,
+   * a recently added member may have become the leader. This member learns of the addition only from that leader's log
+   * entries. Raft decides whether to accept an unknown peer's messages.
    */
   #checkHello(hello: Hello): RefusalReason | undefined {
     const theirs = hello.marks ?? NO_DIRECTORY_IDS;
     if (this.#isOtherCluster(hello, theirs)) return 'other-cluster';
-    // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's data directory.
+    // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's
+    // data directory.
     if (hello.to !== this.#options.memberId || hello.from === hello.to) return 'other-member';
     if (this.#options.isRemoved(hello.from)) return 'removed';
     if (this.#isForked(theirs)) return 'other-cluster';
@@ -376,20 +404,24 @@ export class TcpNetwork implements Network {
     const isSameId = clusterId === this.#options.clusterId;
     if (isSameId && !isOtherHistory(own, theirs)) return false;
     this.#trace.event('network.other-cluster', { clusterId, address });
-    if (isSameId && hasDirectoryMismatch(this.#options.memberId, own, theirs))
+    if (isSameId && hasDirectoryMismatch(this.#options.memberId, own, theirs)) {
       this.#input?.refused(from, 'other-directory');
+    }
     return true;
   }
 
   /**
-   * Whether the peer's membership history has diverged from this member's. That is not reported as a second cluster, because a leftover
-   * member must not stop a member that was started with `forceNewCluster`.
+   * Whether the peer's membership history has diverged from this member's. That is not reported as a second cluster,
+   * because a leftover member must not stop a member that was started with `forceNewCluster`.
    */
   #isForked(theirs: readonly DirectoryId[]): boolean {
     return this.#options.history?.().isForked(theirs) === true;
   }
 
-  /** Delivers a frame, unless either side has learned since the handshake that the two belong to different cluster histories [M9]. */
+  /**
+   * Delivers a frame, unless either side has learned since the handshake that the two belong to different cluster
+   * histories [M9].
+   */
   #receive(inbound: TcpInbound, hello: Hello, frame: Uint8Array): void {
     const marks = this.#options.history && decodeDirectoryIdsFrame(frame);
     if (marks !== undefined) {
@@ -400,7 +432,9 @@ export class TcpNetwork implements Network {
     }
   }
 
-  /** Closes the connection and returns false if its peer belongs to another cluster history, such as another restore. */
+  /**
+   * Closes the connection and returns false if its peer belongs to another cluster history, such as another restore.
+   */
   #checkHistory(inbound: TcpInbound, hello: Hello): boolean {
     inbound.lastComparedIds = this.#directoryIds;
     if (!this.#isOtherCluster(hello, inbound.directoryIds) && !this.#isForked(inbound.directoryIds)) return true;
@@ -409,8 +443,8 @@ export class TcpNetwork implements Network {
   }
 
   #onAccepted(inbound: TcpInbound, hello: Hello): PeerCounters {
-    // Close this peer's previous connection on the same channel, which may be half-open. Late frames from the old connection must not be
-    // delivered after frames from the new one.
+    // Close this peer's previous connection on the same channel, which may be half-open. Late frames from the old
+    // connection must not be delivered after frames from the new one.
     for (const other of this.#inboundLike(hello)) if (other !== inbound) other.close('replaced by a newer connection');
     const counters = this.#countersOf(hello.from);
     const own = hello.marks?.find(({ id }) => id === hello.from);

@@ -1,6 +1,6 @@
 /**
- * Both sides of a handshake, including the proof of the join token. An acceptor that has a token puts three messages between the first one
- * and its response:
+ * Both sides of a handshake, including the proof of the join token. An acceptor that has a token puts three messages
+ * between the first one and its response:
  *
  *   hello or query  ->
  *                   <-  challenge: the acceptor's nonce
@@ -41,7 +41,8 @@ export interface HandshakeContext {
 /** A handshake message that has passed the join token check, or needs none. */
 export interface AcceptedMessage extends HandshakeMessage {
   /**
-   * True if the sender need not prove the join token, because it runs an old release. The connection must close when that exemption ends.
+   * True if the sender need not prove the join token, because it runs an old release. The connection must close when
+   * that exemption ends.
    */
   readonly isTokenExempt: boolean;
 }
@@ -62,7 +63,10 @@ export class DiallingHandshake {
     context.socket.write(first);
   }
 
-  /** Returns the response or the view, or undefined if more bytes are needed. Throws a WireError if the other side is refused. */
+  /**
+   * Returns the response or the view, or undefined if more bytes are needed. Throws a WireError if the other side is
+   * refused.
+   */
   push(chunk: Uint8Array): AcceptedMessage | undefined {
     const message = this.#reader.push(chunk);
     if (message === undefined) return undefined;
@@ -85,8 +89,9 @@ export class DiallingHandshake {
 
   #confirm(proof: Uint8Array): void {
     const { platform, socket, token } = this.#context;
-    if (token === undefined && proof.length === 0)
+    if (token === undefined && proof.length === 0) {
       throw new WireError('it needs a join token, and this member has none');
+    }
     const isWrong = token?.demandsProof(socket) === true && !token.verifyProof(proof, 'acceptor', this.#transcript);
     if (isWrong || proof.length === 0) throw refusal(this.#context, OTHER_TOKEN);
     this.#isConfirmed = true;
@@ -110,14 +115,20 @@ export class AcceptingHandshake {
   /** The first message and this side's nonce, while waiting for the dialler's proof. */
   #pendingChallenge: { readonly first: HandshakeMessage; readonly nonce: Uint8Array } | undefined;
 
-  /** Without `versions`, hello messages need no proof of the join token. That mode is for QueryListener, which never responds to them. */
+  /**
+   * Without `versions`, hello messages need no proof of the join token. That mode is for QueryListener, which never
+   * responds to them.
+   */
   constructor(context: HandshakeContext, versions: VersionRange | undefined) {
     this.#context = context;
     this.#versions = versions;
     this.#reader = new HandshakeReader(context.platform, 'hello', 'query');
   }
 
-  /** Returns the hello or the query, or undefined if more bytes are needed. Throws a WireError if the other side is refused. */
+  /**
+   * Returns the hello or the query, or undefined if more bytes are needed. Throws a WireError if the other side is
+   * refused.
+   */
   push(chunk: Uint8Array): AcceptedMessage | undefined {
     const { platform, socket, token } = this.#context;
     const message = this.#reader.push(chunk);
@@ -130,8 +141,9 @@ export class AcceptingHandshake {
     }
     if (message.type === 'hello') {
       if (this.#versions === undefined) return { ...message, isTokenExempt: true };
-      if (offeredVersions(message.body).highest < SINCE.joinTokenProof)
+      if (offeredVersions(message.body).highest < SINCE.joinTokenProof) {
         return this.#handleOldHello(token, message, this.#versions);
+      }
     }
     // A query does not show its sender's version, and an old release would not understand a challenge.
     if (message.type === 'query' && token.admitsOldCallers) return { ...message, isTokenExempt: true };
@@ -148,7 +160,8 @@ export class AcceptingHandshake {
     const proof = body.subarray(NONCE_BYTES);
     const isProven = token.verifyProof(proof, 'dialler', transcript);
     const isRefused = !isProven && token.demandsProof(socket);
-    // Where the proof is optional, a dialler without it gets random bytes: a real proof would let it test guesses of the token.
+    // Where the proof is optional, a dialler without it gets random bytes: a real proof would let it test guesses of
+    // the token.
     const own = isProven ? token.proof('acceptor', transcript) : randomBytes(PROOF_BYTES);
     socket.write(envelope(platform, 'confirmation', isRefused ? NO_BYTES : own));
     if (isRefused) throw refusal(this.#context, proof.length === 0 ? NO_TOKEN : OTHER_TOKEN);
@@ -158,8 +171,8 @@ export class AcceptingHandshake {
     const { platform, socket } = this.#context;
     const isTokenExempt = token.demandsProof(socket);
     if (!isTokenExempt || token.admitsOldCallers) return { ...hello, isTokenExempt };
-    // During an upgrade, an old member may dial in before this member has dialled it and learned its version. Close without a refusal, so
-    // that it dials again soon.
+    // During an upgrade, an old member may dial in before this member has dialled it and learned its version. Close
+    // without a refusal, so that it dials again soon.
     if (token.mayHaveOldPeers) throw new WireError(TOO_OLD);
     const speaks = { ...versions, lowest: SINCE.joinTokenProof };
     socket.write(encodeHandshakeResponse(platform, { speaks, from: 0, refusal: 'version' }));

@@ -1,6 +1,6 @@
 /**
- * Membership queries: a process with a new data directory asks a peer for that peer's view of the cluster. Both running and bootstrapping
- * members respond. A response reveals no more than `GET /cluster/members` does.
+ * Membership queries: a process with a new data directory asks a peer for that peer's view of the cluster. Both running
+ * and bootstrapping members respond. A response reveals no more than `GET /cluster/members` does.
  */
 import type { Server, Socket } from 'node:net';
 import { clearTimer, realSetTimeout } from '@quorate/io/node';
@@ -11,10 +11,16 @@ import { TCP_LIMITS } from './limits.js';
 import { AcceptingHandshake, DiallingHandshake } from './proof.js';
 import { type HostPort, listenAt, plainTransport, type Transport } from './sockets.js';
 
-/** A server listens at the address, but has not responded to the query. For example, one side does not accept the other's certificate. */
+/**
+ * A server listens at the address, but has not responded to the query. For example, one side does not accept the
+ * other's certificate.
+ */
 export class QueryRefused extends Error {}
 
-/** TLS and certificate error codes have underscores. System errors such as ECONNRESET may come from a proxy with no member behind it. */
+/**
+ * TLS and certificate error codes have underscores. System errors such as ECONNRESET may come from a proxy with no
+ * member behind it.
+ */
 function isTlsFailure(error: NodeJS.ErrnoException): boolean {
   const { code = '', syscall } = error;
   return code === 'EPROTO' || (code.includes('_') && syscall === undefined);
@@ -88,8 +94,8 @@ export class QueryListener {
   readonly #sockets = new Set<Socket>();
 
   /**
-   * `onHello` is called when a peer opens a regular member-to-member connection instead of sending a query. Such a connection shows that
-   * the peer already considers this process a member.
+   * `onHello` is called when a peer opens a regular member-to-member connection instead of sending a query. Such a
+   * connection shows that the peer already considers this process a member.
    */
   constructor(
     platform: Platform,
@@ -145,7 +151,8 @@ export class QueryListener {
         if (complete.type === 'hello') {
           const hello = decodeHello(this.#platform, complete.body, VERSIONS);
           if ('from' in hello) this.#onHello(hello);
-          // This process is not a member yet. Close without responding to the handshake, so that the peer dials again later.
+          // This process is not a member yet. Close without responding to the handshake, so that the peer dials again
+          // later.
           socket.destroy();
           return;
         }

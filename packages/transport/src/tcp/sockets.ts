@@ -16,8 +16,8 @@ export interface HostPort {
 /** How members connect to each other. */
 export interface Transport {
   /**
-   * Connects to host:port, buffering writes until the connection is open. `ip` replaces the lookup of the host's name. Throws a RangeError
-   * if the address is invalid.
+   * Connects to host:port, buffering writes until the connection is open. `ip` replaces the lookup of the host's name.
+   * Throws a RangeError if the address is invalid.
    */
   dial(address: string, ip?: string): Socket;
   /** Creates a server without starting to listen. */
@@ -50,10 +50,11 @@ export function formatAddress({ host, port }: HostPort): string {
 }
 
 /**
- * Connects to `address`. Disables Nagle's algorithm, because frames are already batched. Throws a RangeError if the address is invalid.
+ * Connects to `address`. Disables Nagle's algorithm, because frames are already batched. Throws a RangeError if the
+ * address is invalid.
  *
- * When dialling an unused local port, the kernel may pick that same port as the source, so the socket connects to itself. This function
- * resets a self-connection, because a normal close would leave the port blocked for a minute.
+ * When dialling an unused local port, the kernel may pick that same port as the source, so the socket connects to
+ * itself. This function resets a self-connection, because a normal close would leave the port blocked for a minute.
  */
 export function dialSocket(address: string, ip?: string): Socket {
   const { host, port } = parseAddress(address);
@@ -79,7 +80,9 @@ export function hasHostName(address: string): boolean {
   }
 }
 
-/** The IP address of a socket's other end. A listener on `::` reports IPv4 addresses with a prefix, which is left out. */
+/**
+ * The IP address of a socket's other end. A listener on `::` reports IPv4 addresses with a prefix, which is left out.
+ */
 export function remoteIp({ remoteAddress }: Socket): string | undefined {
   return remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '');
 }

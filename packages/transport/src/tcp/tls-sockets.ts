@@ -1,8 +1,8 @@
 /**
  * Connections between members over TLS. Each side presents its certificate and checks that of the other.
  *
- * While a cluster migrates to TLS (`plain: 'allowed'`), members also accept plain connections, and fall back to plain TCP after a failed
- * handshake. With `schemes`, a peer whose URL is https gets no such fallback.
+ * While a cluster migrates to TLS (`plain: 'allowed'`), members also accept plain connections, and fall back to plain
+ * TCP after a failed handshake. With `schemes`, a peer whose URL is https gets no such fallback.
  */
 import { isIP, type Server, type Socket } from 'node:net';
 import { connect } from 'node:tls';
@@ -20,7 +20,10 @@ import { TCP_LIMITS } from './limits.js';
 import type { PeerSchemes } from './peer-schemes.js';
 import { dialSocket, lookupOf, parseAddress, resetIfSelfConnected, socketServer, type Transport } from './sockets.js';
 
-/** Maximum number of concurrent handshakes. A limit is needed although there are few peers, because anyone can connect to the port. */
+/**
+ * Maximum number of concurrent handshakes. A limit is needed although there are few peers, because anyone can connect
+ * to the port.
+ */
 const HANDSHAKES_MAX = 32;
 /** First byte of a TLS connection: the record type of a handshake. */
 const TLS_HANDSHAKE = 0x16;
@@ -45,8 +48,8 @@ export class TlsTransport implements Transport {
   /** Inbound connections that are still in the handshake. */
   readonly #handshaking = new Set<Socket>();
   /**
-   * Addresses whose TLS handshake has just failed while plain TCP is allowed. The next connection to such an address falls back to plain
-   * TCP.
+   * Addresses whose TLS handshake has just failed while plain TCP is allowed. The next connection to such an address
+   * falls back to plain TCP.
    */
   readonly #plainFallbacks = new Set<string>();
   readonly #outboundConnections: RevocableConnections;
@@ -65,7 +68,8 @@ export class TlsTransport implements Transport {
   dial(address: string, ip?: string): Socket {
     const { options, clientContext } = this.#credentials;
     const mayFallBack = options.plain === 'allowed' && this.schemes?.at(address) !== 'https';
-    // A failed TLS handshake by IP address must not make the next dial by host name fall back to plain TCP, nor the reverse.
+    // A failed TLS handshake by IP address must not make the next dial by host name fall back to plain TCP, nor the
+    // reverse.
     const route = `${address} ${ip ?? ''}`;
     if (mayFallBack && this.#plainFallbacks.has(route)) {
       const socket = dialSocket(address, ip);
@@ -97,7 +101,8 @@ export class TlsTransport implements Transport {
       const isRefused = error instanceof Refusal;
       if (!isConnected || (socket.authorized && !isRefused)) return;
       if (mayFallBack && !isRefused) this.#plainFallbacks.add(route);
-      // Report the error even if plain TCP still works, because the same error will break the connection when TLS becomes mandatory.
+      // Report the error even if plain TCP still works, because the same error will break the connection when TLS
+      // becomes mandatory.
       const reason = tlsReason(error);
       if (isTlsError(error) && this.#logLimiter.allows(`${address} ${reason}`)) this.#events.failed(address, reason);
     });
@@ -117,9 +122,9 @@ export class TlsTransport implements Transport {
       this.#handshaking.add(socket);
       socket.once('close', () => this.#handshaking.delete(socket));
       const { plain, plainAt } = this.#credentials.options;
-      if (plain === 'allowed' && (plainAt?.some((address) => arrivedAt(socket, address)) ?? true))
+      if (plain === 'allowed' && (plainAt?.some((address) => arrivedAt(socket, address)) ?? true)) {
         servePlainToo(socket, acceptor, onSocket);
-      else acceptor.accept(socket);
+      } else acceptor.accept(socket);
     }, connectionsMax);
   }
 

@@ -1,14 +1,15 @@
 /**
- * The simulated Network for any number of members. The caller provides a scheduler and random numbers, so a seed determines every delay and
- * loss. It simulates the faults that the Network interface allows:
- * - delay: each frame has its own latency. Frames on one channel keep their order, but may overtake frames on other channels
+ * The simulated Network for any number of members. The caller provides a scheduler and random numbers, so a seed
+ * determines every delay and loss. It simulates the faults that the Network interface allows:
+ * - delay: each frame has its own latency. Frames on one channel keep their order, but may overtake frames on other
+ *   channels
  * - drop: a frame is lost, and its sender is not informed
  * - duplicate: a frame arrives again, later and out of order
  * - move: a member changes its address, and only peers that know the new address can reach it
  * - cut: a link fails in one direction and loses its frames in flight; the sender learns that the peer is unreachable
  * - restart: a restarted member does not receive frames that were sent to it before the restart
- * The network throws if a sender modifies a frame after sending it. It overwrites each frame once the receiver's handler returns, so the
- * receiver must copy any bytes that it keeps.
+ * The network throws if a sender modifies a frame after sending it. It overwrites each frame once the receiver's
+ * handler returns, so the receiver must copy any bytes that it keeps.
  */
 
 import {
@@ -31,8 +32,8 @@ export interface MemoryNetworkOptions {
   /** Limits on the frames in flight, per receiver and channel. */
   readonly queue?: QueueLimits;
   /**
-   * Simulates bandwidth: calls `sent` after a frame's transmission time. The latency is added after that. Default: links have no bandwidth
-   * limit.
+   * Simulates bandwidth: calls `sent` after a frame's transmission time. The latency is added after that. Default:
+   * links have no bandwidth limit.
    */
   readonly carry?: (from: number, to: number, channel: PeerChannel, bytes: number, sent: () => void) => void;
 }
@@ -67,7 +68,9 @@ const NO_FAULTS: ChannelFaults = { drop: 0, duplicate: 0 };
 const DEFAULT_QUEUE: QueueLimits = { bytes: 64 * 1024 * 1024, frames: 65_536 };
 /** Number of discrete steps in the range of a random latency or probability. */
 const RANDOM_STEPS = 1_000_000;
-/** Byte with which each frame is overwritten after delivery, to expose receivers that keep a frame without copying it. */
+/**
+ * Byte with which each frame is overwritten after delivery, to expose receivers that keep a frame without copying it.
+ */
 const POISON = 0xa5;
 
 export class MemoryNetwork {
@@ -88,8 +91,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Creates a member's endpoint, which the caller must start. By default this acts like a restart and closes the member's previous
-   * endpoint. Set `isBesideFormer` to keep that endpoint open.
+   * Creates a member's endpoint, which the caller must start. By default this acts like a restart and closes the
+   * member's previous endpoint. Set `isBesideFormer` to keep that endpoint open.
    */
   endpoint(id: number, options: MemoryEndpointOptions = {}): MemoryEndpoint {
     if (options.isBesideFormer !== true) this.#endpoints.get(id)?.close();
@@ -163,7 +166,9 @@ export class MemoryNetwork {
     this.#options.schedule(this.#latencyMs(), () => this.#connect(from, to));
   }
 
-  /** Connects a sender to a receiver, and returns the receiver's input handler. On failure, notifies the sender instead. */
+  /**
+   * Connects a sender to a receiver, and returns the receiver's input handler. On failure, notifies the sender instead.
+   */
   #connect(from: MemoryEndpoint, to: number): NetworkInput | undefined {
     if (!from.started) return undefined;
     const target = this.#endpoints.get(to);
@@ -360,8 +365,9 @@ export class MemoryEndpoint implements Network {
   /** The reason why this member refuses `other`; undefined if it does not. */
   refuses(other: MemoryEndpoint): 'removed' | 'other-cluster' | 'version' | undefined {
     const next = nextOffer(other.versions, this.versions);
-    if (!acceptsOffer(this.versions, other.versions) && (next === undefined || !acceptsOffer(this.versions, next)))
+    if (!acceptsOffer(this.versions, other.versions) && (next === undefined || !acceptsOffer(this.versions, next))) {
       return 'version';
+    }
     if (this.#options.clusterId !== other.#options.clusterId) return 'other-cluster';
     if (isOtherHistory(this.marks, other.marks)) return 'other-cluster';
     if (this.#options.isRemoved?.(other.id) === true) return 'removed';
@@ -384,8 +390,8 @@ export class MemoryEndpoint implements Network {
 }
 
 /**
- * Returns true if a member that supports the protocol versions `own` accepts a handshake with the versions `offer`. One common version is
- * enough, except for a member of release 0.1.0, which requires an exact match.
+ * Returns true if a member that supports the protocol versions `own` accepts a handshake with the versions `offer`. One
+ * common version is enough, except for a member of release 0.1.0, which requires an exact match.
  */
 function acceptsOffer(own: VersionRange, offer: VersionRange): boolean {
   const isFirst = own.highest === FIRST_VERSION.highest;

@@ -1,6 +1,6 @@
 /**
- * Numeric codes in frames: the message type in the first byte, and the values of enumerations. Never reuse a code for another meaning, and
- * never use 0.
+ * Numeric codes in frames: the message type in the first byte, and the values of enumerations. Never reuse a code for
+ * another meaning, and never use 0.
  */
 import type { ForwardReply, HashMessage, PeerMessageKind, SnapshotAck, WireMessage } from './messages.js';
 
@@ -34,12 +34,15 @@ export const PEER_CODES: Readonly<Record<Exclude<PeerMessageKind, 'raft'>, numbe
   hash: 43,
 };
 
-/** Codes of the frames that carry status reports. These frames bypass the main loop (reports.ts), so they are not PeerMessages. */
+/**
+ * Codes of the frames that carry status reports. These frames bypass the main loop (reports.ts), so they are not
+ * PeerMessages.
+ */
 export const REPORT_CODES = { 'report-request': 39, report: 40, 'backup-progress': 48 } as const;
 
 /**
- * Code of the frame that updates the handshake's data directory ids. The network consumes it (tcp/handshake.ts), so it is not a
- * PeerMessage.
+ * Code of the frame that updates the handshake's data directory ids. The network consumes it (tcp/handshake.ts), so it
+ * is not a PeerMessage.
  */
 export const DIRECTORY_IDS_CODE = 64;
 
@@ -51,6 +54,9 @@ export const HASH_STATUSES: readonly HashMessage['status'][] = ['hashing', 'done
 /** Status code of a finished state hash that is followed by the state's origin (`HashMessage.origin`). */
 export const HASH_WITH_ORIGIN = 3;
 
-/** Entry header flags. CONFIG marks a configuration change. TERM means that a term field follows, because the term has changed. */
+/**
+ * Entry header flags. CONFIG marks a configuration change. TERM means that a term field follows, because the term has
+ * changed.
+ */
 export const ENTRY_CONFIG_BIT = 1;
 export const ENTRY_TERM_BIT = 2;

@@ -1,9 +1,9 @@
 /**
- * Decodes frames into peer messages. Frames have checksums, so a decoding failure means that the peer is faulty or newer. The resulting
- * WireError closes the connection.
+ * Decodes frames into peer messages. Frames have checksums, so a decoding failure means that the peer is faulty or
+ * newer. The resulting WireError closes the connection.
  *
- * Log entries are long-lived, so their data is copied into one shared buffer per frame. All other byte ranges (forwarded commands and
- * replies, snapshot chunks) are views into the frame. Use copyBytes() to keep them.
+ * Log entries are long-lived, so their data is copied into one shared buffer per frame. All other byte ranges
+ * (forwarded commands and replies, snapshot chunks) are views into the frame. Use copyBytes() to keep them.
  */
 
 import type { ByteReader } from '@quorate/common/byte-reader';
@@ -216,7 +216,8 @@ function readEntries(
     if (position === 0 && term < previousTerm) throw new WireError(`term ${term} follows term ${previousTerm}`);
     const length = reader.varint();
     dataBytes += length;
-    // Check the total length after each entry, not just at the end. Otherwise corrupt lengths could push the sum beyond 2^53.
+    // Check the total length after each entry, not just at the end. Otherwise corrupt lengths could push the sum beyond
+    // 2^53.
     if (dataBytes > reader.remaining) throw new WireError(`entries are longer than their frame`);
     const type = (bits & ENTRY_CONFIG_BIT) === 0 ? 'normal' : 'config';
     entries.push({ index: previousIndex + 1 + position, term, type, data: NO_BYTES });

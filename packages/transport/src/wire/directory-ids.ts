@@ -1,4 +1,7 @@
-/** The ids of data directories that members exchange in the handshake, to detect a peer from another bootstrap or restore [M9]. */
+/**
+ * The ids of data directories that members exchange in the handshake, to detect a peer from another bootstrap or
+ * restore [M9].
+ */
 import type { MemberId } from '@quorate/raft';
 
 /** A member's id, and the 32-bit id of its data directory (`mark`). */
@@ -6,8 +9,8 @@ export interface DirectoryId {
   readonly id: MemberId;
   readonly mark: number;
   /**
-   * An applied index at which the member list had this member with this data directory. Absent if the pair was not learned from the member
-   * list.
+   * An applied index at which the member list had this member with this data directory. Absent if the pair was not
+   * learned from the member list.
    */
   readonly listedAt?: number;
 }

@@ -1,12 +1,13 @@
 /**
  * Encodes peer messages into frames: lists of chunks that the network writes one after another.
  *
- * An append message has a table of entry headers, followed by the entries' data (docs/internals/wire-format.md). The data of a small entry is
- * copied, because copying is cheaper than writing one more chunk to the socket. An entry with VIEW_BYTES_MIN bytes or more is sent as a
- * separate chunk and is not copied.
+ * An append message has a table of entry headers, followed by the entries' data (docs/internals/wire-format.md). The
+ * data of a small entry is copied, because copying is cheaper than writing one more chunk to the socket. An entry with
+ * VIEW_BYTES_MIN bytes or more is sent as a separate chunk and is not copied.
  *
- * The leader sends the same entries to every follower, so the encoder caches its most recently encoded blocks of entries. Cache lookups
- * compare entries by identity, at about a nanosecond per entry. Entries are immutable, so cached blocks stay valid.
+ * The leader sends the same entries to every follower, so the encoder caches its most recently encoded blocks of
+ * entries. Cache lookups compare entries by identity, at about a nanosecond per entry. Entries are immutable, so cached
+ * blocks stay valid.
  */
 import type { AppendMessage, ConfigState, Entry } from '@quorate/raft';
 import type { Platform } from '@quorate/store';
@@ -46,8 +47,8 @@ export class PeerEncoder {
   }
 
   /**
-   * Encodes a message as a list of chunks, some of which may share memory with the message. Throws a RangeError if entry indexes have a
-   * gap, entry terms decrease, or a number is not a safe integer.
+   * Encodes a message as a list of chunks, some of which may share memory with the message. Throws a RangeError if
+   * entry indexes have a gap, entry terms decrease, or a number is not a safe integer.
    */
   encode(message: PeerMessage): readonly Uint8Array[] {
     this.#writer.discard();
@@ -237,8 +238,8 @@ function encodeEntries(platform: Platform, writer: WireWriter, entries: readonly
 }
 
 /**
- * Copies the table of entry headers and the data of small entries into as few chunks as possible. The data of a large entry becomes its own
- * chunk and is not copied.
+ * Copies the table of entry headers and the data of small entries into as few chunks as possible. The data of a large
+ * entry becomes its own chunk and is not copied.
  */
 function gather(platform: Platform, table: Uint8Array, entries: readonly Entry[]): readonly Uint8Array[] {
   let copiedBytes = table.length;

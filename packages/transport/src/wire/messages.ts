@@ -1,5 +1,6 @@
 /**
- * Messages between members, as values. encoder.ts and decoder.ts turn them into bytes; docs/internals/wire-format.md describes the format.
+ * Messages between members, as values. encoder.ts and decoder.ts turn them into bytes; docs/internals/wire-format.md
+ * describes the format.
  *
  * Messages omit their sender and receiver, because the connection identifies both.
  */
@@ -9,8 +10,8 @@ import type { InstallSnapshotMessage, MemberId, Message, SnapshotMetadata } from
 export const REASON_CHARS_MAX = 64;
 
 /**
- * Raft messages that are sent over the network as they are. This excludes install-snapshot, which travels as a snapshot-begin message plus
- * chunks and is rebuilt by the receiver.
+ * Raft messages that are sent over the network as they are. This excludes install-snapshot, which travels as a
+ * snapshot-begin message plus chunks and is rebuilt by the receiver.
  */
 export type WireMessage = Exclude<Message, InstallSnapshotMessage>;
 
@@ -19,7 +20,9 @@ export interface RaftPeerMessage {
   readonly message: WireMessage;
 }
 
-/** Forwards a client's command to the leader, without retries. The sender chooses `requestId`, and the reply echoes it. */
+/**
+ * Forwards a client's command to the leader, without retries. The sender chooses `requestId`, and the reply echoes it.
+ */
 export interface Forward {
   readonly kind: 'forward';
   readonly requestId: number;
@@ -87,15 +90,15 @@ export interface Origin {
   /** Log index of the latest copy, or 0 if there are no sources. */
   readonly copiedIndex: number;
   /**
-   * Log index of the latest consistency check that included this state and found equal hashes, or 0. A restart reverts to the snapshot's
-   * value.
+   * Log index of the latest consistency check that included this state and found equal hashes, or 0. A restart reverts
+   * to the snapshot's value.
    */
   readonly agreedIndex: number;
 }
 
 /**
- * A member's hash of its state at the log entry of a consistency check. `missed` means that the member has passed the entry and has no hash
- * for it.
+ * A member's hash of its state at the log entry of a consistency check. `missed` means that the member has passed the
+ * entry and has no hash for it.
  */
 export interface HashMessage {
   readonly kind: 'hash';
@@ -103,13 +106,16 @@ export interface HashMessage {
   readonly status: 'hashing' | 'done' | 'missed';
   /** 0 unless the status is `done`. */
   readonly hash: number;
-  /** Present only if the status is `done` and the check entry asks for origins. A leader of release 0.6.0 cannot read it. */
+  /**
+   * Present only if the status is `done` and the check entry asks for origins. A leader of release 0.6.0 cannot read
+   * it.
+   */
   readonly origin?: Origin;
 }
 
 /**
- * `check-request` asks the leader for a consistency check after `index`, and `hash-request` asks a member for its state hash at `index`.
- * Requires version 6.
+ * `check-request` asks the leader for a consistency check after `index`, and `hash-request` asks a member for its state
+ * hash at `index`. Requires version 6.
  */
 export type CheckMessage = { readonly kind: 'check-request' | 'hash-request'; readonly index: number } | HashMessage;
 

@@ -1,4 +1,7 @@
-/** Reads the fields of one frame. A frame that is corrupt, or of another version, throws a WireError as soon as it arrives. */
+/**
+ * Reads the fields of one frame. A frame that is corrupt, or of another version, throws a WireError as soon as it
+ * arrives.
+ */
 import { ByteReader, type FormatErrors } from '@quorate/common/byte-reader';
 import type { Platform } from '@quorate/store';
 import { WireError } from './error.js';

@@ -1,8 +1,10 @@
 /**
- * The frames with which one member asks another for a report on itself (member/reports). They bypass the replica's main loop, so that
- * monitoring a cluster cannot change how it behaves. A frame is a code followed by JSON, which later releases can extend.
+ * The frames with which one member asks another for a report on itself (member/reports). They bypass the replica's main
+ * loop, so that monitoring a cluster cannot change how it behaves. A frame is a code followed by JSON, which later
+ * releases can extend.
  *
- * From version 6 on, the leader reports the progress of its backup in the same way, without being asked (backup/src/upload).
+ * From version 6 on, the leader reports the progress of its backup in the same way, without being asked
+ * (backup/src/upload).
  */
 import { REPORT_CODES } from './codes.js';
 

@@ -1,12 +1,14 @@
 /**
  * Protocol versions. One version number covers both the messages between members and the commands in the log.
  *
- * A release that changes either format raises `highest`. It also keeps supporting the previous version, so that a cluster can be upgraded
- * one member at a time. Two members use the highest version that both know. Commands use only versions that every member supports
- * (cluster-version.ts). model/features.ts in @quorate/store lists what each version adds.
+ * A release that changes either format raises `highest`. It also keeps supporting the previous version, so that a
+ * cluster can be upgraded one member at a time. Two members use the highest version that both know. Commands use only
+ * versions that every member supports (cluster-version.ts). model/features.ts in @quorate/store lists what each version
+ * adds.
  *
  * To add a message, command or snapshot format that the previous release cannot read:
- * 1. Add the feature to that list with the next version, in a new minor release, and keep supporting the previous version.
+ * 1. Add the feature to that list with the next version, in a new minor release, and keep supporting the previous
+ *    version.
  * 2. Send nothing newer over a connection that uses an older version.
  * 3. Before proposing a new command, ask refusalOf() in cluster-version.ts.
  *
@@ -23,16 +25,17 @@ export interface VersionRange {
 export const VERSIONS: VersionRange = { lowest: 1, highest: LATEST_CLUSTER_VERSION };
 
 /**
- * The only protocol version of release 0.1.0. That release cannot parse the handshake of a newer release, and responds by offering version
- * 1.
+ * The only protocol version of release 0.1.0. That release cannot parse the handshake of a newer release, and responds
+ * by offering version 1.
  */
 export const FIRST_VERSION: VersionRange = { lowest: 1, highest: 1 };
 
 /**
- * Returns the protocol versions to offer after a peer has rejected the first handshake, or undefined if a retry is pointless.
+ * Returns the protocol versions to offer after a peer has rejected the first handshake, or undefined if a retry is
+ * pointless.
  *
- * A retry helps only with a peer that runs release 0.1.0, which cannot parse an offer of newer versions. The second offer is then version 1
- * alone. There is no retry if the first offer excluded version 1.
+ * A retry helps only with a peer that runs release 0.1.0, which cannot parse an offer of newer versions. The second
+ * offer is then version 1 alone. There is no retry if the first offer excluded version 1.
  */
 export function nextOffer(offer: VersionRange, theirs: VersionRange): VersionRange | undefined {
   const isFirst = theirs.highest === FIRST_VERSION.highest && offer.highest > FIRST_VERSION.highest;

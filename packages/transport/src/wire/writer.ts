@@ -1,9 +1,9 @@
 /**
- * Writes the fields of frames into shared buffers (slabs). A control frame takes only a few dozen bytes, so one slab holds hundreds of
- * frames. take() returns a view that is never written to again.
+ * Writes the fields of frames into shared buffers (slabs). A control frame takes only a few dozen bytes, so one slab
+ * holds hundreds of frames. take() returns a view that is never written to again.
  *
- * The writer throws a RangeError for a value that it cannot encode: an unsafe integer, or a string that is too long or not latin1. Such a
- * value is a bug in the caller.
+ * The writer throws a RangeError for a value that it cannot encode: an unsafe integer, or a string that is too long or
+ * not latin1. Such a value is a bug in the caller.
  */
 
 import { VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/common/integers';
@@ -55,11 +55,13 @@ export class WireWriter {
 
   /** Writes a length-prefixed latin1 string. */
   shortString(text: string, bytesMax: number): void {
-    if (text.length > bytesMax)
+    if (text.length > bytesMax) {
       throw new RangeError(`a string of ${text.length} chars, at most ${bytesMax} are allowed`);
+    }
     for (let index = 0; index < text.length; index += 1) {
-      if (text.charCodeAt(index) > 0xff)
+      if (text.charCodeAt(index) > 0xff) {
         throw new RangeError(`char ${index} of ${JSON.stringify(text)} is beyond latin1`);
+      }
     }
     this.varint(text.length);
     this.#reserve(text.length);

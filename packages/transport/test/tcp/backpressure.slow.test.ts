@@ -1,6 +1,6 @@
 /**
- * Tests a link to a peer whose socket is full. The socket's buffer must stay bounded, and once there is room again, the queued frames must
- * go out without another call to send().
+ * Tests a link to a peer whose socket is full. The socket's buffer must stay bounded, and once there is room again, the
+ * queued frames must go out without another call to send().
  */
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
@@ -50,8 +50,8 @@ for (const [name, transportOf] of [
   ['TCP', () => Promise.resolve(plainTransport)],
   ['TLS', tlsTransport],
 ] as const) {
-  // Also test a write limit of 1 byte, far below the socket's high-water mark. A socket emits `drain` only after reaching that mark. A
-  // sender that stopped at the lower limit and waited for `drain` would wait forever.
+  // Also test a write limit of 1 byte, far below the socket's high-water mark. A socket emits `drain` only after
+  // reaching that mark. A sender that stopped at the lower limit and waited for `drain` would wait forever.
   for (const handoverBytes of [1, TCP_LIMITS.handoverBytes]) {
     test(`[N1] a backlog arrives whole over ${name} with handoverBytes ${handoverBytes}`, async (t) => {
       const transport = await transportOf(t);

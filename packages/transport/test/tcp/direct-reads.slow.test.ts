@@ -1,6 +1,6 @@
 /**
- * Tests readDirectly(), which bypasses a socket's stream buffer. The order of the data, backpressure and the end of the stream must be
- * unaffected.
+ * Tests readDirectly(), which bypasses a socket's stream buffer. The order of the data, backpressure and the end of the
+ * stream must be unaffected.
  */
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';

@@ -66,8 +66,9 @@ describe('frames', () => {
     ]);
     const parser = new FrameParser(platform, 100);
     const frames: string[] = [];
-    for (const byte of stream)
+    for (const byte of stream) {
       parser.push(Uint8Array.of(byte), (frame) => frames.push(Buffer.from(frame).toString()) > 0);
+    }
     assert.deepEqual(frames, ['one', 'two']);
   });
 

@@ -10,7 +10,9 @@ import { TestMember } from './support.js';
 /** With these limits, a test ends only if the redial skips the backoff. */
 const NO_REDIAL = { backoffFirstMs: 3_600_000, backoffMaxMs: 3_600_000 };
 
-/** Two connected members. The first reaches the second through a proxy, which can pass, reset or ignore new connections. */
+/**
+ * Two connected members. The first reaches the second through a proxy, which can pass, reset or ignore new connections.
+ */
 async function pair(t: TestContext, limits: Partial<TcpLimits>, isDirect = false) {
   const [member, peer] = await Promise.all([TestMember.start(1, { limits }), TestMember.start(2)]);
   const sockets: Socket[] = [];

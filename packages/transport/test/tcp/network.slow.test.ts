@@ -101,8 +101,8 @@ describe('TcpNetwork', () => {
     const two = await start(2);
     const { port, address } = two;
     await two.network.close();
-    // Make the reconnect backoff longer than the test's timeout. Member 1 can then reconnect in time only if the restarted peer's handshake
-    // prompts it to.
+    // Make the reconnect backoff longer than the test's timeout. Member 1 can then reconnect in time only if the
+    // restarted peer's handshake prompts it to.
     const one = await start(1, { limits: { backoffFirstMs: 600_000, backoffMaxMs: 600_000 } });
     one.network.setPeers([{ id: 2, address }]);
     await waitUntil(() => statsOf(one, 2).dialFailures >= 2, 'dialling has failed on both channels');

@@ -1,6 +1,6 @@
 /**
- * Tests the queries that a process sends to its peers before it joins a cluster. A peer answers even if it has not joined a cluster itself.
- * A query sent to an unrelated program fails cleanly.
+ * Tests the queries that a process sends to its peers before it joins a cluster. A peer answers even if it has not
+ * joined a cluster itself. A query sent to an unrelated program fails cleanly.
  */
 
 import assert from 'node:assert/strict';

@@ -1,4 +1,7 @@
-/** Tests that a member survives unknown clients and invalid data on its port. It must also report why it closed each connection. */
+/**
+ * Tests that a member survives unknown clients and invalid data on its port. It must also report why it closed each
+ * connection.
+ */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { waitUntil } from '@quorate/testkit/common/waiting';

@@ -135,7 +135,10 @@ export async function stalledMember(id: number): Promise<{ server: Server; addre
   return { server, address: `127.0.0.1:${bound.port}`, sockets };
 }
 
-/** Short timeouts, so that a silent peer is detected after a tenth of a second. They count sweeps, so a stall cannot use them up. */
+/**
+ * Short timeouts, so that a silent peer is detected after a tenth of a second. They count sweeps, so a stall cannot use
+ * them up.
+ */
 export const QUICK: Partial<TcpLimits> = {
   keepaliveMs: 20,
   silenceMs: 100,

@@ -1,4 +1,7 @@
-/** Tests how members of different releases agree on a protocol version, and which errors they report if they cannot agree. */
+/**
+ * Tests how members of different releases agree on a protocol version, and which errors they report if they cannot
+ * agree.
+ */
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { afterEach, describe, test } from 'node:test';
@@ -37,7 +40,10 @@ interface FirstRelease {
   readonly stop: () => void;
 }
 
-/** Starts a server that acts like release 0.1.0: it accepts only version 1 hellos, and encodes its refusals in version 1. */
+/**
+ * Starts a server that acts like release 0.1.0: it accepts only version 1 hellos, and encodes its refusals in
+ * version 1.
+ */
 async function firstRelease(id: number): Promise<FirstRelease> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {

@@ -1,4 +1,7 @@
-/** The Platform for Node.js, except that allocated memory is not zeroed. This lets tests notice bytes that were never written. */
+/**
+ * The Platform for Node.js, except that allocated memory is not zeroed. This lets tests notice bytes that were never
+ * written.
+ */
 
 import { nodePlatform } from '@quorate/io/node';
 import type { Platform } from '@quorate/store';
