@@ -49,8 +49,9 @@ test('a value opens in the format that shows it best', () => {
 });
 
 test('JSON of several lines is shown with its own line ends and indentation', () => {
-  for (const text of ['{\r\n\t"a": 1\r\n}\r\n', '{"a":1}\n'])
+  for (const text of ['{\r\n\t"a": 1\r\n}\r\n', '{"a":1}\n']) {
     assert.equal(formatValue({ base64: '', text }, 'json'), text);
+  }
   assert.equal(formatValue({ base64: '', text: '{"a":1}' }, 'json'), '{\n  "a": 1\n}');
 });
 

@@ -65,10 +65,11 @@ export function reportUnreachable(): CallError {
 export function errorOf(body: unknown, status: number = 503): CallError {
   const { error } = (body ?? {}) as { error?: { code: string; message: string; details?: unknown } };
   // Any other body comes from a proxy, or from the application in which the page is mounted.
-  if (error?.code === undefined)
+  if (error?.code === undefined) {
     return status >= 502
       ? reportUnreachable()
       : new CallError(status, 'refused', `The server responded with status ${status}.`);
+  }
   if (error.code === 'login-needed') needsLogin.value = true;
   return new CallError(status, error.code, error.message, error.details);
 }

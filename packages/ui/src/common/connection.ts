@@ -31,7 +31,9 @@ document.addEventListener('visibilitychange', () => {
 });
 addEventListener('online', resume);
 
-/** Waits for `ms`, for resume() or for the abort. A hidden tab goes on waiting, so that it costs the cluster nothing. */
+/**
+ * Waits for `ms`, for resume() or for the abort. A hidden tab goes on waiting, so that it costs the cluster nothing.
+ */
 export function pause(ms: number | undefined, abort: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (abort.aborted) return resolve();

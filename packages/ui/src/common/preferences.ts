@@ -1,7 +1,10 @@
 /** Choices that the browser remembers between visits. */
 import { type Signal, signal } from '@preact/signals';
 
-/** Returns a signal whose value is kept as JSON. If the browser refuses to store anything, the value lasts until the page is closed. */
+/**
+ * Returns a signal whose value is kept as JSON. If the browser refuses to store anything, the value lasts until the
+ * page is closed.
+ */
 export function persistedSignal<T>(
   name: string,
   initial: T,

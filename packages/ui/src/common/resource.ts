@@ -17,15 +17,22 @@ export interface Resource<T> {
 }
 
 export interface ResourceOptions {
-  /** Milliseconds between a result and the next request. Default: load once, and again after the tab was hidden or disconnected. */
+  /**
+   * Milliseconds between a result and the next request. Default: load once, and again after the tab was hidden or
+   * disconnected.
+   */
   readonly everyMs?: number | undefined;
-  /** Whether to keep the previous arguments' result until the new one arrives, which avoids flicker while a slider is dragged. */
+  /**
+   * Whether to keep the previous arguments' result until the new one arrives, which avoids flicker while a slider is
+   * dragged.
+   */
   readonly keepsPrevious?: boolean | undefined;
 }
 
 const RETRY_MS = 3000;
 /**
- * Polling pauses this many times as long as its call took, so that a costly page keeps a member busy for only a small share of the time.
+ * Polling pauses this many times as long as its call took, so that a costly page keeps a member busy for only a small
+ * share of the time.
  */
 const POLL_PAUSE_FACTOR = 10;
 const POLL_PAUSE_MAX_MS = 15_000;
@@ -56,8 +63,9 @@ export function useResource<T>(
       } catch (error) {
         const isRetryable = isTransient(error);
         if (isRetryable) nextMs = Math.max(everyMs ?? 0, RETRY_MS);
-        if (!signal.aborted)
+        if (!signal.aborted) {
           setOutcome((old) => ({ ...(isRetryable && old.scope === scope ? old : EMPTY_OUTCOME), error, scope }));
+        }
       }
       void pause(nextMs, signal).then(() => (signal.aborted ? undefined : attempt(signal)));
     };

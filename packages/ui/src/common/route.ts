@@ -33,7 +33,9 @@ export function href(page: string, params: Params = {}): string {
   return text === '' ? `#/${page}` : `#/${page}?${text}`;
 }
 
-/** Opens a view. With `replace`, the browser's Back button skips the view that is left, as it should while a user types. */
+/**
+ * Opens a view. With `replace`, the browser's Back button skips the view that is left, as it should while a user types.
+ */
 export function navigate(page: string, params: Params = {}, { replace = false }: { replace?: boolean } = {}): void {
   const address = href(page, params);
   if (address === location.hash) return;

@@ -11,7 +11,9 @@ import {
 } from './calls.js';
 import { markConnected, pause } from './connection.js';
 
-/** Milliseconds without data after which the member counts as unreachable. A paused process leaves its connections open. */
+/**
+ * Milliseconds without data after which the member counts as unreachable. A paused process leaves its connections open.
+ */
 const IDLE_TIMEOUT_MS = 10_000;
 const RETRY_FIRST_MS = 250;
 const RETRY_MAX_MS = 4000;
@@ -56,8 +58,8 @@ async function read(
 }
 
 /**
- * Keeps a stream open while the component exists and the tab is visible. Without a request, it opens none. `error` says why the stream is
- * down, until its next message.
+ * Keeps a stream open while the component exists and the tab is visible. Without a request, it opens none. `error` says
+ * why the stream is down, until its next message.
  */
 export function useStream<Name extends StreamName>(
   name: Name,

@@ -1,6 +1,7 @@
 /**
- * Turns keys and values into text that cannot mislead. Two different keys must not look the same, and no key may hide or reorder the text
- * around it. So invisible characters, and bytes that are not UTF-8, become escapes, which the page highlights.
+ * Turns keys and values into text that cannot mislead. Two different keys must not look the same, and no key may hide
+ * or reorder the text around it. So invisible characters, and bytes that are not UTF-8, become escapes, which the page
+ * highlights.
  */
 
 /** Text, or bytes as the server sends them. */
@@ -58,8 +59,9 @@ export function visibleText(shown: TextOrBytes): string {
 }
 
 /**
- * Quotes a word for a POSIX shell, unless it needs no quotes. A terminal acts on a pasted control character even within quotes, so such
- * characters become escapes. A backslash stays outside the quotes, because fish reads it as an escape inside them.
+ * Quotes a word for a POSIX shell, unless it needs no quotes. A terminal acts on a pasted control character even within
+ * quotes, so such characters become escapes. A backslash stays outside the quotes, because fish reads it as an escape
+ * inside them.
  */
 export function shellQuote(word: string): string {
   if (/^[\w@%+=:,./-]+$/.test(word)) return word;

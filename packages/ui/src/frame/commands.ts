@@ -66,8 +66,9 @@ function timeTravelCommands(text: string): PaletteCommand[] {
     const keyParams = page === 'keys' ? { prefix: params['prefix'], key: params['key'] } : {};
     return [{ group: 'Go back in time', icon: 'history', title, run: () => navigate('keys', { ...keyParams, ...to }) }];
   };
-  if (/^@[1-9]\d{0,14}$/.test(text))
+  if (/^@[1-9]\d{0,14}$/.test(text)) {
     return travel(`Show the keys at revision ${text.slice(1)}`, { revision: text.slice(1) });
+  }
   const [, hours, minutes, seconds = 0] = /^@([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text) ?? [];
   if (hours === undefined) return [];
   const time = lastTimeAt(Number(hours), Number(minutes), Number(seconds));

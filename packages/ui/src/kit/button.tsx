@@ -12,7 +12,10 @@ export interface ButtonProps {
   /** The name of a button that shows only an icon, or a fuller name than its text. */
   readonly label?: string | undefined;
   readonly small?: boolean | undefined;
-  /** Whether the action changes the cluster. Read-only mode disables such a button; the server refuses the change anyway. */
+  /**
+   * Whether the action changes the cluster. Read-only mode disables such a button; the server refuses the change
+   * anyway.
+   */
   readonly writes?: boolean | undefined;
   /** A string disables the button, and gives the reason. */
   readonly disabled?: boolean | string | undefined;
@@ -59,7 +62,8 @@ export function Button(props: ButtonProps): VNode {
 }
 
 /**
- * Copies text to the clipboard. Browsers offer the clipboard's API only over HTTPS and on loopback, so this falls back to execCommand().
+ * Copies text to the clipboard. Browsers offer the clipboard's API only over HTTPS and on loopback, so this falls back
+ * to execCommand().
  */
 export async function copyText(text: string): Promise<void> {
   if (isSecureContext) return navigator.clipboard.writeText(text);

@@ -24,7 +24,9 @@ export interface PageProps {
   readonly path?: readonly Crumb[] | undefined;
   /** A `Panel`, while a row is open. */
   readonly panel?: ComponentChildren;
-  /** The text and buttons of the banner that marks a view of an old revision. The banner's colour frames the whole page. */
+  /**
+   * The text and buttons of the banner that marks a view of an old revision. The banner's colour frames the whole page.
+   */
   readonly past?: ComponentChildren;
   readonly children?: ComponentChildren;
 }

@@ -54,7 +54,10 @@ export function AllDone(props: StateProps): VNode {
   return <State icon="check" tone="ok" {...props} />;
 }
 
-/** Says why loading failed. The state of the connection or the cluster explains a failure better than the call's own message. */
+/**
+ * Says why loading failed. The state of the connection or the cluster explains a failure better than the call's own
+ * message.
+ */
 function Reason({ error }: { readonly error: unknown }): ComponentChildren {
   if (!isTransient(error)) return messageOf(error);
   if (!connection.value.isUp) return 'The member cannot be reached. The page loads this as soon as the member is back.';
@@ -109,7 +112,10 @@ export function Loading(): VNode {
   );
 }
 
-/** Shows a resource. If loading it again fails, the old data stays, with its age: a failure never looks like an empty list. */
+/**
+ * Shows a resource. If loading it again fails, the old data stays, with its age: a failure never looks like an empty
+ * list.
+ */
 export function Loaded<T>({
   resource,
   children,

@@ -8,7 +8,9 @@ import { piecesOf, type TextOrBytes, type TextPiece } from '../common/text.js';
 
 /** Number of characters at the end of a long key that stay visible. */
 const TAIL_CHARS = 10;
-/** Maximum number of a key's characters that are rendered. A key may have a megabyte, and a table has hundreds of rows. */
+/**
+ * Maximum number of a key's characters that are rendered. A key may have a megabyte, and a table has hundreds of rows.
+ */
 const RENDERED_CHARS_MAX = 400;
 const WRAPPED_CHARS_MAX = 4000;
 
@@ -35,7 +37,10 @@ function lengthOf(pieces: readonly TextPiece[]): number {
   return pieces.reduce((sum, { text }) => sum + text.length, 0);
 }
 
-/** Shows a key, or any other name that a client chose. A key that does not fit loses its middle, or with `wrap` takes several lines. */
+/**
+ * Shows a key, or any other name that a client chose. A key that does not fit loses its middle, or with `wrap` takes
+ * several lines.
+ */
 export function KeyText({ value, wrap = false }: { readonly value: TextOrBytes; readonly wrap?: boolean }): VNode {
   const pieces = piecesOf(value);
   const length = lengthOf(pieces);

@@ -1,6 +1,6 @@
 /**
- * The calls of the pages Overview, Members and Watchers. A member's id is hexadecimal, as on the command line. Times are ages in
- * milliseconds, because the browser's clock may differ from the members' clocks.
+ * The calls of the pages Overview, Members and Watchers. A member's id is hexadecimal, as on the command line. Times
+ * are ages in milliseconds, because the browser's clock may differ from the members' clocks.
  */
 import type { EmptyObject, JsonBytes } from './common.js';
 import type { BackupView, CheckView, FilesView, SlowRequestView } from './operations.js';
@@ -74,7 +74,10 @@ export interface MemberView {
   readonly lastSeenAgoMs: number | undefined;
   /** The protocol version of the connection to the member. */
   readonly protocolVersion: number | undefined;
-  /** Number of committed entries that the member has not applied, or has not stored if only the leader's view of it is known. */
+  /**
+   * Number of committed entries that the member has not applied, or has not stored if only the leader's view of it is
+   * known.
+   */
   readonly lag: number | undefined;
   /** The member's own statistics. Set only while `contact` is `answering`. */
   readonly figures: MemberStats | undefined;
@@ -156,7 +159,10 @@ export interface StreamMessage {
   readonly overview: Overview;
   /** The events that this stream has not carried yet. */
   readonly events: readonly ClusterEvent[];
-  /** The watchers that are furthest behind, the worst first, if they were asked for. Seeing them needs the permission `monitor`. */
+  /**
+   * The watchers that are furthest behind, the worst first, if they were asked for. Seeing them needs the permission
+   * `monitor`.
+   */
   readonly watchers?: readonly WatcherView[] | 'denied' | undefined;
   /** The latest slow requests, the newest first, if they were asked for. Seeing them needs the permission `monitor`. */
   readonly slowRequests?: readonly SlowRequestView[] | 'denied' | undefined;

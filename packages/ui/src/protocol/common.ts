@@ -1,8 +1,8 @@
 /**
  * Types that all calls of the web page share.
  *
- * Every call is `POST api/1/NAME`, relative to the page, with a JSON object as its body and the header `quorate-ui: 1`. After a login it
- * also has `authorization: Bearer TOKEN`. The response is JSON, or server-sent events for a stream:
+ * Every call is `POST api/1/NAME`, relative to the page, with a JSON object as its body and the header `quorate-ui: 1`.
+ * After a login it also has `authorization: Bearer TOKEN`. The response is JSON, or server-sent events for a stream:
  *
  *     data: MESSAGE
  *
@@ -25,7 +25,10 @@ export type EmptyObject = Readonly<Record<string, never>>;
 /** The body of a response with status 400 or above, and the last message of a stream that fails. */
 export interface ErrorBody {
   readonly error: {
-    /** `login-needed`, `login-failed`, `read-only`, `too-many-requests`, or a code of StoreError, such as `permission-denied`. */
+    /**
+     * `login-needed`, `login-failed`, `read-only`, `too-many-requests`, or a code of StoreError, such as
+     * `permission-denied`.
+     */
     readonly code: string;
     readonly message: string;
     /** `unknown` if a write may have been applied. */

@@ -1,8 +1,8 @@
 /**
  * The calls of the Keys and History pages. Every list, count and cursor has only the keys that the caller may read.
  *
- * A call does a bounded amount of work. If it has not reached the end, it returns `next`, which the next call passes as `from` or
- * `through`.
+ * A call does a bounded amount of work. If it has not reached the end, it returns `next`, which the next call passes as
+ * `from` or `through`.
  */
 import type { BytesArgument, JsonBytes } from './common.js';
 
@@ -85,7 +85,9 @@ export type Scope = { readonly prefix: BytesArgument } | { readonly keys: readon
 export type RestoreRequest = Scope & {
   /** The revision to restore. */
   readonly revision: number;
-  /** Whether a key that had a lease, and has none now, comes back without a lease. Default: such a key is left as it is. */
+  /**
+   * Whether a key that had a lease, and has none now, comes back without a lease. Default: such a key is left as it is.
+   */
   readonly dropsLeases?: boolean | undefined;
 };
 
@@ -95,7 +97,10 @@ export interface RestorePreview extends ReadableRevisions {
   readonly counts: Readonly<Record<ChangeKind, number>>;
   /** Number of keys that had a lease, and have none now. They are in `counts` only with `dropsLeases`. */
   readonly leaseGone: number;
-  /** Number of keys that the restore skips, because they have a lease now or are a recipe's records. No other field includes them. */
+  /**
+   * Number of keys that the restore skips, because they have a lease now or are a recipe's records. No other field
+   * includes them.
+   */
   readonly leftAlone: number;
   /** Number of transactions that the restore takes. */
   readonly steps: number;

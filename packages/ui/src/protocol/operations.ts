@@ -1,4 +1,7 @@
-/** The contents of the pages Backups, Checks and Slow requests. Times are in milliseconds since 1970, by a member's clock. */
+/**
+ * The contents of the pages Backups, Checks and Slow requests. Times are in milliseconds since 1970, by a member's
+ * clock.
+ */
 
 /** One member's view of the continuous backup. Its counters begin at the member's start. */
 export interface BackupView {

@@ -14,7 +14,10 @@ export interface ShownEntry {
 /** A member. Unless its process runs, the role, the term and the log are the last ones that it reported. */
 export interface PlaygroundMember {
   readonly name: string;
-  /** `wiped` is a stopped member without a data directory. `starting` has a process, but belongs to no cluster or reads its log. */
+  /**
+   * `wiped` is a stopped member without a data directory. `starting` has a process, but belongs to no cluster or reads
+   * its log.
+   */
   readonly process: 'starting' | 'running' | 'paused' | 'stopped' | 'wiped';
   readonly pid?: number;
   /** The host:port for clients. */

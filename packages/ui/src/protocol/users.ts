@@ -1,8 +1,13 @@
-/** The calls about users and roles. A caller without the root role sees only itself and its own roles, as in etcd's API. */
+/**
+ * The calls about users and roles. A caller without the root role sees only itself and its own roles, as in etcd's API.
+ */
 import type { BytesArgument, JsonBytes } from './common.js';
 import type { NamesRequest, Paged } from './work.js';
 
-/** Access to some keys. A `range` without `end` reaches to the last key. With the shape `cluster`, `key` is a name such as `backup`. */
+/**
+ * Access to some keys. A `range` without `end` reaches to the last key. With the shape `cluster`, `key` is a name such
+ * as `backup`.
+ */
 export interface Permission {
   readonly type: 'read' | 'write' | 'readwrite';
   readonly shape: 'all' | 'key' | 'prefix' | 'range' | 'cluster';

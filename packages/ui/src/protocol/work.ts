@@ -1,4 +1,7 @@
-/** The calls about queues, schedules, locks and leases. Times are milliseconds since 1970, and the id of a lease is hexadecimal. */
+/**
+ * The calls about queues, schedules, locks and leases. Times are milliseconds since 1970, and the id of a lease is
+ * hexadecimal.
+ */
 import type { BytesArgument, EmptyObject, JsonBytes } from './common.js';
 
 /** A page of a list that is sorted by name. */
@@ -73,7 +76,10 @@ export interface JobGroup {
   readonly name: string;
   /** Number of running, waiting and delayed jobs. */
   readonly jobs: number;
-  /** The job for which the others wait. Absent while no such job is known, as between one job's end and the next one's start. */
+  /**
+   * The job for which the others wait. Absent while no such job is known, as between one job's end and the next one's
+   * start.
+   */
   readonly first?: Pick<Job, 'id' | 'state' | 'error' | 'dueAt'> | undefined;
 }
 
@@ -190,7 +196,10 @@ export type WorkCalls = {
     request: { queue: string; state: JobState; group?: string | undefined; after?: string | undefined };
     response: Paged<Job> & { order: 'turn' | 'id' };
   };
-  /** Changes some of the jobs that had failed by `seenRevision`. The caller repeats the call for as long as it returns a `next`. */
+  /**
+   * Changes some of the jobs that had failed by `seenRevision`. The caller repeats the call for as long as it returns a
+   * `next`.
+   */
   'jobs/change-failed': {
     request: {
       queue: string;

@@ -1,4 +1,7 @@
-/** A chart of two series over time, headed by their present values, or by those under the pointer. uPlot is loaded with the first chart. */
+/**
+ * A chart of two series over time, headed by their present values, or by those under the pointer. uPlot is loaded with
+ * the first chart.
+ */
 import { signal } from '@preact/signals';
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
@@ -31,7 +34,9 @@ export interface ChartProps {
   readonly empty: string;
 }
 
-/** Returns the y-axis maximum: the first of 1, 2, 4, 6, 10, 20 … units that no value exceeds. Bytes go in powers of two. */
+/**
+ * Returns the y-axis maximum: the first of 1, 2, 4, 6, 10, 20 … units that no value exceeds. Bytes go in powers of two.
+ */
 function axisMaxOf({ series, unit }: ChartProps): number {
   const max = Math.max(0, ...series.flatMap(({ values }) => values.map((value) => value ?? 0)));
   const units = Math.max(1, max / unit);

@@ -1,6 +1,7 @@
 /**
- * Computes rates and percentiles from the members' counters and histograms. A value is null where it is not known: while the page was
- * hidden or disconnected, or while no request was timed. A member's counters are compared only if it has not restarted in between.
+ * Computes rates and percentiles from the members' counters and histograms. A value is null where it is not known:
+ * while the page was hidden or disconnected, or while no request was timed. A member's counters are compared only if it
+ * has not restarted in between.
  */
 import type { Histogram, MemberStats, Overview } from '../../protocol/cluster.js';
 
@@ -76,7 +77,10 @@ export function durationsIn(window: readonly Overview[], name: HistogramName, me
   };
 }
 
-/** Returns the statistics of the member that has applied the most. A member that catches up would show old writes as new ones. */
+/**
+ * Returns the statistics of the member that has applied the most. A member that catches up would show old writes as new
+ * ones.
+ */
 export function mostUpToDateStats({ members }: Overview): MemberStats | undefined {
   return members
     .flatMap(({ figures }) => figures ?? [])
@@ -111,7 +115,10 @@ export function pointOf(window: readonly Overview[]): Point {
   };
 }
 
-/** Returns a member's lag in milliseconds: a lower bound, from the page's samples, on the age of its oldest missing committed entry. */
+/**
+ * Returns a member's lag in milliseconds: a lower bound, from the page's samples, on the age of its oldest missing
+ * committed entry.
+ */
 export function lagMsOf(
   samples: readonly { readonly atMs: number; readonly overview: Overview }[],
   lag: number,

@@ -19,8 +19,9 @@ export function healthSentence(overview: Overview): string {
   if (state === 'no-quorum') {
     return `Only ${reachable} of ${formatCount(voters, 'voter')} can be reached from ${nameOf(overview, selfId)}, and a write needs ${quorum}.`;
   }
-  if (leaderId === undefined)
+  if (leaderId === undefined) {
     return `${reachable} of ${formatCount(voters, 'voter')} are electing one. Requests wait for the result.`;
+  }
   const last = leaderships.at(-1);
   const led = `${nameOf(overview, leaderId)} ${last?.leaderId === leaderId ? `has led for ${formatAge(last.fromAgoMs)}` : 'leads'}`;
   if (voters === 1) return `${led}. It is the only voter, so the cluster stops when it does.`;

@@ -1,4 +1,6 @@
-/** Keys and values on the page. They are bytes, so the page joins and cuts keys as strings with one character per byte. */
+/**
+ * Keys and values on the page. They are bytes, so the page joins and cuts keys as strings with one character per byte.
+ */
 import { type Params, route } from '../../common/route.js';
 import { fromBase64, toBase64 } from '../../common/text.js';
 import type { BytesArgument, JsonBytes } from '../../protocol/common.js';

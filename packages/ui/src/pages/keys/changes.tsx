@@ -17,14 +17,20 @@ export interface RestoredKeys {
   readonly steps: number;
 }
 
-/** Number of restores in progress. The page sends their transactions one by one, so closing the tab would end them halfway. */
+/**
+ * Number of restores in progress. The page sends their transactions one by one, so closing the tab would end them
+ * halfway.
+ */
 let activeRestores = 0;
 
 addEventListener('beforeunload', (event) => {
   if (activeRestores > 0) event.preventDefault();
 });
 
-/** Sends the transactions of a restore until it is complete or `stop` is aborted. An error says how far the restore has come. */
+/**
+ * Sends the transactions of a restore until it is complete or `stop` is aborted. An error says how far the restore has
+ * come.
+ */
 export async function restore(
   request: Scope & { revision: number; seenRevision: number; dropsLeases?: boolean },
   onStep?: (restored: number) => void,
@@ -48,8 +54,9 @@ export async function restore(
       from = step.next;
     } while (from !== undefined);
   } catch (error) {
-    if (error instanceof Error && (total.restored > 0 || stop?.aborted))
+    if (error instanceof Error && (total.restored > 0 || stop?.aborted)) {
       error.message = `The restore stopped after ${formatCount(total.restored, 'key')} had been put back: ${error.message}`;
+    }
     throw error;
   } finally {
     activeRestores -= 1;
@@ -98,8 +105,9 @@ export async function deleteFolder(prefix: JsonBytes, keys: number, seenRevision
       history is compacted.
     </p>
   );
-  if (!(await confirm({ title: `Delete a folder of ${count}?`, body, action: `Delete ${count}`, danger: true })))
+  if (!(await confirm({ title: `Delete a folder of ${count}?`, body, action: `Delete ${count}`, danger: true }))) {
     return;
+  }
   const { revision, deleted } = await call('keys/delete-prefix', { prefix: toArgument(prefix), seenRevision });
   if (deleted > 0) toastWithUndo(`Deleted ${formatCount(deleted, 'key')}.`, { prefix: toArgument(prefix) }, revision);
   else toast('The folder was empty already.');

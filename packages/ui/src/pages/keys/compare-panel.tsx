@@ -25,8 +25,9 @@ function RevisionField({
   readonly value: number;
 }): VNode {
   const change = ({ valueAsNumber }: HTMLInputElement): void => {
-    if (Number.isSafeInteger(valueAsNumber) && valueAsNumber > 0)
+    if (Number.isSafeInteger(valueAsNumber) && valueAsNumber > 0) {
       setParams({ [name]: valueAsNumber }, { replace: true });
+    }
   };
   return (
     <Field label={label}>

@@ -103,10 +103,11 @@ function Upload({ onValue }: { readonly onValue: (value: JsonBytes) => void }): 
     const file = element.files?.[0];
     element.value = '';
     if (file === undefined) return;
-    if (file.size > FILE_BYTES_MAX)
+    if (file.size > FILE_BYTES_MAX) {
       throw new Error(
         `This file has ${formatSize(file.size)}. A key and its value must fit into ${formatSize(FILE_BYTES_MAX)}.`,
       );
+    }
     onValue(ofBytes(new Uint8Array(await file.arrayBuffer())));
   };
   return (

@@ -30,7 +30,10 @@ export function openFolder(prefix: JsonBytes): void {
   });
 }
 
-/** Escapes an excerpt word by word. visibleText() would escape a space at either end, which an excerpt has only by chance. */
+/**
+ * Escapes an excerpt word by word. visibleText() would escape a space at either end, which an excerpt has only by
+ * chance.
+ */
 function excerpt(bytes: JsonBytes): string {
   return bytes.text === undefined
     ? visibleText(bytes)
@@ -106,12 +109,13 @@ export interface KeyTableProps {
 function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<ListingRow>[] {
   const skipped = rawOf(prefix).length;
   const contents = (row: ListingRow): ComponentChildren => {
-    if ('key' in row)
+    if ('key' in row) {
       return (
         <Flash value={row.modRevision}>
           <Value row={row} />
         </Flash>
       );
+    }
     const keys = row.keys ?? sizes?.get(idOf(row))?.keys;
     return (
       keys !== undefined && (

@@ -66,10 +66,12 @@ function Empty({ prefix, revision }: ListingQuery): VNode {
     </Button>
   );
   if (revision !== undefined) return <NothingFound title={`No key was here at ${atRevision(revision)}`} />;
-  if (session.value?.isRoot === false)
+  if (session.value?.isRoot === false) {
     return <NothingYet icon="key" title="No key here that you may read" actions={history} />;
-  if (prefix.base64 !== '')
+  }
+  if (prefix.base64 !== '') {
     return <NothingYet icon="folder" title="No key begins with this prefix" actions={history} />;
+  }
   return (
     <NothingYet icon="key" title="No keys yet" samples={samplesOf(ofText('config/greeting'), { value: 'hello' })}>
       Create a key here, or write one from a program.

@@ -1,4 +1,7 @@
-/** Loads a page of a folder, the sizes of its folders, and a page of a search. Each follows the server's cursor until its page is full. */
+/**
+ * Loads a page of a folder, the sizes of its folders, and a page of a search. Each follows the server's cursor until
+ * its page is full.
+ */
 import { useState } from 'preact/hooks';
 import { call, type PageResponseOf } from '../../common/calls.js';
 import { type Resource, useResource } from '../../common/resource.js';
@@ -8,7 +11,10 @@ import { toArgument } from './bytes.js';
 import { debounce, useLiveReload } from './live.js';
 
 const PAGE_ROWS = 200;
-/** Number of keys up to which the sizes follow live changes. Measuring visits every key, so larger folders are measured once. */
+/**
+ * Number of keys up to which the sizes follow live changes. Measuring visits every key, so larger folders are measured
+ * once.
+ */
 const LIVE_SIZES_MAX = 10_000;
 
 export interface ListingQuery {
@@ -17,7 +23,9 @@ export interface ListingQuery {
   readonly revision: number | undefined;
 }
 
-/** `scope` identifies the request's arguments, because the previous listing stays visible until the next one arrives. */
+/**
+ * `scope` identifies the request's arguments, because the previous listing stays visible until the next one arrives.
+ */
 export type FolderListing = PageResponseOf<'keys/children'> & { readonly prefix: JsonBytes; readonly scope: string };
 
 export function useFolder(

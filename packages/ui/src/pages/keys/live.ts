@@ -1,6 +1,6 @@
 /**
- * Keeps lists up to date. A list is read again when the stream reports a new revision, about once a second at most. The cost therefore
- * does not depend on the rate of writes, and a quiet cluster gets no request at all.
+ * Keeps lists up to date. A list is read again when the stream reports a new revision, about once a second at most. The
+ * cost therefore does not depend on the rate of writes, and a quiet cluster gets no request at all.
  */
 import { signal } from '@preact/signals';
 import { useEffect, useRef, useState } from 'preact/hooks';
@@ -21,8 +21,9 @@ export function useLiveReload(resource: Resource<{ readonly latest: number }>, i
   const asked = useRef(0);
   const [isBusy, setBusy] = useState(false);
   useEffect(() => {
-    if (!isOn || isBusy || resource.isLoading || loaded === undefined || wanted <= loaded || wanted === asked.current)
+    if (!isOn || isBusy || resource.isLoading || loaded === undefined || wanted <= loaded || wanted === asked.current) {
       return;
+    }
     asked.current = wanted;
     setBusy(true);
     void resource.reload().then(() => setBusy(false));
@@ -39,8 +40,8 @@ export interface StableRows<Row> {
 }
 
 /**
- * Keeps the rows' positions stable, so that nothing moves under the pointer. The list is reset when `scope` changes, and after a write of
- * this page. `isCovered` says whether `fresh` would contain a row if it still existed.
+ * Keeps the rows' positions stable, so that nothing moves under the pointer. The list is reset when `scope` changes,
+ * and after a write of this page. `isCovered` says whether `fresh` would contain a row if it still existed.
  */
 export function useStableRows<Row>(
   fresh: readonly Row[],

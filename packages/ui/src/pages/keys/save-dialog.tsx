@@ -1,4 +1,6 @@
-/** Shows the difference before a value is saved, and a three-way diff if somebody else has changed the key meanwhile. */
+/**
+ * Shows the difference before a value is saved, and a three-way diff if somebody else has changed the key meanwhile.
+ */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { CallError, call } from '../../common/calls.js';
@@ -84,7 +86,8 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
     onSettled();
     onClose();
   };
-  // The `key` prop below makes this a new dialog, whose focus is on Cancel: a second Enter must not replace the other change.
+  // The `key` prop below makes this a new dialog, whose focus is on Cancel: a second Enter must not replace the other
+  // change.
   const who = theirs?.user === undefined ? 'Somebody' : <KeyText value={theirs.user} />;
   return (
     <Dialog

@@ -29,7 +29,9 @@ export function editOf(source: JsonBytes, format: Format = formatsOf(source)[0])
   return { source, format, shown, text: shown };
 }
 
-/** Returns the edited value. Throws if the text does not fit its format. JSON that was on one line stays on one line. */
+/**
+ * Returns the edited value. Throws if the text does not fit its format. JSON that was on one line stays on one line.
+ */
 export function valueOf({ source, format, shown, text }: Edit): JsonBytes {
   if (text === shown) return source;
   const error = errorIn(text, format);
@@ -51,7 +53,10 @@ interface Part {
   readonly replace: (text: string) => string;
 }
 
-/** Cuts a large text into parts, because a browser needs seconds to lay out a megabyte. The cuts stay in place while the user types. */
+/**
+ * Cuts a large text into parts, because a browser needs seconds to lay out a megabyte. The cuts stay in place while the
+ * user types.
+ */
 function usePart(whole: string): Part {
   const [wanted, go] = useState(0);
   const cut = useRef({ whole: '', wanted, index: 0, count: 1, head: 0, tail: 0 });
@@ -120,9 +125,9 @@ export function ValueField(props: {
   const switchTo = (next: Format): void => {
     const value = error === undefined ? valueOf(edit) : format === 'json' ? ofText(text) : undefined;
     if (value === undefined) toast(error ?? '', { isError: true });
-    else if (next !== 'hex' && value.text === undefined)
+    else if (next !== 'hex' && value.text === undefined) {
       toast('This value is not UTF-8, so only hex can show it.', { isError: true });
-    else onEdit(editOf(value, next));
+    } else onEdit(editOf(value, next));
   };
   const isLarge = edit.source.base64.length > (4 / 3) * LARGE_VALUE_LENGTH;
   const formats = isLarge ? (['text', 'hex'] as const) : (['text', 'json', 'hex'] as const);

@@ -17,8 +17,9 @@ const EVENTS_SHOWN = 100;
 
 async function resetCluster(): Promise<void> {
   const body = 'All members are killed and their data is deleted. A new cluster takes their place.';
-  if (await confirm({ title: 'Start afresh?', body, action: 'Start afresh', danger: true }))
+  if (await confirm({ title: 'Start afresh?', body, action: 'Start afresh', danger: true })) {
     await call('playground/cluster', { kind: 'reset' });
+  }
 }
 
 function Summary({ state: { phase, summary } }: { readonly state: PlaygroundState }): VNode {
@@ -70,8 +71,9 @@ export function PlaygroundPage(): VNode {
     setUpdate((before) => mergeUpdates(before, next));
     choose((name) => name ?? next.state.leader);
   });
-  if (update === undefined)
+  if (update === undefined) {
     return <Page title="Playground">{error === undefined ? <Loading /> : <ErrorState error={error} />}</Page>;
+  }
   const { state, events, messages } = update;
   const { members, membersMax, electionMs, delaysMs } = state;
   const member = members.find(({ name }) => name === chosen) ?? members[0];

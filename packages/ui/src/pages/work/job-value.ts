@@ -1,6 +1,9 @@
 /** Checks the value of a new job. */
 
-/** Returns the reason why the text cannot be a job's value. A queue keeps the parsed value, so it would round a large number. */
+/**
+ * Returns the reason why the text cannot be a job's value. A queue keeps the parsed value, so it would round a large
+ * number.
+ */
 export function problemOf(json: string): string | undefined {
   let isRounded = false;
   try {

@@ -48,7 +48,10 @@ export function pagerOf({ rows, next, total }: Paged<unknown>, note?: string): V
   );
 }
 
-/** Counts the rows that need attention. A list of several pages gets no summary, which would hide the problems of its other pages. */
+/**
+ * Counts the rows that need attention. A list of several pages gets no summary, which would hide the problems of its
+ * other pages.
+ */
 export function summaryOf<Row>(
   page: Paged<Row> | undefined,
   problems: Readonly<Record<string, (row: Row) => boolean>>,

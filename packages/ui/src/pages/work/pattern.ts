@@ -1,7 +1,10 @@
 /** Puts a cron pattern into words. */
 import cronstrue from 'cronstrue';
 
-/** Matches what cronstrue would describe wrongly: a date in place of a pattern, and croner's `+`, which joins both day fields by "and". */
+/**
+ * Matches what cronstrue would describe wrongly: a date in place of a pattern, and croner's `+`, which joins both day
+ * fields by "and".
+ */
 const UNSUPPORTED_BY_CRONSTRUE = /[:+]/;
 
 /** Describes a cron pattern in English. Returns the pattern itself if that is not possible. */

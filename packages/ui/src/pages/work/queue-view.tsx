@@ -67,10 +67,12 @@ function jobColumns(state: JobState, jobs: readonly Job[]): readonly Column<Job>
   const id: Column<Job> = { title: 'Job', ...(isShort && { width: 164 }), cell: (job) => <KeyText value={job.id} /> };
   const names = jobs.some((job) => job.group !== undefined) ? [id, GROUP] : [id];
   const added = timeColumn<Job>('Added', (job) => job.addedAt);
-  if (state === 'failed')
+  if (state === 'failed') {
     return [...names, ERROR, { ...VALUE, needs: 'wide' }, timeColumn('Failed', (job) => job.failedAt)];
-  if (state === 'done')
+  }
+  if (state === 'done') {
     return [...names, RESULT, { ...VALUE, needs: 'wide' }, timeColumn('Finished', (job) => job.doneAt)];
+  }
   if (state === 'running') return [...names, { ...VALUE, needs: 'wide' }, WORKER, added];
   if (state === 'delayed') {
     const details: readonly Column<Job>[] = jobs.some((job) => job.error !== undefined)

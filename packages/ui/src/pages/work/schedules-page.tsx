@@ -95,12 +95,13 @@ const NONE = <span class="muted">–</span>;
 
 /** Shows the overdue time if there is one, because without a process the next run will be missed too. */
 function NextRun({ schedule: { nextAt, missedAt } }: { readonly schedule: Schedule }): VNode {
-  if (missedAt !== undefined)
+  if (missedAt !== undefined) {
     return (
       <span class="toned bad">
         due <Time at={missedAt} />
       </span>
     );
+  }
   return nextAt === undefined ? NONE : <Time at={nextAt} />;
 }
 
@@ -124,19 +125,21 @@ const COLUMNS: readonly Column<Schedule>[] = [
 
 function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
   const { missedAt, interrupted, processes, pattern, problem } = schedule;
-  if (problem !== undefined)
+  if (problem !== undefined) {
     return (
       <Notice tone="bad" title="A stored record is bad.">
         {problem}
       </Notice>
     );
-  if (pattern === undefined)
+  }
+  if (pattern === undefined) {
     return (
       <Notice>
         Processes of releases before 0.5.0 run this schedule. They record no pattern and no runs, and ignore “Run now”
         and “Pause”.
       </Notice>
     );
+  }
   if (processes.length > 0) return null;
   const title = interrupted ? (
     'A run has lost its process, and waits to be repeated.'
@@ -229,8 +232,9 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
   const shown = found.data?.schedule;
   const apply = async (change: 'trigger' | 'pause' | 'resume'): Promise<void> => {
     await call('schedule/change', { name, change });
-    if (change === 'trigger')
+    if (change === 'trigger') {
       toast(shown?.processes.length ? 'The run is requested.' : 'The run is requested, and waits for a process.');
+    }
     await Promise.all([found.reload(), onChange()]);
   };
   const samples = (): Record<string, string> => ({

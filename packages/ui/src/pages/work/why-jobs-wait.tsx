@@ -15,20 +15,22 @@ interface Props {
 
 export function WhyJobsWait(facts: Props): VNode | null {
   const { queue } = facts;
-  if (queue.problem !== undefined)
+  if (queue.problem !== undefined) {
     return (
       <Notice tone="bad" title="A stored record is bad.">
         {queue.problem}
       </Notice>
     );
-  if (queue.paused)
+  }
+  if (queue.paused) {
     return (
       <Notice title="This queue is paused.">
         Workers start no job. Running jobs go on, and jobs can still be added.
       </Notice>
     );
+  }
   if (queue.waiting === 0) return null;
-  if (hasNoWorkers(queue))
+  if (hasNoWorkers(queue)) {
     return (
       <>
         <Notice tone="warn" title={`No worker takes the ${formatCount(queue.waiting, 'waiting job')}.`}>
@@ -38,6 +40,7 @@ export function WhyJobsWait(facts: Props): VNode | null {
         <JobsBlockedByGroup {...facts} />
       </>
     );
+  }
   return (
     <>
       <ReadyJobs {...facts} />
@@ -52,12 +55,13 @@ function waitOf(count: number, noun: string): string {
 
 function ReadyJobs({ queue, workers, usedUp }: Props): VNode | null {
   if (queue.ready === 0) return null;
-  if (usedUp !== undefined)
+  if (usedUp !== undefined) {
     return (
       <Notice title={`${waitOf(queue.ready, 'ready job')} for the rate limit.`}>
         The workers start at most {formatCount(usedUp.count, 'job')} per {formatSetting(usedUp.perMs)}.
       </Notice>
     );
+  }
   const slots = workers.reduce((sum, { parallel }) => sum + parallel, 0);
   if (workers.length !== queue.workers || queue.running < slots) return null;
   return (
@@ -70,7 +74,8 @@ function ReadyJobs({ queue, workers, usedUp }: Props): VNode | null {
 function JobsBlockedByGroup({ queue, groups }: Props): VNode | null {
   const behind = queue.waiting - queue.ready;
   const lines = groups.filter(({ jobs, first }) => jobs > 1 && first !== undefined);
-  // Prefer a group that is blocked by a delayed job: it explains the wait better than a larger group that makes progress.
+  // Prefer a group that is blocked by a delayed job: it explains the wait better than a larger group that makes
+  // progress.
   const group = lines.find(({ first }) => first?.state === 'delayed') ?? lines[0];
   if (behind <= 0 || group?.first === undefined) return null;
   const { id, state, dueAt, error } = group.first;
