@@ -10,7 +10,10 @@ export interface WalBatch {
   readonly entries: readonly Entry[];
   /** If set, the log is discarded and restarts after this snapshot. The snapshot file must already be durable. */
   readonly reset: { readonly index: number; readonly term: number } | undefined;
-  /** Forces a sync (see Ready.mustSync). Even without this flag, a batch is synced unless it changes only the commit index. */
+  /**
+   * Forces a sync (see Ready.mustSync). Even without this flag, a batch is synced unless it changes only the commit
+   * index.
+   */
   readonly mustSync: boolean;
 }
 
@@ -48,12 +51,14 @@ export class BatchValidator {
     let { index: lastIndex, term: lastTerm } = last;
     for (const entry of entries) {
       const { index, term, data } = entry;
-      // Use a plain `if` instead of assert(). Building an assertion message for every entry would cost more than the rest of the loop.
+      // Use a plain `if` instead of assert(). Building an assertion message for every entry would cost more than the
+      // rest of the loop.
       const follows = entry === entries[0] ? index <= lastIndex + 1 : index === lastIndex + 1;
       const ascends = index <= lastIndex || term >= lastTerm;
       const isSafe = Number.isSafeInteger(index) && Number.isSafeInteger(term) && data.length <= ENTRY_DATA_BYTES_MAX;
-      if (!(isSafe && follows && ascends && index > before.commit))
+      if (!(isSafe && follows && ascends && index > before.commit)) {
         throwInvalidEntry(entry, before.commit, lastIndex, lastTerm);
+      }
       lastIndex = index;
       lastTerm = term;
       recordBytes += ENTRY_OVERHEAD_BYTES + data.length;
@@ -63,7 +68,8 @@ export class BatchValidator {
     const voted = hardState !== undefined && (hardState.term !== before.term || hardState.vote !== before.vote);
     this.#acceptedLast = last;
     this.#acceptedHardState = hardState ?? before;
-    // Sync votes, entries and resets even if the caller did not ask: losing them would break Raft's durability guarantees [B54].
+    // Sync votes, entries and resets even if the caller did not ask: losing them would break Raft's durability
+    // guarantees [B54].
     const mustSync = batch.mustSync || voted || entries.length > 0 || reset !== undefined;
     return { batch, recordBytes, mustSync, done };
   }

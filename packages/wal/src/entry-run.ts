@@ -1,9 +1,9 @@
 /**
  * Consecutive log entries, stored as parallel arrays instead of objects.
  *
- * Startup may read a million entries, most of which are applied and then discarded. Allocating an object and a Uint8Array for each entry
- * would use more memory than the store itself, and those objects would live long enough to reach the garbage collector's old generation.
- * So at() creates Entry objects only on demand.
+ * Startup may read a million entries, most of which are applied and then discarded. Allocating an object and a
+ * Uint8Array for each entry would use more memory than the store itself, and those objects would live long enough to
+ * reach the garbage collector's old generation. So at() creates Entry objects only on demand.
  */
 import type { Entry } from '@quorate/raft';
 

@@ -1,7 +1,8 @@
 /**
  * The identity of a data directory: a small JSON file with a checksum, readable by operators and replaced as a whole.
  *
- * The cluster id and member id are 0 until the member joins a cluster. After that, every log segment also records these two ids.
+ * The cluster id and member id are 0 until the member joins a cluster. After that, every log segment also records these
+ * two ids.
  */
 
 import { assert } from '@quorate/common/assert';
@@ -60,8 +61,8 @@ function checksum(platform: Platform, identity: Identity): string {
 }
 
 /**
- * Reads the data directory's identity. Returns undefined for a new directory. Throws a WalError with code `version` or `corrupt` if the
- * identity file is unusable.
+ * Reads the data directory's identity. Returns undefined for a new directory. Throws a WalError with code `version` or
+ * `corrupt` if the identity file is unusable.
  */
 export function readIdentity(disk: Disk, platform: Platform, file: string = IDENTITY_FILE): Identity | undefined {
   if (!disk.list('').includes(file)) return undefined;

@@ -1,14 +1,14 @@
 /**
  * The write-ahead log: appends entries and hard state to segment files, and reports them when they are durable.
  *
- * Appends that arrive during a write are queued, and go into the next write together: one write and one sync (group commit). Only one
- * write runs at a time. A crash can therefore damage the last write, but not an earlier one. The exception is a write that just updates
- * the commit index: such writes are not synced, so a crash can damage several.
+ * Appends that arrive during a write are queued, and go into the next write together: one write and one sync (group
+ * commit). Only one write runs at a time. A crash can therefore damage the last write, but not an earlier one. The
+ * exception is a write that just updates the commit index: such writes are not synced, so a crash can damage several.
  *
- * The term and vote are stored in the same files as the entries, so one write makes all of them durable [B2] [B3] [B68]. Each batch is
- * written in this order: a new term or vote (still with the old commit index), then the entries, then a new commit index. The log thus
- * stays consistent wherever a crash cuts it off: the commit index never refers to a missing entry, and no entry has a higher term than the
- * hard state.
+ * The term and vote are stored in the same files as the entries, so one write makes all of them durable [B2] [B3]
+ * [B68]. Each batch is written in this order: a new term or vote (still with the old commit index), then the entries,
+ * then a new commit index. The log thus stays consistent wherever a crash cuts it off: the commit index never refers to
+ * a missing entry, and no entry has a higher term than the hard state.
  *
  * docs/internals/disk-format.md describes the format, the assumptions about disks, and each case of a crash.
  */
@@ -35,15 +35,15 @@ export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
 /** Size of the first segment. It is small, so that a new member does not have to zero-fill 64 MiB. */
 export const FIRST_SEGMENT_BYTES: number = 4 * 1024 * 1024;
 /**
- * Each segment is larger than the previous one by this factor, until `segmentBytes` is reached. The factor is small because every segment
- * is filled with zeros before use, and a new member should not have to write many zeros.
+ * Each segment is larger than the previous one by this factor, until `segmentBytes` is reached. The factor is small
+ * because every segment is filled with zeros before use, and a new member should not have to write many zeros.
  */
 const SEGMENT_GROWTH = 1.25;
 /** Queued batches are combined into one write until the write reaches this size. */
 export const GROUP_COMMIT_BYTES: number = 4 * 1024 * 1024;
 /**
- * Maximum number of written log bytes that may remain unsynced. A write may skip its sync only if it changes nothing but the commit index
- * and stays within this limit.
+ * Maximum number of written log bytes that may remain unsynced. A write may skip its sync only if it changes nothing
+ * but the commit index and stays within this limit.
  */
 export const UNSYNCED_BYTES_MAX: number = 64 * 1024;
 
@@ -62,7 +62,10 @@ export interface WalOptions {
   /** Called with the duration of each write, including its sync. */
   readonly onWrite?: ((durationMs: number) => void) | undefined;
   readonly clock?: Clock | undefined;
-  /** If true, a missing log is an error [B35] [B66]. Set this when the identity file shows that the member had a log before. */
+  /**
+   * If true, a missing log is an error [B35] [B66]. Set this when the identity file shows that the member had a log
+   * before.
+   */
   readonly mustExist?: boolean | undefined;
 }
 
@@ -86,7 +89,10 @@ export interface WalState {
   readonly rewrite: { readonly offset: number; readonly bytes: Uint8Array };
   /** Path of a segment that was created but never used. */
   readonly unusedSegment: string | undefined;
-  /** The snapshot's position, at which the log must restart. Set only if the log ends before the snapshot or contradicts it. */
+  /**
+   * The snapshot's position, at which the log must restart. Set only if the log ends before the snapshot or contradicts
+   * it.
+   */
   readonly reset: LogPosition | undefined;
   /** Whether the state was loaded from a snapshot file. */
   readonly hasSnapshot: boolean;
@@ -108,7 +114,8 @@ export class Wal {
   /** Callbacks waiting for startup to finish. Undefined afterwards. */
   #startWaiters: DiskDone[] | undefined = [];
 
-  // The next three fields describe the last segment: where the next frame goes, how many bytes are durable, and how large the file is.
+  // The next three fields describe the last segment: where the next frame goes, how many bytes are durable, and how
+  // large the file is.
   #offset: number;
   #syncedBytes: number;
   #capacityBytes: number;
@@ -208,25 +215,26 @@ export class Wal {
   }
 
   /**
-   * Rotates to a new segment, so that release() can remove segment `sequence` before it is full. Call it until it returns true, which means
-   * that a later segment is durable.
+   * Rotates to a new segment, so that release() can remove segment `sequence` before it is full. Call it until it
+   * returns true, which means that a later segment is durable.
    */
   rotatePast(sequence: number): boolean {
     if (this.#segment().sequence > sequence) return this.#hasDurableFrame();
     if (this.#onClosed !== undefined || this.#closed || this.#offset <= SEGMENT_HEADER_BYTES) return false;
     this.#mustRotate = true;
     if (this.#preparer.state === 'none') this.#prepare();
-    // An idle log has no write that could begin the next segment, so append an empty batch. It writes only the hard state, with which each
-    // segment starts.
+    // An idle log has no write that could begin the next segment, so append an empty batch. It writes only the hard
+    // state, with which each segment starts.
     if (this.#preparer.state === 'ready' && !this.#busy) this.append(EMPTY_BATCH, () => {});
     return false;
   }
 
   /**
-   * Calls `done` once all recovered data is durable and crash leftovers are removed, possibly immediately. Appends are queued until then.
+   * Calls `done` once all recovered data is durable and crash leftovers are removed, possibly immediately. Appends are
+   * queued until then.
    *
-   * The member must not send messages before `done` is called. Recovery may have read unsynced bytes, which another crash could still lose
-   * [B37].
+   * The member must not send messages before `done` is called. Recovery may have read unsynced bytes, which another
+   * crash could still lose [B37].
    */
   whenStarted(done: DiskDone): void {
     if (this.#startWaiters !== undefined) this.#startWaiters.push(done);
@@ -278,8 +286,8 @@ export class Wal {
   }
 
   /**
-   * Removes the segments that contain no entries after `index`. Call this when a snapshot at `index` or later is durable. After an error
-   * the log is still usable, and the segments remain.
+   * Removes the segments that contain no entries after `index`. Call this when a snapshot at `index` or later is
+   * durable. After an error the log is still usable, and the segments remain.
    */
   release(index: number, done: DiskDone): void {
     this.#sizeEstimator.release(index);
@@ -361,17 +369,17 @@ export class Wal {
     const at = { sequence, offset, syncedBytes: this.#syncedBytes, chain: this.#chain };
     this.#writer.begin(at, recordBytes);
     if (offset === 0) this.#writer.segmentHeader(this.#segmentHeader());
-    // Start each segment with a copy of the hard state, because earlier segments will be deleted. Do this also if a crash left the segment
-    // with only its header.
+    // Start each segment with a copy of the hard state, because earlier segments will be deleted. Do this also if a
+    // crash left the segment with only its header.
     //
-    // If the batch starts with a reset record, #encode() writes the hard state after that record instead. Before the reset, the hard
-    // state's commit index would refer to entries that the log lacks.
+    // If the batch starts with a reset record, #encode() writes the hard state after that record instead. Before the
+    // reset, the hard state's commit index would refer to entries that the log lacks.
     const isReset = batches[0]?.batch.reset !== undefined;
     if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset) this.#writer.hardState(this.#hardState);
     for (const { batch } of batches) this.#encode(batch);
     const { bytes, end, chain } = this.#writer.finish();
-    // Always sync a segment's first write, which contains the segment header. If a crash lost the header after the next segment file had
-    // been created, recovery would refuse the log.
+    // Always sync a segment's first write, which contains the segment header. If a crash lost the header after the next
+    // segment file had been created, recovery would refuse the log.
     const unsyncedBytes = end - this.#syncedBytes;
     const mustSync = offset === 0 || unsyncedBytes > UNSYNCED_BYTES_MAX || batches.some((one) => one.mustSync);
     const { clock, onSync, onWrite } = this.#options;
@@ -407,8 +415,8 @@ export class Wal {
       this.#writer.reset(reset.index, reset.term, RESET_BYTES);
       this.#last = reset;
       if (reset.index > segment.maxIndex) segment.maxIndex = reset.index;
-      // Write the hard state right after the reset record. Once the older segments are deleted, the log may hold no other copy of the
-      // current term.
+      // Write the hard state right after the reset record. Once the older segments are deleted, the log may hold no
+      // other copy of the current term.
       this.#hardState = { term, vote, commit: reset.index };
       this.#writer.hardState(this.#hardState);
     }
@@ -438,8 +446,8 @@ export class Wal {
   }
 
   /**
-   * Syncs the snapshot directory. The newest snapshot file got its name by a rename, which may not be durable yet after a crash or a failed
-   * sync.
+   * Syncs the snapshot directory. The newest snapshot file got its name by a rename, which may not be durable yet after
+   * a crash or a failed sync.
    *
    * Run this step before resetting the log to that snapshot, and before removing an older snapshot.
    */
@@ -462,7 +470,8 @@ export class Wal {
 
   #succeed(batches: readonly PendingBatch[]): void {
     this.#prepareNext();
-    // These callbacks may append new batches. Because #busy is still set, the new batches are combined into the next write.
+    // These callbacks may append new batches. Because #busy is still set, the new batches are combined into the next
+    // write.
     for (const { done, recordBytes } of batches) {
       this.#pendingBytes -= recordBytes;
       done(undefined);
@@ -471,7 +480,10 @@ export class Wal {
     this.#pump();
   }
 
-  /** Fails the log permanently. After a failed write or sync the file's content is unknown, even if a later sync succeeds. */
+  /**
+   * Fails the log permanently. After a failed write or sync the file's content is unknown, even if a later sync
+   * succeeds.
+   */
   #fail(batches: readonly PendingBatch[], error: DiskError): void {
     this.#failure ??= error;
     this.#rejectBatches(batches, error);
@@ -523,8 +535,8 @@ export class Wal {
     const { path } = this.#segment();
     const { rewrite, unusedSegment } = state;
     return [
-      // Write the end of the log again before syncing. After a failed sync, the OS may treat the cached pages as already written, and
-      // another sync would skip them. Rewriting the pages marks them dirty again.
+      // Write the end of the log again before syncing. After a failed sync, the OS may treat the cached pages as
+      // already written, and another sync would skip them. Rewriting the pages marks them dirty again.
       (next) => this.#disk.write(path, rewrite.offset, [rewrite.bytes], next),
       (next) => this.#disk.sync(path, next),
       ...(unusedSegment === undefined ? [] : [(next: DiskDone): void => this.#disk.remove(unusedSegment, next)]),

@@ -1,6 +1,7 @@
 /**
- * Buffer pool for entries read during recovery. Most entries are applied immediately, and their buffers are then reused. Even a log of
- * hundreds of megabytes therefore needs memory only for its tail. Reuse also avoids the page faults that fresh memory would cause.
+ * Buffer pool for entries read during recovery. Most entries are applied immediately, and their buffers are then
+ * reused. Even a log of hundreds of megabytes therefore needs memory only for its tail. Reuse also avoids the page
+ * faults that fresh memory would cause.
  */
 import type { Platform } from '@quorate/io';
 

@@ -1,6 +1,6 @@
 /**
- * Creates the next segment file in advance, so that no write has to wait for a new file. Before the log uses the file, the preparer fills
- * it with zeros and syncs both the file and its directory.
+ * Creates the next segment file in advance, so that no write has to wait for a new file. Before the log uses the file,
+ * the preparer fills it with zeros and syncs both the file and its directory.
  */
 import type { Disk, DiskError } from '@quorate/io';
 import { segmentPath, WAL_DIRECTORY } from './format/segment.js';
@@ -67,8 +67,8 @@ export class SegmentPreparer {
   }
 
   /**
-   * Removes the partly prepared next segment, and lets the current segment grow instead. On a full disk, it can use the freed space. If
-   * another program has removed the log's directory, the member must stay up to write its files again.
+   * Removes the partly prepared next segment, and lets the current segment grow instead. On a full disk, it can use the
+   * freed space. If another program has removed the log's directory, the member must stay up to write its files again.
    */
   #discard(path: string): void {
     this.#disk.remove(path, (error) => {

@@ -1,4 +1,7 @@
-/** Reads a file sequentially through a buffer. The buffer is reused if the Disk implementation can read into existing memory. */
+/**
+ * Reads a file sequentially through a buffer. The buffer is reused if the Disk implementation can read into existing
+ * memory.
+ */
 import type { Disk } from '@quorate/io';
 
 /** Number of bytes read at once. */

@@ -1,15 +1,16 @@
 /**
  * Recovers the log at startup, reading a bounded amount at a time.
  *
- * Segments are read oldest first, frame by frame, and their records are passed to Replay. Reading a frame has four possible outcomes:
+ * Segments are read oldest first, frame by frame, and their records are passed to Replay. Reading a frame has four
+ * possible outcomes:
  *
  * - The frame continues the checksum chain: its records are replayed.
  * - Part of the frame was never written (see sectors.ts): the log ends here, either cleanly or with a torn write.
  * - The frame was fully written but is corrupt: startup fails.
  * - The segment ends, but its end does not match the next segment's header: startup fails.
  *
- * Recovery then scans the rest of the last segment. If a frame there shows that bytes past the log's end had been synced, the disk has lost
- * acknowledged data and startup fails. Otherwise the remaining bytes were never acknowledged.
+ * Recovery then scans the rest of the last segment. If a frame there shows that bytes past the log's end had been
+ * synced, the disk has lost acknowledged data and startup fails. Otherwise the remaining bytes were never acknowledged.
  *
  * Recovery thus either restores all acknowledged data or fails. docs/internals/disk-format.md proves this case by case.
  */
@@ -43,8 +44,8 @@ import { LogSizeEstimator } from './size-estimator.js';
 export type RecoveredBatch = EntryRun;
 
 /**
- * The value that the caller passes to the recovery generator's next(). It is the index up to which the caller has finished with the
- * entries, so that their memory can be reused. Undefined releases none of the yielded entries.
+ * The value that the caller passes to the recovery generator's next(). It is the index up to which the caller has
+ * finished with the entries, so that their memory can be reused. Undefined releases none of the yielded entries.
  */
 export type ReleasedIndex = number | undefined;
 
@@ -73,8 +74,9 @@ export interface RecoveredWal {
 }
 
 /**
- * Reads the log and opens it for writing (see Wal.whenStarted()). Yields the entries after the snapshot as soon as they are known to be
- * committed, in batches of up to about 1 MiB. If the log is damaged or incomplete, throws a WalError without changing anything.
+ * Reads the log and opens it for writing (see Wal.whenStarted()). Yields the entries after the snapshot as soon as they
+ * are known to be committed, in batches of up to about 1 MiB. If the log is damaged or incomplete, throws a WalError
+ * without changing anything.
  */
 export function* recoverWal(
   disk: Disk,
@@ -182,7 +184,10 @@ class Recovery {
     return headers;
   }
 
-  /** Reads a segment's header. Returns undefined if the segment was never used, or if its first write failed or was lost in a crash. */
+  /**
+   * Reads a segment's header. Returns undefined if the segment was never used, or if its first write failed or was lost
+   * in a crash.
+   */
   #readHeader(path: string, sequence: number): SegmentHeader | undefined {
     const first = this.#disk.read(path, 0, SECTOR_BYTES);
     if (firstNonZero(first, 0, first.length) === first.length) return undefined;
@@ -193,8 +198,8 @@ class Recovery {
   }
 
   /**
-   * Checks that a segment without a header was never used. Throws if any frame in the segment shows that earlier bytes had been synced. The
-   * missing header was then once durable, so the disk has lost acknowledged data.
+   * Checks that a segment without a header was never used. Throws if any frame in the segment shows that earlier bytes
+   * had been synced. The missing header was then once durable, so the disk has lost acknowledged data.
    */
   *#checkNeverUsed(path: string, sequence: number): Generator<RecoveredBatch, void, ReleasedIndex> {
     const reader = new SegmentReader(this.#disk, this.#platform, path, sequence, this.#memory);
@@ -203,8 +208,8 @@ class Recovery {
   }
 
   /**
-   * Scans the rest of a segment for signs of data loss (see SegmentReader.searchAfter()). Yields empty batches during the scan, so that the
-   * caller can do other work.
+   * Scans the rest of a segment for signs of data loss (see SegmentReader.searchAfter()). Yields empty batches during
+   * the scan, so that the caller can do other work.
    */
   *#search(reader: SegmentReader, from: number): Generator<RecoveredBatch, SearchResult, ReleasedIndex> {
     const search = reader.searchAfter(from);
@@ -217,8 +222,9 @@ class Recovery {
   /**
    * Returns true if the file contains only zeros from `offset` to its end.
    *
-   * Recovery calls this when a segment's header is incomplete. If only zeros follow the header, the segment has no complete frame, because
-   * every frame ends with a nonzero byte. In that case the segment's first write failed, and nothing in the segment was acknowledged.
+   * Recovery calls this when a segment's header is incomplete. If only zeros follow the header, the segment has no
+   * complete frame, because every frame ends with a nonzero byte. In that case the segment's first write failed, and
+   * nothing in the segment was acknowledged.
    */
   #isZeroFrom(path: string, offset: number): boolean {
     const sizeBytes = this.#disk.size(path);
@@ -297,8 +303,8 @@ class Recovery {
   }
 
   /**
-   * Frees the memory of the entries up to `index`, which the consumer of the recovered entries no longer needs. Later entries are kept,
-   * including those not yet yielded.
+   * Frees the memory of the entries up to `index`, which the consumer of the recovered entries no longer needs. Later
+   * entries are kept, including those not yet yielded.
    */
   #release(index: ReleasedIndex): void {
     // Entries covered by the snapshot are never yielded, so their memory can always be released.
@@ -329,8 +335,8 @@ class Recovery {
   }
 
   /**
-   * Scans the bytes that follow the end of the log in the last segment. Throws if a frame there proves that synced data has been lost.
-   * Otherwise those bytes come from a torn write, and will be overwritten with zeros.
+   * Scans the bytes that follow the end of the log in the last segment. Throws if a frame there proves that synced data
+   * has been lost. Otherwise those bytes come from a torn write, and will be overwritten with zeros.
    */
   *#finishLast(reader: SegmentReader): Generator<RecoveredBatch, void, ReleasedIndex> {
     const { proof, dirtyEnd } = yield* this.#search(reader, this.#offset);
@@ -338,8 +344,8 @@ class Recovery {
     if (dirtyEnd > this.#offset) {
       this.#tornTail = { file: reader.path, offset: this.#offset, bytes: dirtyEnd - this.#offset };
     }
-    // Schedule a rewrite of the end of the log, which may not be durable yet. A frame is known to be synced only if a later frame's header
-    // says so, and the last frame has no later frame.
+    // Schedule a rewrite of the end of the log, which may not be durable yet. A frame is known to be synced only if a
+    // later frame's header says so, and the last frame has no later frame.
     const bytes = new Uint8Array(dirtyEnd - this.#syncedBytes);
     bytes.set(reader.bytes(this.#syncedBytes, this.#offset - this.#syncedBytes));
     this.#rewrite = { offset: this.#syncedBytes, bytes };

@@ -1,10 +1,10 @@
 /**
  * Rebuilds the log's state by replaying its records in order.
  *
- * - An entry whose index is already in the log replaces the old entry and all later entries. Truncated entries therefore never come back
- *   [B32].
- * - An entry is committed once a recorded commit index covers it. takeCommitted() returns only those entries, because the others may still
- *   be replaced.
+ * - An entry whose index is already in the log replaces the old entry and all later entries. Truncated entries
+ *   therefore never come back [B32].
+ * - An entry is committed once a recorded commit index covers it. takeCommitted() returns only those entries, because
+ *   the others may still be replaced.
  * - Replay fails if a record contradicts earlier records [B31] [B38] [B44] [B50].
  */
 import type { Entry, HardState } from '@quorate/raft';
@@ -22,8 +22,8 @@ export class Replay {
   readonly #snapshot: LogPosition;
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
   /**
-   * True once replay knows the term and vote. If the oldest remaining segment is not segment 1, they are unknown until its first hard state
-   * record. Entries may precede that record: see begin().
+   * True once replay knows the term and vote. If the oldest remaining segment is not segment 1, they are unknown until
+   * its first hard state record. Entries may precede that record: see begin().
    */
   #isHardStateKnown = true;
   #lastIndex = 0;
@@ -31,7 +31,8 @@ export class Replay {
   /** Term of the log entry whose index equals the snapshot's index. Undefined until replay has reached that entry. */
   #termAtSnapshot: number | undefined;
   /**
-   * Contiguous entries from the snapshot to the end of the log. The first `#takenCount` entries have already been returned by takeCommitted().
+   * Contiguous entries from the snapshot to the end of the log. The first `#takenCount` entries have already been
+   * returned by takeCommitted().
    */
   #entries = new EntryRun();
   #takenCount = 0;
@@ -64,8 +65,9 @@ export class Replay {
   /**
    * Starts replay at the oldest remaining segment. The snapshot must cover everything before that segment [B41] [B65].
    *
-   * `isFirst` is true if that segment is segment 1, where the term and vote start at 0. Any later segment records the term and vote in a
-   * hard state record. That record normally comes first, but release 0.1.0 may have written a reset record and entries before it.
+   * `isFirst` is true if that segment is segment 1, where the term and vote start at 0. Any later segment records the
+   * term and vote in a hard state record. That record normally comes first, but release 0.1.0 may have written a reset
+   * record and entries before it.
    */
   begin(position: LogPosition, isFirst: boolean): ReplayRefusal | undefined {
     this.#isHardStateKnown = isFirst;
@@ -75,7 +77,10 @@ export class Replay {
     return { code: 'gap', detail: `the log begins after index ${position.index}, ${reach}` };
   }
 
-  /** Returns the next committed entries, if any, up to `bytesMax` of data. The first entry is returned regardless of its size. */
+  /**
+   * Returns the next committed entries, if any, up to `bytesMax` of data. The first entry is returned regardless of its
+   * size.
+   */
   takeCommitted(bytesMax: number): EntryRun {
     const entries = this.#entries;
     const begin = this.#takenCount;
@@ -93,18 +98,19 @@ export class Replay {
   }
 
   /**
-   * Combines the snapshot with the log. Call this after replaying the last record. If the log ends before the snapshot or contradicts the
-   * snapshot, the result's `reset` field gives the position at which the log must restart.
+   * Combines the snapshot with the log. Call this after replaying the last record. If the log ends before the snapshot
+   * or contradicts the snapshot, the result's `reset` field gives the position at which the log must restart.
    */
   finish(): { readonly hardState: HardState; readonly reset: LogPosition | undefined } {
     const { index, term } = this.#snapshot;
     const { term: oldTerm, vote, commit } = this.#hardState;
-    // If the snapshot's term is newer than the log's, adopt that term and clear the vote. This is safe: a vote in that term would have been
-    // recorded in the log, together with the term.
+    // If the snapshot's term is newer than the log's, adopt that term and clear the vote. This is safe: a vote in that
+    // term would have been recorded in the log, together with the term.
     const raised = term > oldTerm ? { term, vote: 0 } : { term: oldTerm, vote };
     const hardState = { ...raised, commit: Math.max(commit, index) };
     if (this.#termAtSnapshot === term) return { hardState, reset: undefined };
-    // The log lacks the snapshot's last entry. Discard all entries and restart after the snapshot (Raft paper, section 7).
+    // The log lacks the snapshot's last entry. Discard all entries and restart after the snapshot (Raft paper, section
+    // 7).
     this.#dropEntries();
     this.#lastIndex = index;
     this.#lastTerm = term;
@@ -151,19 +157,23 @@ export class Replay {
     }
     this.#moveTo(index, term);
     if (index <= this.#snapshot.index) return undefined;
-    // The truncation below cannot remove an entry that takeCommitted() has already returned. Returned entries are committed, and the check
-    // above refuses to replace a committed entry.
+    // The truncation below cannot remove an entry that takeCommitted() has already returned. Returned entries are
+    // committed, and the check above refuses to replace a committed entry.
     const entries = this.#entries;
     if (entries.length > 0 && index < entries.firstIndex + entries.length) entries.truncate(index - entries.firstIndex);
     entries.push(index, term, type, payload, start, end);
     return undefined;
   }
 
-  /** Replays a reset record, which restarts the log after a snapshot. Returns an error if the reset contradicts earlier records. */
+  /**
+   * Replays a reset record, which restarts the log after a snapshot. Returns an error if the reset contradicts earlier
+   * records.
+   */
   replayReset(position: LogPosition): ReplayRefusal | undefined {
     const { index, term } = position;
-    if (index < this.#hardState.commit)
+    if (index < this.#hardState.commit) {
       return corrupt(`begins anew at ${index}, committed was ${this.#hardState.commit}`);
+    }
     if (index > this.#snapshot.index) {
       return { code: 'missing', detail: `the log begins after the snapshot at ${index}, and that snapshot is missing` };
     }
@@ -192,8 +202,8 @@ export class Replay {
   }
 
   /**
-   * Compares the snapshot's term with the term of the committed entry at the same index. Returns an error if they differ, because the
-   * snapshot and the log then have different histories [B23].
+   * Compares the snapshot's term with the term of the committed entry at the same index. Returns an error if they
+   * differ, because the snapshot and the log then have different histories [B23].
    */
   #checkSnapshot(): ReplayRefusal | undefined {
     const { index, term } = this.#snapshot;

@@ -26,7 +26,8 @@ export function segmentInfo(sequence: number, maxIndex: number): SegmentInfo {
 }
 
 /**
- * Returns the written part of each segment. `currentEnd` is the end of the last one, which is omitted until its first write has finished.
+ * Returns the written part of each segment. `currentEnd` is the end of the last one, which is omitted until its first
+ * write has finished.
  */
 export function writtenSegmentsOf(segments: readonly SegmentInfo[], currentEnd: SegmentEnd): readonly WrittenSegment[] {
   const all = segments.map(({ sequence, path, end = currentEnd }) => ({ sequence, path, ...end }));

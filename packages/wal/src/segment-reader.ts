@@ -29,8 +29,8 @@ export type FrameReadResult =
 /** Result of scanning a segment past the end of the log. */
 export interface SearchResult {
   /**
-   * Offset of a frame that proves data loss, or undefined if none was found. A frame is proof if its header shows that more data had been
-   * synced than recovery could read.
+   * Offset of a frame that proves data loss, or undefined if none was found. A frame is proof if its header shows that
+   * more data had been synced than recovery could read.
    */
   readonly proof: number | undefined;
   /** Offset after the last byte that is not zero. */
@@ -89,7 +89,10 @@ export class SegmentReader {
     return { kind: 'frame', header, payload: this.#payload(extent, position, payloadStart, header), end };
   }
 
-  /** Copies a frame's payload without the sector markers. A copy is needed because the decoded entries keep pointing into the payload. */
+  /**
+   * Copies a frame's payload without the sector markers. A copy is needed because the decoded entries keep pointing
+   * into the payload.
+   */
   #payload(extent: Uint8Array, position: number, payloadStart: number, header: FrameHeader): Uint8Array {
     const length = header.payloadBytes - 1;
     const laidOut = extent.subarray(payloadStart - position, extent.length);
@@ -102,7 +105,10 @@ export class SegmentReader {
     return payload.subarray(0, length);
   }
 
-  /** Searches the rest of the file for nonzero bytes and for frames that prove data loss. Yields after every READ_WINDOW_BYTES bytes. */
+  /**
+   * Searches the rest of the file for nonzero bytes and for frames that prove data loss. Yields after every
+   * READ_WINDOW_BYTES bytes.
+   */
   *searchAfter(from: number): Generator<void, SearchResult> {
     let dirtyEnd = from;
     for (let offset = from; offset < this.sizeBytes; offset += READ_WINDOW_BYTES) {
@@ -115,8 +121,9 @@ export class SegmentReader {
         dirtyEnd = offset + at + 1;
         if (mayBeginFrame(window[at]) && (offset + at) % SECTOR_BYTES < SECTOR_DATA_BYTES) {
           const header = this.#headerAt(offset + at);
-          if (header !== undefined && offset + at - header.unsyncedBytes > from)
+          if (header !== undefined && offset + at - header.unsyncedBytes > from) {
             return { proof: offset + at, dirtyEnd };
+          }
         }
         at += 1;
       }
@@ -128,15 +135,16 @@ export class SegmentReader {
   /**
    * Returns true if any part of the frame header lies in a sector that was not fully written.
    *
-   * A fully written sector has a nonzero byte somewhere after the header: the sector marker or FRAME_END. This method looks for that byte.
+   * A fully written sector has a nonzero byte somewhere after the header: the sector marker or FRAME_END. This method
+   * looks for that byte.
    */
   #isHeaderUnwritten(position: number, payloadStart: number): boolean {
     const sectorEnd = Math.ceil(payloadStart / SECTOR_BYTES) * SECTOR_BYTES;
     const bytes = this.bytes(position, sectorEnd - position);
     const sector = sectorEnd - SECTOR_BYTES;
     if (sector > position && hasUnwrittenPortion(bytes, position, position, sector)) return true;
-    // Look for a nonzero byte after the frame header. If the header ends exactly at the end of the sector's data, only the sector marker
-    // follows it, so check the marker.
+    // Look for a nonzero byte after the frame header. If the header ends exactly at the end of the sector's data, only
+    // the sector marker follows it, so check the marker.
     const afterHeader = payloadStart === sectorEnd ? sectorEnd - 1 : payloadStart;
     return firstNonZero(bytes, afterHeader - position, bytes.length) === bytes.length;
   }

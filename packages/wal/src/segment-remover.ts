@@ -52,11 +52,14 @@ export class SegmentRemover {
     });
   }
 
-  /** Removes segments oldest first, making each removal durable before the next, so that a crash leaves no gap in the log. */
+  /**
+   * Removes segments oldest first, making each removal durable before the next, so that a crash leaves no gap in the
+   * log.
+   */
   #removeBefore(index: number, done: DiskDone): void {
     const oldest = this.#segments[0] as SegmentInfo;
-    // Keep the second-to-last segment until the last segment's header and hard state are durable. Until then, the second-to-last segment
-    // holds the only durable copy of the term and vote.
+    // Keep the second-to-last segment until the last segment's header and hard state are durable. Until then, the
+    // second-to-last segment holds the only durable copy of the term and vote.
     const removable = this.#segments.length - (this.#deps.isLastDurable() ? 1 : 2);
     if (removable < 1 || oldest.maxIndex > index) {
       done(undefined);

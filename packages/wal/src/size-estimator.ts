@@ -1,4 +1,7 @@
-/** Estimates how many bytes of log a restart would replay. For this purpose, it samples the log's last index once per 64 KiB written. */
+/**
+ * Estimates how many bytes of log a restart would replay. For this purpose, it samples the log's last index once per
+ * 64 KiB written.
+ */
 
 export const SAMPLE_SPACING_BYTES: number = 64 * 1024;
 

@@ -1,12 +1,13 @@
 /**
  * Snapshot files: a state's metadata and its stream of bytes.
  *
- * A snapshot is written under a temporary name, synced, and renamed to snapshots/<term>-<index>.snap; then the directory is synced. The
- * caller must wait for finish() to call back before it discards the log entries that the snapshot covers.
+ * A snapshot is written under a temporary name, synced, and renamed to snapshots/<term>-<index>.snap; then the
+ * directory is synced. The caller must wait for finish() to call back before it discards the log entries that the
+ * snapshot covers.
  *
- * A .snap file is therefore always fully written, and a checksum mismatch means that the file was corrupted afterwards. Startup fails if
- * the newest snapshot is corrupt, because falling back to an older snapshot could leave a gap before the log [B65]. Older snapshots are
- * removed as soon as a newer snapshot is durable.
+ * A .snap file is therefore always fully written, and a checksum mismatch means that the file was corrupted afterwards.
+ * Startup fails if the newest snapshot is corrupt, because falling back to an older snapshot could leave a gap before
+ * the log [B65]. Older snapshots are removed as soon as a newer snapshot is durable.
  */
 
 import { assert } from '@quorate/common/assert';
@@ -73,7 +74,9 @@ function temporaryName(disk: Disk, name: string): string {
   return `${name}.${attempt}${TEMPORARY_SUFFIX}`;
 }
 
-/** Number of bytes written between syncs of a snapshot file. A single large sync at the end would delay the log's syncs. */
+/**
+ * Number of bytes written between syncs of a snapshot file. A single large sync at the end would delay the log's syncs.
+ */
 export const SYNC_BYTES: number = 4 * 1024 * 1024;
 
 /** Writes one snapshot. After an error only abort() is allowed. */
@@ -114,8 +117,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * Appends `chunk`, which must not change until `done` is called. Several writes may be in flight; their callbacks run in order. After an
-   * error, every later write fails immediately with the same error.
+   * Appends `chunk`, which must not change until `done` is called. Several writes may be in flight; their callbacks run
+   * in order. After an error, every later write fails immediately with the same error.
    */
   write(chunk: Uint8Array, done: DiskDone): void {
     assert(this.#state === 'writing', 'write to a snapshot that is over');
@@ -178,11 +181,12 @@ export class SnapshotWriter {
       });
     };
     if (this.#queuedSteps === undefined) remove();
-    else
+    else {
       this.#queuedSteps.push((next) => {
         next(undefined);
         remove();
       });
+    }
   }
 
   #markEnded(): void {
@@ -197,7 +201,10 @@ export class SnapshotWriter {
     for (const step of waiting) step(() => {});
   }
 
-  /** Runs `step` once the file has been created. If a step fails, all later steps get the same error, so the file never has a gap. */
+  /**
+   * Runs `step` once the file has been created. If a step fails, all later steps get the same error, so the file never
+   * has a gap.
+   */
   #whenOpen(step: DiskStep, done: DiskDone): void {
     const ended: DiskDone = (error) => {
       this.#failure ??= error;
@@ -220,8 +227,9 @@ export interface VerifiedBlock {
 }
 
 /**
- * Yields a snapshot's verified blocks, then returns its metadata. Each block is valid only until the generator resumes. Do not trust the
- * data until the generator returns. Throws a WalError if the file is corrupt, has an unsupported format or belongs to another member.
+ * Yields a snapshot's verified blocks, then returns its metadata. Each block is valid only until the generator resumes.
+ * Do not trust the data until the generator returns. Throws a WalError if the file is corrupt, has an unsupported
+ * format or belongs to another member.
  */
 export function* readSnapshot(
   disk: Disk,
@@ -292,8 +300,8 @@ export function listSnapshots(disk: Disk): readonly SnapshotFile[] {
 }
 
 /**
- * Removes abandoned temporary files, and all snapshots older than the snapshot `keep`. The directory is synced first, so that `keep`
- * survives a crash.
+ * Removes abandoned temporary files, and all snapshots older than the snapshot `keep`. The directory is synced first,
+ * so that `keep` survives a crash.
  *
  * The caller must be sure that `keep` is intact: either it has written that file, or it has read the whole file.
  */

@@ -1,9 +1,9 @@
 /**
- * Runs random operations on the write-ahead log: appending and replacing entries, recording votes, commit indexes and snapshots, and
- * releasing old entries. At any point, the power may be cut or the process killed.
+ * Runs random operations on the write-ahead log: appending and replacing entries, recording votes, commit indexes and
+ * snapshots, and releasing old entries. At any point, the power may be cut or the process killed.
  *
- * Recovery must restore the log as it was after the last acknowledged append, or after a later append. This ensures that no acknowledged
- * data is lost and that no replaced entry comes back [B32].
+ * Recovery must restore the log as it was after the last acknowledged append, or after a later append. This ensures
+ * that no acknowledged data is lost and that no replaced entry comes back [B32].
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -173,8 +173,8 @@ class Member {
   }
 
   /**
-   * Installs a snapshot from the leader, optionally followed by entries. If `tellLog` is false, simulates a crash after the snapshot file
-   * has become durable but before the log has recorded it.
+   * Installs a snapshot from the leader, optionally followed by entries. If `tellLog` is false, simulates a crash after
+   * the snapshot file has become durable but before the log has recorded it.
    */
   #install(wal: Wal, { ahead, tellLog, count, bytes: size }: Extract<Action, { kind: 'install' }>): void {
     const { hardState: state } = this.#state;
@@ -225,7 +225,8 @@ class Member {
   }
 
   #restart(kind: 'crash' | 'kill'): void {
-    // Unsynced bytes survive a killed process, but not a power cut. They remain unsynced even after the restarted process has read them.
+    // Unsynced bytes survive a killed process, but not a power cut. They remain unsynced even after the restarted
+    // process has read them.
     if (kind === 'crash') this.#written = this.#durable;
     this.#world.disk = kind === 'crash' ? this.#world.disk.crash() : this.#world.disk.kill();
     this.#start(this.#recover());
@@ -239,12 +240,13 @@ class Member {
     const found: LogState = { hardState: recovered.hardState, base: this.#snapshot, entries: recovered.all };
     const candidates = this.#states.slice(this.#written).map((state) => withSnapshot(state, this.#snapshot));
     const match = candidates.findIndex((state) => isSame(state, found));
-    if (match < 0)
+    if (match < 0) {
       assert.deepEqual(describeState(found), candidates.map(describeState), 'none of the states that may be');
+    }
     assert.equal(recovered.lastIndex, lastOf(found).index);
     this.#wal = undefined;
-    // The recovered state is not durable until the reopened log has finished starting. If a second crash happens before then, recovery may
-    // find the last durable state or any later one.
+    // The recovered state is not durable until the reopened log has finished starting. If a second crash happens before
+    // then, recovery may find the last durable state or any later one.
     this.#states = this.#states.slice(this.#durable);
     this.#written -= this.#durable;
     this.#durable = 0;

@@ -84,8 +84,8 @@ describe('write-ahead log: damage', () => {
     const bytes = written.world.disk.read(FILE, 0, SEGMENT_BYTES);
     for (let length = 0; length < SEGMENT_BYTES; length += length < (written.ends.at(-1) as number) ? 1 : 61) {
       const recovered = attempt(altered(bytes, (copy) => copy.subarray(0, length)));
-      // An empty file counts as a fresh log, because a crash while creating the log leaves such a file. A real member can still detect the
-      // loss: it sets `mustExist` if its identity file says that it had a log.
+      // An empty file counts as a fresh log, because a crash while creating the log leaves such a file. A real member
+      // can still detect the loss: it sets `mustExist` if its identity file says that it had a log.
       if (length === 0) assert.equal(recovered?.fresh, true);
       else assert.equal(recovered, undefined, `cut at ${length}`);
     }
@@ -101,8 +101,9 @@ describe('write-ahead log: damage', () => {
       assert.ok(recovered !== undefined, `cut at ${cut}`);
       assertPrefix(recovered, written, written.entries.length - 1);
       assert.equal(recovered.all.length, written.entries.length - 1);
-      if (cut > begin)
+      if (cut > begin) {
         assert.deepEqual(recovered.tornTail, { file: FILE, offset: begin, bytes: lastUsed(bytes, cut) - begin });
+      }
       world.succeed((done) => recovered.wal.whenStarted(done));
       assert.ok(
         world.disk.read(FILE, begin, SEGMENT_BYTES).every((byte) => byte === 0),

@@ -15,7 +15,10 @@ const HEADER_BYTES = 64;
 const ENTRIES_IN_SECTOR = 5;
 const FULL = { index: 2, term: 5 };
 
-/** Fills the first segment with two entries from term 5 and a vote from a later term. The second segment is preallocated but unused. */
+/**
+ * Fills the first segment with two entries from term 5 and a vote from a later term. The second segment is preallocated
+ * but unused.
+ */
 function firstSegmentFull(world: World): Wal {
   const { wal } = world.open(OPTIONS);
   world.append(wal, { hardState: hardState(5, 3, 0), entries: entries(1, FULL.index, FULL.term, 350) });
@@ -32,8 +35,8 @@ function isWritten(world: World, offset: number, end: number): boolean {
 /**
  * Simulates a power cut during the first write to the second log segment, before that write is synced.
  *
- * Returns the simulated environment if the segment's header sector is all that survived of the write. Returns undefined for any other
- * result.
+ * Returns the simulated environment if the segment's header sector is all that survived of the write. Returns undefined
+ * for any other result.
  */
 function onlyHeaderSectorLeft(seed: number): World | undefined {
   const world = new World(seed);
@@ -58,7 +61,10 @@ function worldWithOnlyHeaderSector(): World {
   return assert.fail('no crash left the header alone');
 }
 
-/** Opens the log after a crash that left the second segment with nothing but its header. New records will follow that header. */
+/**
+ * Opens the log after a crash that left the second segment with nothing but its header. New records will follow that
+ * header.
+ */
 function openBehindHeader(world: World): Recovered {
   const recovered = world.open(OPTIONS);
   assert.deepEqual(recovered.last, FULL);
@@ -107,10 +113,14 @@ describe('write-ahead log: a segment with only the header of its first write', (
   });
 });
 
-/** Makes the first write to the second segment fail after the given number of bytes. The member then restarts without a power loss. */
+/**
+ * Makes the first write to the second segment fail after the given number of bytes. The member then restarts without a
+ * power loss.
+ */
 function failedFirstWrite(bytes: number): World {
   const world = new World();
-  // The simulated disk picks at random how many bytes a failed write stores. Rig its first random number to make it pick `bytes`.
+  // The simulated disk picks at random how many bytes a failed write stores. Rig its first random number to make it
+  // pick `bytes`.
   let draw = (bound: number): number => {
     draw = (next) => world.random.integer(next);
     return Math.min(bytes, bound - 1);
@@ -212,7 +222,8 @@ describe('write-ahead log: a sector that reads as zeros', () => {
     let shortened = 0;
     for (let index = 1; index <= 69; index += 1) {
       world.append(wal, { hardState: hardState(1, 1, index - 1), entries: entries(index, index, 1, 100) });
-      // After the final write, damage every sector in turn. After each earlier write, damage only the first two sectors of each segment.
+      // After the final write, damage every sector in turn. After each earlier write, damage only the first two sectors
+      // of each segment.
       const within = index === 69 ? options.segmentBytes : 2 * SECTOR_BYTES;
       for (const path of world.disk.list('wal').map((name) => `wal/${name}`)) {
         for (let offset = 0; offset < within; offset += SECTOR_BYTES) {

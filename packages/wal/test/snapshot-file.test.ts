@@ -31,11 +31,12 @@ function content(chunks: number, bytes = 1000): readonly Uint8Array[] {
 function write(world: World, index: number, term: number, chunks: readonly Uint8Array[]): SnapshotFile {
   const writer = new SnapshotWriter(world.disk, nodePlatform, IDS, metadata(index, term));
   const order: number[] = [];
-  for (const [i, chunk] of chunks.entries())
+  for (const [i, chunk] of chunks.entries()) {
     writer.write(chunk, (error) => {
       assert.equal(error, undefined);
       order.push(i);
     });
+  }
   let file: SnapshotFile | undefined;
   world.succeed((done) =>
     writer.finish((error, made) => {
@@ -183,8 +184,8 @@ describe('snapshot files', () => {
       const world = new World(seed);
       const { wal } = world.open();
       world.append(wal, { hardState: hardState(1, 1, 0) });
-      // Rename the snapshot file to its final name, but make the directory sync fail, and then kill the member. After the restart, the
-      // member sees the file although the rename is not durable.
+      // Rename the snapshot file to its final name, but make the directory sync fail, and then kill the member. After
+      // the restart, the member sees the file although the rename is not durable.
       const writer = new SnapshotWriter(world.disk, nodePlatform, IDS, metadata(24, 4));
       writer.write(new Uint8Array(100), () => {});
       world.disk.failNext('sync directory', 'io', (path) => path === 'snapshots');

@@ -1,4 +1,7 @@
-/** Test helpers for the write-ahead log: a virtual disk, a scheduler that runs step by step, and a function that recovers the log. */
+/**
+ * Test helpers for the write-ahead log: a virtual disk, a scheduler that runs step by step, and a function that
+ * recovers the log.
+ */
 import assert from 'node:assert/strict';
 import type { DiskDone, DiskError, RandomStream } from '@quorate/io';
 import { nodePlatform } from '@quorate/io/node';
@@ -108,7 +111,10 @@ export const ORIGIN: LogPosition = { index: 0, term: 0 };
 export const OPTIONS: WalOptions = { segmentBytes: 16 * 1024, clusterId: 77, memberId: 5 };
 
 export interface Recovered extends RecoveredWal {
-  /** All recovered entries. The first `finalCount` of them were yielded while recovery read the log. The rest were returned at the end. */
+  /**
+   * All recovered entries. The first `finalCount` of them were yielded while recovery read the log. The rest were
+   * returned at the end.
+   */
   readonly all: readonly Entry[];
   readonly finalCount: number;
 }

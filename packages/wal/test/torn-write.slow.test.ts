@@ -1,4 +1,7 @@
-/** A crash may tear a multi-frame write at any sector. Recovery must restore all earlier entries, and the log must remain writable. */
+/**
+ * A crash may tear a multi-frame write at any sector. Recovery must restore all earlier entries, and the log must
+ * remain writable.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Entry } from '@quorate/raft';
@@ -6,7 +9,10 @@ import { entries, hardState, show, World } from './support.js';
 
 const FILE = 'wal/0000000000000001.log';
 const SECTOR_BYTES = 512;
-/** Distance, in sectors, between the points at which the test tears (interrupts) the write. Every frame boundary is such a point too. */
+/**
+ * Distance, in sectors, between the points at which the test tears (interrupts) the write. Every frame boundary is such
+ * a point too.
+ */
 const SECTOR_STEP = 149;
 const OPTIONS = { segmentBytes: 1024 * 1024 };
 const ACKNOWLEDGED = entries(1, 3, 1, 200);
@@ -50,8 +56,9 @@ function sectorsOf({ from, to }: Written): readonly number[] {
   const sectors: number[] = [];
   for (let sector = Math.floor(from / SECTOR_BYTES); sector * SECTOR_BYTES < to; sector += 1) {
     const place = (sector * SECTOR_BYTES - from) % 300_000;
-    if (sector % SECTOR_STEP === 0 || place < 2 * SECTOR_BYTES || place > 300_000 - 2 * SECTOR_BYTES)
+    if (sector % SECTOR_STEP === 0 || place < 2 * SECTOR_BYTES || place > 300_000 - 2 * SECTOR_BYTES) {
       sectors.push(sector);
+    }
   }
   return sectors;
 }

@@ -106,8 +106,9 @@ describe('write-ahead log', () => {
   test('segments follow each other without a gap, and release removes the old ones only', () => {
     const world = new World();
     let { wal } = world.open({ segmentBytes: 2048 });
-    for (let i = 1; i <= 200; i += 1)
+    for (let i = 1; i <= 200; i += 1) {
       world.append(wal, { hardState: hardState(1, 0, i - 1), entries: entries(i, i, 1, 100) });
+    }
     const before = wal.segmentCount;
     assert.ok(before > 10, `${before} segments`);
     world.succeed((done) => wal.release(120, done));
@@ -127,8 +128,9 @@ describe('write-ahead log', () => {
     for (let seed = 1; seed <= 60; seed += 1) {
       const world = new World(seed);
       const { wal } = world.open({ segmentBytes: 1024 });
-      for (let i = 1; i <= 60; i += 1)
+      for (let i = 1; i <= 60; i += 1) {
         world.append(wal, { hardState: hardState(1, 0, i - 1), entries: entries(i, i, 1, 100) });
+      }
       wal.release(55, () => {});
       world.scheduler.steps(seed);
       world.disk = world.disk.crash();
@@ -204,8 +206,9 @@ describe('write-ahead log', () => {
   test('bytesAfter() is roughly the length of the log after that index', () => {
     const world = new World();
     const { wal } = world.open({ segmentBytes: 1 << 20 });
-    for (let i = 1; i <= 100; i += 1)
+    for (let i = 1; i <= 100; i += 1) {
       world.append(wal, { hardState: hardState(1, 0, i - 1), entries: entries(i, i, 1, 20_000) });
+    }
     for (const index of [0, 10, 50, 99, 100]) {
       const exact = (100 - index) * 20_000;
       const error = Math.abs(wal.bytesAfter(index) - exact);
@@ -312,8 +315,9 @@ describe('write-ahead log: crashes that need the right moment', () => {
       const world = new World(seed);
       const { wal } = world.open();
       world.append(wal, { hardState: hardState(1, 0, 0), entries: entries(1, 40, 1) });
-      for (let commit = 1; commit <= 40; commit += 1)
+      for (let commit = 1; commit <= 40; commit += 1) {
         world.append(wal, { hardState: hardState(1, 0, commit), mustSync: false });
+      }
       wal.append(makeBatch({ entries: entries(41, 43, 1, 700) }), () => {});
       world.scheduler.steps(1 + (seed % 2));
       world.disk = world.disk.crash();
@@ -343,7 +347,8 @@ describe('write-ahead log: a failing disk', () => {
         world.finish((done) => wal.close(done)),
         failed,
       );
-      // The member restarts without a reboot, so it can read data that is in the operating system's cache but not yet on the disk.
+      // The member restarts without a reboot, so it can read data that is in the operating system's cache but not yet
+      // on the disk.
       world.disk = world.disk.kill();
       const seen = world.open();
       assert.ok(seen.lastIndex >= 3);
@@ -398,8 +403,9 @@ describe('write-ahead log: a failing disk', () => {
 function filled(): World {
   const world = new World();
   const { wal } = world.open({ segmentBytes: 1024 });
-  for (let i = 1; i <= 40; i += 1)
+  for (let i = 1; i <= 40; i += 1) {
     world.append(wal, { hardState: hardState(1, 0, i - 1), entries: entries(i, i, 1, 100) });
+  }
   world.succeed((done) => wal.close(done));
   return world;
 }

@@ -3,9 +3,11 @@
  *
  *     length (4 bytes) | checksum (4 bytes) | data
  *
- * The checksum is a CRC-32 of the block's length and data. It is seeded with the previous block's checksum, so the blocks form a chain.
+ * The checksum is a CRC-32 of the block's length and data. It is seeded with the previous block's checksum, so the
+ * blocks form a chain.
  *
- * A block of length 0 ends the sequence. This end block also stores the sum of all block lengths as a u64, to detect missing blocks.
+ * A block of length 0 ends the sequence. This end block also stores the sum of all block lengths as a u64, to detect
+ * missing blocks.
  */
 
 import { withoutSeed, withSeed } from '@quorate/common/checksums';
@@ -53,7 +55,10 @@ export function blockEnd(platform: Platform, totalBytes: number, chain: number):
   return end;
 }
 
-/** Reads the checksum from a block header or from the end block. Each checksum is seeded with that of the previous block. */
+/**
+ * Reads the checksum from a block header or from the end block. Each checksum is seeded with that of the previous
+ * block.
+ */
 export function blockChain(header: Uint8Array): number {
   return readU32(header, 4);
 }

@@ -1,4 +1,6 @@
-/** Encodes one write to the log: records into frames, and frames into sectors. Each frame is chained to the one before. */
+/**
+ * Encodes one write to the log: records into frames, and frames into sectors. Each frame is chained to the one before.
+ */
 
 import { assert } from '@quorate/common/assert';
 import type { Platform } from '@quorate/io';
@@ -9,8 +11,8 @@ import { SectorWriter } from './sectors.js';
 import { SEGMENT_HEADER_BYTES } from './segment.js';
 
 /**
- * A frame is closed when its payload reaches this size. This bounds the memory that recovery needs for one frame: this size plus the
- * largest entry.
+ * A frame is closed when its payload reaches this size. This bounds the memory that recovery needs for one frame: this
+ * size plus the largest entry.
  */
 export const FRAME_PAYLOAD_BYTES: number = 256 * 1024;
 const FRAME_OVERHEAD_BYTES: number = FRAME_HEADER_BYTES + 1;
@@ -78,8 +80,8 @@ export class FrameWriter {
   }
 
   /**
-   * Ends the write and returns its bytes, which are valid until the next begin(). Also returns `end`, the offset in the segment at which
-   * the write ends.
+   * Ends the write and returns its bytes, which are valid until the next begin(). Also returns `end`, the offset in the
+   * segment at which the write ends.
    */
   finish(): { readonly bytes: Uint8Array; readonly end: number; readonly chain: number } {
     if (this.#frame >= 0) this.#close();

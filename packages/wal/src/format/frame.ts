@@ -3,15 +3,15 @@
  *
  *     magic 4 | payload bytes 4 | unsynced bytes 4 | chain 4 | header checksum 4 | payload ... | 0xff
  *
- * `chain` is a running CRC-32. It covers the rest of the frame after the header, including the sector markers (sectors.ts). It starts from
- * the previous frame's `chain`, even if that frame is in the previous segment. A frame is therefore valid only directly after its original
- * predecessor.
+ * `chain` is a running CRC-32. It covers the rest of the frame after the header, including the sector markers
+ * (sectors.ts). It starts from the previous frame's `chain`, even if that frame is in the previous segment. A frame is
+ * therefore valid only directly after its original predecessor.
  *
- * The header checksum covers the header, the segment's sequence and the frame's offset. A header can therefore be verified without its
- * payload, and is valid only at its original position.
+ * The header checksum covers the header, the segment's sequence and the frame's offset. A header can therefore be
+ * verified without its payload, and is valid only at its original position.
  *
- * `unsynced bytes` is the number of bytes directly before this frame that may not have been durable when it was written. All earlier bytes
- * had been synced, so damage there means that the disk has lost acknowledged data.
+ * `unsynced bytes` is the number of bytes directly before this frame that may not have been durable when it was
+ * written. All earlier bytes had been synced, so damage there means that the disk has lost acknowledged data.
  */
 
 import { readU32, writeU32, writeU64 } from '@quorate/common/integers';
@@ -31,7 +31,10 @@ export interface FrameHeader {
   readonly chain: number;
 }
 
-/** Number of bytes that the header checksum covers: the header fields, the segment's sequence number and the frame's offset. */
+/**
+ * Number of bytes that the header checksum covers: the header fields, the segment's sequence number and the frame's
+ * offset.
+ */
 const CHECKED_BYTES = 32;
 const CHECKSUM_OFFSET = 16;
 
@@ -45,8 +48,8 @@ function headerChecksum(platform: Platform, scratch: Uint8Array, sequence: numbe
 }
 
 /**
- * Allocates a buffer for computing a frame header's checksum. The checksum covers the header, the segment's sequence number and the frame's
- * offset.
+ * Allocates a buffer for computing a frame header's checksum. The checksum covers the header, the segment's sequence
+ * number and the frame's offset.
  */
 export function frameScratch(): Uint8Array {
   return new Uint8Array(CHECKED_BYTES);

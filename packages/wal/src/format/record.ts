@@ -1,4 +1,7 @@
-/** The record types in a log frame's payload: hard state, entry and reset. A reset record restarts the log after a snapshot. */
+/**
+ * The record types in a log frame's payload: hard state, entry and reset. A reset record restarts the log after a
+ * snapshot.
+ */
 
 import { readU32, readU64, writeU32, writeU64 } from '@quorate/common/integers';
 import type { Entry, HardState } from '@quorate/raft';
@@ -58,7 +61,9 @@ export interface RecordVisitor {
   reset(index: number, term: number): void;
 }
 
-/** Calls `visitor` for each record in payload[0, end). Returns false if the bytes are not a valid sequence of records. */
+/**
+ * Calls `visitor` for each record in payload[0, end). Returns false if the bytes are not a valid sequence of records.
+ */
 export function decodeRecords(payload: Uint8Array, end: number, visitor: RecordVisitor): boolean {
   let offset = 0;
   while (offset < end) {

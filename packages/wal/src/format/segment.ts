@@ -27,7 +27,10 @@ export interface SegmentHeader {
   readonly sequence: number;
   /** Size of the file when it was created. A shorter file has been cut off. */
   readonly capacityBytes: number;
-  /** Index and term of the last entry before this segment. If earlier segments were deleted, a snapshot must cover that entry. */
+  /**
+   * Index and term of the last entry before this segment. If earlier segments were deleted, a snapshot must cover that
+   * entry.
+   */
   readonly beginIndex: number;
   readonly beginTerm: number;
   /** The chained checksum at the end of the previous segment, or 0 for the first segment. */
@@ -70,7 +73,10 @@ export function isHeaderIntact(platform: Platform, bytes: Uint8Array): boolean {
   return platform.crc32(bytes.subarray(0, CHECKSUM_OFFSET), 0) === readU32(bytes, CHECKSUM_OFFSET);
 }
 
-/** Decodes a segment header. Throws a WalError if the format version is unsupported or the header does not match `expected`. */
+/**
+ * Decodes a segment header. Throws a WalError if the format version is unsupported or the header does not match
+ * `expected`.
+ */
 export function decodeSegmentHeader(
   platform: Platform,
   bytes: Uint8Array,

@@ -59,7 +59,10 @@ export function encodeSnapshotHeader(
   return bytes;
 }
 
-/** Reads the header length from the file's first bytes. Throws a WalError if the file is not a snapshot or its format is unsupported. */
+/**
+ * Reads the header length from the file's first bytes. Throws a WalError if the file is not a snapshot or its format is
+ * unsupported.
+ */
 export function snapshotHeaderBytes(file: string, prefix: Uint8Array): number {
   if (prefix.length < SNAPSHOT_PREFIX_BYTES || MAGIC.some((byte, i) => prefix[i] !== byte)) {
     throw new WalError('corrupt', file, 0, 'not a snapshot file');

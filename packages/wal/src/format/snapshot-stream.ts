@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes the snapshot file format without doing any I/O, so it works for both files and streams. The decoder accepts chunks
- * of any size.
+ * Encodes and decodes the snapshot file format without doing any I/O, so it works for both files and streams. The
+ * decoder accepts chunks of any size.
  *
  *     header (snapshot-header.ts) | blocks, with checksums chained from the header on (blocks.ts) | end block
  */
@@ -45,7 +45,10 @@ export class SnapshotFramer {
     this.#chain = platform.crc32(this.header, 0);
   }
 
-  /** Encodes the next chunk of state as checksummed blocks. The result contains views into `chunk`. `checksum` is its CRC-32, if known. */
+  /**
+   * Encodes the next chunk of state as checksummed blocks. The result contains views into `chunk`. `checksum` is its
+   * CRC-32, if known.
+   */
   blocks(chunk: Uint8Array, checksum?: number): Uint8Array[] {
     const framed: Uint8Array[] = [];
     for (let from = 0; from < chunk.length; from += BLOCK_BYTES_MAX) {
@@ -69,11 +72,11 @@ export class SnapshotFramer {
 }
 
 /**
- * Decodes the output of a SnapshotFramer. On invalid input, it throws a WalError (`corrupt` or `version`) with the stream's name and the
- * offset. The decoder cannot be used after that.
+ * Decodes the output of a SnapshotFramer. On invalid input, it throws a WalError (`corrupt` or `version`) with the
+ * stream's name and the offset. The decoder cannot be used after that.
  *
- * Each part of the stream gives the length of the next. The decoder copies a part only if it is split across chunks. Copying every part
- * would create gigabytes of garbage, and collecting that would take longer than all the other work.
+ * Each part of the stream gives the length of the next. The decoder copies a part only if it is split across chunks.
+ * Copying every part would create gigabytes of garbage, and collecting that would take longer than all the other work.
  */
 export class SnapshotUnframer {
   readonly #platform: Platform;
@@ -93,8 +96,8 @@ export class SnapshotUnframer {
   #hasEnded = false;
 
   /**
-   * The callback receives each block of the state with its CRC-32, and must copy any bytes that it keeps. Do not trust the data until
-   * finish() succeeds.
+   * The callback receives each block of the state with its CRC-32, and must copy any bytes that it keeps. Do not trust
+   * the data until finish() succeeds.
    */
   constructor(platform: Platform, name: string, onBlock: (block: Uint8Array, checksum: number) => void) {
     this.#platform = platform;
@@ -130,7 +133,8 @@ export class SnapshotUnframer {
   }
 
   /**
-   * Returns the snapshot header. Its `trailer` property holds any bytes that followed the end block. Throws if the stream is incomplete.
+   * Returns the snapshot header. Its `trailer` property holds any bytes that followed the end block. Throws if the
+   * stream is incomplete.
    */
   finish(): SnapshotHeader & { readonly trailer: Uint8Array } {
     if (!this.#hasEnded || this.#header === undefined) throw this.#corrupt('the stream ends early');
