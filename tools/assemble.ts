@@ -1,12 +1,14 @@
 /**
- * Builds the `dist` directory of the npm package `quorate`. That one package contains the code of all packages in this repository:
+ * Builds the `dist` directory of the npm package `quorate`. That one package contains the code of all packages in this
+ * repository:
  *
  *     dist/programs     the programs and libraries, and the files that they share
  *     dist/require      the libraries as CommonJS, and their declarations
  *     dist/types        an ES module for each library that re-exports those declarations
  *
- * Node.js, Bun and bundlers can require() an ES module, so package.json sends them to dist/programs, and a program that both imports and
- * requires the package gets one copy of its classes. The code in dist/require is for the other loaders, such as Jest's.
+ * Node.js, Bun and bundlers can require() an ES module, so package.json sends them to dist/programs, and a program that
+ * both imports and requires the package gets one copy of its classes. The code in dist/require is for the other
+ * loaders, such as Jest's.
  *
  * An argument names the directory in which to build `dist`. Default: the repository.
  */
@@ -55,8 +57,9 @@ function copyDeclarations(file: string, to: string, done: Set<string>): void {
 }
 
 /**
- * Minifies the code, but keeps the names of classes, functions and public methods, which errors and stack traces show. Each function and
- * method still begins a line, because Node.js prints the whole line at which an uncaught error was thrown.
+ * Minifies the code, but keeps the names of classes, functions and public methods, which errors and stack traces show.
+ * Each function and method still begins a line, because Node.js prints the whole line at which an uncaught error was
+ * thrown.
  */
 const MINIFY: Plugin = {
   name: 'minify',

@@ -1,18 +1,21 @@
 /**
- * Bundles the programs `quorate` and `quorate-etcd` and the libraries into a few files. Node.js takes about a millisecond to load each of
- * the 300 modules, so programs start much faster from bundles (docs/internals/decisions/0018).
+ * Bundles the programs `quorate` and `quorate-etcd` and the libraries into a few files. Node.js takes about a
+ * millisecond to load each of the 300 modules, so programs start much faster from bundles
+ * (docs/internals/decisions/0018).
  *
- * Only this repository's packages are bundled. Third-party dependencies stay outside the bundles, so that they keep their licences and get
- * their own updates. Modules that are loaded on demand, such as the simulator, stay in separate files. Nothing is minified here, so stack
- * traces show the original names. Comments are removed, because V8 keeps a script's whole text in memory.
+ * Only this repository's packages are bundled. Third-party dependencies stay outside the bundles, so that they keep
+ * their licences and get their own updates. Modules that are loaded on demand, such as the simulator, stay in separate
+ * files. Nothing is minified here, so stack traces show the original names. Comments are removed, because V8 keeps a
+ * script's whole text in memory.
  *
- * The web page is the exception: it runs in browsers, so page.ts bundles it with its libraries, whose licences go beside the programs.
+ * The web page is the exception: it runs in browsers, so page.ts bundles it with its libraries, whose licences go
+ * beside the programs.
  *
- * The programs get their own copy of the code, which is tuned for V8: constants are inlined, and private members become ordinary
- * properties (plain-members.ts).
+ * The programs get their own copy of the code, which is tuned for V8: constants are inlined, and private members become
+ * ordinary properties (plain-members.ts).
  *
- * Up-to-date bundles are not rewritten, because a member may be loading them at that moment: `make run1`, `make run2` and `make run3` may
- * run at the same time.
+ * Up-to-date bundles are not rewritten, because a member may be loading them at that moment: `make run1`, `make run2`
+ * and `make run3` may run at the same time.
  */
 import { copyFileSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
@@ -27,13 +30,19 @@ import { MAP_OPTIONS, SOURCE_MAPS } from './source-maps.js';
 const SELF = fileURLToPath(import.meta.url);
 const PACKAGES = path.join(path.dirname(SELF), '..', '..', 'packages');
 const CLI = path.join(PACKAGES, 'cli', 'dist', 'src');
-/** The directory of the bundles. Scripts that run a checkout, and benchmarks that compare two checkouts, rely on this path. */
+/**
+ * The directory of the bundles. Scripts that run a checkout, and benchmarks that compare two checkouts, rely on this
+ * path.
+ */
 const PROGRAMS = path.join(PACKAGES, 'server', 'dist', 'programs');
 const PROGRAM_ENTRIES = {
   quorate: path.join(CLI, 'bin.js'),
   'quorate-etcd': path.join(CLI, 'etcd-bin.js'),
 };
-/** The modules that the server and the most common commands load on demand. Each of them loads only the code that it needs. */
+/**
+ * The modules that the server and the most common commands load on demand. Each of them loads only the code that it
+ * needs.
+ */
 const LAZY_PROGRAM_ENTRIES = [
   ...[
     'program',
@@ -87,8 +96,8 @@ function isUpToDate(): boolean {
 }
 
 /**
- * Copies each CommonJS module instead of bundling it, and adds its name to `copied`. In an ES module, its require() would become a call of
- * createRequire(), which the bundlers of applications cannot follow.
+ * Copies each CommonJS module instead of bundling it, and adds its name to `copied`. In an ES module, its require()
+ * would become a call of createRequire(), which the bundlers of applications cannot follow.
  */
 function keepingCommonJs(copied: Set<string>): Plugin {
   const handler = (source: string, importer = ''): { id: string; external: true } => {
@@ -101,7 +110,10 @@ function keepingCommonJs(copied: Set<string>): Plugin {
   return { name: 'keep-commonjs', resolveId: { filter: { id: /\.cjs$/ }, handler } };
 }
 
-/** Escapes all characters outside ASCII. One of them would make V8 decode the whole file slowly, and keep it at two bytes per character. */
+/**
+ * Escapes all characters outside ASCII. One of them would make V8 decode the whole file slowly, and keep it at two
+ * bytes per character.
+ */
 const ASCII_ONLY: Plugin = {
   name: 'ascii-only',
   generateBundle(_options, files) {

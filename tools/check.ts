@@ -1,4 +1,7 @@
-/** Checks what linters cannot: the layout of the packages, the names of their types, and that every cited rule and every linked page exists. */
+/**
+ * Checks what linters cannot: the layout of the packages, the names of their types, and that every cited rule and every
+ * linked page exists.
+ */
 import { checkCitedIds } from './checks/cited-ids.js';
 import { checkTypeNames } from './checks/type-names.js';
 import { filesOf, ROOT, read, sources } from './files.js';

@@ -1,14 +1,15 @@
 /**
  * Merges the chunks that the same entry points load at their start.
  *
- * The bundler also splits by the modules that are loaded on demand, such as each command of the command line. `import 'quorate'` would
- * then read a hundred small files, and each costs most of a millisecond.
+ * The bundler also splits by the modules that are loaded on demand, such as each command of the command line.
+ * `import 'quorate'` would then read a hundred small files, and each costs most of a millisecond.
  */
 import type { OutputChunk, OutputOptions, RolldownOutput } from 'rolldown';
 
 /**
- * Returns the options for a second pass, given the output of the first. The merged chunks form no cycle, because an entry point that loads
- * a chunk also loads that chunk's imports. The modules of `lazyEntries` are loaded on demand, and count as entry points too.
+ * Returns the options for a second pass, given the output of the first. The merged chunks form no cycle, because an
+ * entry point that loads a chunk also loads that chunk's imports. The modules of `lazyEntries` are loaded on demand,
+ * and count as entry points too.
  */
 export function mergingChunks({ output }: RolldownOutput, lazyEntries: readonly string[]): OutputOptions {
   const chunks = output.filter((file): file is OutputChunk => file.type === 'chunk');

@@ -1,9 +1,9 @@
 /**
  * Implements `npm start` and `make cluster`, which run one local member per env file until Ctrl-C is pressed.
  *
- * Each line of output begins with the member's name. If a member dies, the others go on, and this program prints the command that starts
- * the member again. Each member has its own process group, so Ctrl-C reaches only this program. The program then stops the members
- * gracefully.
+ * Each line of output begins with the member's name. If a member dies, the others go on, and this program prints the
+ * command that starts the member again. Each member has its own process group, so Ctrl-C reaches only this program. The
+ * program then stops the members gracefully.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -17,9 +17,14 @@ import { parseEnv } from 'node:util';
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const QUORATE = 'packages/server/dist/programs/quorate.js';
 const ENV_FILES = process.argv.length > 2 ? process.argv.slice(2) : ['.env1', '.env2', '.env3'];
-/** Windows has no signal that asks a process to stop. There the members stay in this console, and get its Ctrl-C themselves. */
+/**
+ * Windows has no signal that asks a process to stop. There the members stay in this console, and get its Ctrl-C
+ * themselves.
+ */
 const IS_WINDOWS = process.platform === 'win32';
-/** Milliseconds in which a second signal is ignored. One Ctrl-C arrives twice: from the terminal, and forwarded by npm. */
+/**
+ * Milliseconds in which a second signal is ignored. One Ctrl-C arrives twice: from the terminal, and forwarded by npm.
+ */
 const ECHO_MS = 500;
 /** Milliseconds to wait for a graceful stop before killing the members. */
 const STOP_TIMEOUT_MS = 10_000;
@@ -80,7 +85,10 @@ function start(envFile: string, index: number): Running {
   return running;
 }
 
-/** The directory with the certificates that `quorate certificates` has created. If no directory is set, the members run without TLS. */
+/**
+ * The directory with the certificates that `quorate certificates` has created. If no directory is set, the members run
+ * without TLS.
+ */
 const tlsDir = process.env['QUORATE_TLS_DIR'];
 
 function statusOf(member: Running): Promise<Status | undefined> {

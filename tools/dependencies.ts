@@ -1,4 +1,7 @@
-/** Copies the images' dependencies from this repository's node_modules, which every build keeps at the lockfile's versions. */
+/**
+ * Copies the images' dependencies from this repository's node_modules, which every build keeps at the lockfile's
+ * versions.
+ */
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';

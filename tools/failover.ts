@@ -1,4 +1,7 @@
-/** Runs the failover table with the tests' precompiled programs. Unlike run-tests.ts, it prints each cell at once, and has no time limit. */
+/**
+ * Runs the failover table with the tests' precompiled programs. Unlike run-tests.ts, it prints each cell at once, and
+ * has no time limit.
+ */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

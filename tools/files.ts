@@ -22,7 +22,10 @@ export function sources(folder: string): string[] {
   return [...filesOf(folder, '.ts'), ...filesOf(folder, '.tsx')];
 }
 
-/** Returns the folder names of the packages that have sources, or tests. A checkout may still hold the build output of a renamed package. */
+/**
+ * Returns the folder names of the packages that have sources, or tests. A checkout may still hold the build output of a
+ * renamed package.
+ */
 export function packagesWith(part: 'src' | 'test'): string[] {
   return readdirSync(path.join(ROOT, 'packages')).filter((name) => existsSync(path.join(ROOT, 'packages', name, part)));
 }

@@ -1,13 +1,14 @@
 /**
- * Writes the two container images of deploy/Dockerfile without a container engine. Prints the path of the ordinary one, and on standard
- * error that of the one for etcd's place. An image holds the Node.js that runs this file, its shared libraries, and the package's files.
- * Each archive is an OCI layout that `docker load` also accepts:
+ * Writes the two container images of deploy/Dockerfile without a container engine. Prints the path of the ordinary one,
+ * and on standard error that of the one for etcd's place. An image holds the Node.js that runs this file, its shared
+ * libraries, and the package's files. Each archive is an OCI layout that `docker load` also accepts:
  *
  *     index.json, oci-layout    for skopeo, podman, containerd, kind
  *     manifest.json             for docker
  *     blobs/sha256/…            three layers, their configuration and their manifest
  *
- * Timestamps, owners, modes and file order are fixed, so that the same Node.js and the same sources make the same image, byte for byte.
+ * Timestamps, owners, modes and file order are fixed, so that the same Node.js and the same sources make the same
+ * image, byte for byte.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -28,7 +29,9 @@ import { constants, gzipSync } from 'node:zlib';
 import { copyDependencies } from './dependencies.js';
 import { ROOT } from './files.js';
 
-/** The image's user id, as in deploy/Dockerfile. It must be numeric for Kubernetes to verify that the user is not root. */
+/**
+ * The image's user id, as in deploy/Dockerfile. It must be numeric for Kubernetes to verify that the user is not root.
+ */
 const USER = 65_532;
 /** OCI architecture names that differ from Node.js's names. */
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64' };
@@ -105,7 +108,8 @@ function layNode(root: string): void {
   const libraries = [...linked.matchAll(/(\/\S+) \(0x/g)].map(([, file = '']) => file);
   const besides = path.dirname(libraries.find((file) => /\/libc\.|\/ld-musl/.test(file)) ?? '/lib');
   const loaded = LOOKUP_LIBRARIES.map((name) => path.join(besides, name)).filter((file) => existsSync(file));
-  // Some builds, such as conda's, find their own libraries relative to the program. Those go where the loader always looks.
+  // Some builds, such as conda's, find their own libraries relative to the program. Those go where the loader always
+  // looks.
   const own = `${path.dirname(process.execPath)}/`;
   for (const file of new Set([...libraries, ...loaded])) {
     place(file, root, file.startsWith(own) ? path.join(besides, path.basename(file)) : file);

@@ -1,6 +1,6 @@
 /**
- * Installs the package's archive for deploy/Dockerfile, with the dependencies that the tests ran with. `npm install ARCHIVE` would ignore
- * the lockfile, and take the newest versions.
+ * Installs the package's archive for deploy/Dockerfile, with the dependencies that the tests ran with.
+ * `npm install ARCHIVE` would ignore the lockfile, and take the newest versions.
  */
 import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync } from 'node:fs';

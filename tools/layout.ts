@@ -18,7 +18,10 @@ const PACKAGE_SHARE_MAX = 0.3;
 const MEMBER_PACKAGES: readonly string[] = ['io', 'wal', 'transport', 'core', 'backup', 'replica'];
 const MEMBER_PACKAGE_LINES_MAX = 15_000;
 
-/** The packages and their folders, in dependency order. `.` means `src/` itself. A subfolder that is not listed is part of its parent. */
+/**
+ * The packages and their folders, in dependency order. `.` means `src/` itself. A subfolder that is not listed is part
+ * of its parent.
+ */
 const ORDER: Readonly<Record<string, string>> = {
   common: '.',
   raft: 'common config log tracking . testing',
@@ -46,7 +49,9 @@ const ORDER: Readonly<Record<string, string>> = {
   testkit: 'common systems contracts processes releases . servers',
 };
 
-/** The folders without I/O, and the entry points that each may import besides common's. `NAME/*` allows a whole package. */
+/**
+ * The folders without I/O, and the entry points that each may import besides common's. `NAME/*` allows a whole package.
+ */
 const PURE: Readonly<Record<string, readonly string[]>> = {
   'packages/common/src': [],
   'packages/raft/src': [],
@@ -140,8 +145,9 @@ function* manifestProblems(name: string): Generator<string> {
   for (const { file, specifier, target } of sources(`packages/${name}/src`).flatMap(importsOf)) {
     const isOwn = specifier.startsWith('.') || specifier.startsWith('node:');
     if (!isOwn && !(target in named)) yield `${file}: ${manifest} does not name ${target}`;
-    if (order.indexOf(target) > order.indexOf(`@quorate/${name}`))
+    if (order.indexOf(target) > order.indexOf(`@quorate/${name}`)) {
       yield `${file}: ${name} may not import ${target}, which comes later`;
+    }
   }
 }
 
@@ -175,8 +181,9 @@ function* cycles(files: readonly string[]): Generator<string> {
 
 function* systemProblems(): Generator<string> {
   for (const file of PACKAGES.filter((name) => name !== 'testkit').flatMap((name) => sources(`packages/${name}/src`))) {
-    if (file !== SYSTEMS && read(file).includes('process.platform'))
+    if (file !== SYSTEMS && read(file).includes('process.platform')) {
       yield `${file}: ask ${SYSTEMS} instead of process.platform`;
+    }
   }
 }
 

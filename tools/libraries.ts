@@ -1,4 +1,6 @@
-/** A library that the npm package `quorate` exports. Examples: `quorate` itself, `quorate/client` and `quorate/raft`. */
+/**
+ * A library that the npm package `quorate` exports. Examples: `quorate` itself, `quorate/client` and `quorate/raft`.
+ */
 export interface Library {
   /** Name of the entry point. `index` is the package's main entry. */
   readonly name: string;

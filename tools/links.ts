@@ -1,6 +1,6 @@
 /**
- * Checks that every linked file and heading exists, as well as every docs/ page cited in source code. A citation may be a file name
- * prefix, such as docs/internals/decisions/0010.
+ * Checks that every linked file and heading exists, as well as every docs/ page cited in source code. A citation may be
+ * a file name prefix, such as docs/internals/decisions/0010.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';

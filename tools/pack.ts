@@ -37,7 +37,8 @@ try {
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
   const archives = path.join(OUTPUT, 'archives');
   mkdirSync(archives, { recursive: true });
-  // npm is a batch file on Windows, which only a shell can start. The command names no path, because a shell would split it at a space.
+  // npm is a batch file on Windows, which only a shell can start. The command names no path, because a shell would
+  // split it at a space.
   const answer = execSync('npm pack --json', { cwd: folder, encoding: 'utf8' });
   for (const { filename } of Object.values(JSON.parse(answer) as Record<string, { readonly filename: string }>)) {
     copyFileSync(path.join(folder, filename), path.join(archives, filename));

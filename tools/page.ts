@@ -1,8 +1,10 @@
 /**
- * Builds the web page: bundles and minifies the compiled modules of packages/ui, joins its style sheets, and compresses every file.
+ * Builds the web page: bundles and minifies the compiled modules of packages/ui, joins its style sheets, and compresses
+ * every file.
  *
- * The result is one module that holds the files as strings (packages/ui/files.d.ts). The server imports that module at the first request
- * for the page, so the page goes wherever the server's code goes: into the package, the image and an application's own bundle.
+ * The result is one module that holds the files as strings (packages/ui/files.d.ts). The server imports that module at
+ * the first request for the page, so the page goes wherever the server's code goes: into the package, the image and an
+ * application's own bundle.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';

@@ -1,8 +1,9 @@
 /**
  * Turns the `#private` members of classes into ordinary properties, to speed up the bundled command-line programs.
  *
- * Until V8 has optimized a function, a private member costs several times as much as an ordinary property. V8 must first load the member's
- * symbol from the class's scope, and it checks the receiver before each call of a private method.
+ * Until V8 has optimized a function, a private member costs several times as much as an ordinary property. V8 must
+ * first load the member's symbol from the class's scope, and it checks the receiver before each call of a private
+ * method.
  *
  * The bundled libraries keep their private members, because users' code has access to the libraries' objects.
  */
@@ -17,8 +18,8 @@ interface Edit {
 interface ClassScope {
   readonly names: ReadonlySet<string>;
   /**
-   * Suffix for the class's private names once they become ordinary properties. It keeps a subclass from overwriting a same-named member of
-   * its superclass.
+   * Suffix for the class's private names once they become ordinary properties. It keeps a subclass from overwriting a
+   * same-named member of its superclass.
    */
   readonly suffix: string;
 }
@@ -47,8 +48,8 @@ function assignedFields(node: ESTree.Class): ReadonlySet<string> {
 /**
  * Returns the private field declarations that are redundant because the constructor always assigns the field.
  *
- * Removing them makes the code faster. A declaration first stores `undefined` in the field, which keeps V8 from treating the field as a
- * constant of a known type.
+ * Removing them makes the code faster. A declaration first stores `undefined` in the field, which keeps V8 from
+ * treating the field as a constant of a known type.
  */
 function redundantFields(node: ESTree.Class): readonly ESTree.PropertyDefinition[] {
   const assigned = assignedFields(node);
@@ -63,7 +64,8 @@ function redundantFields(node: ESTree.Class): readonly ESTree.PropertyDefinition
 }
 
 /**
- * Returns the module's code with each private name `#name` replaced by `$name`. A module that uses `#name in object` is returned unchanged.
+ * Returns the module's code with each private name `#name` replaced by `$name`. A module that uses `#name in object` is
+ * returned unchanged.
  */
 export function withPlainMembers(code: string, file: string): string {
   const edits = new Map<number, Edit>();

@@ -1,10 +1,10 @@
 /**
- * Precompiles `quorate` and `quorate-etcd` for tests that start hundreds of members. Otherwise each member would spend almost half of its
- * CPU time finding and compiling modules, because Node.js 20 does not cache compiled code.
+ * Precompiles `quorate` and `quorate-etcd` for tests that start hundreds of members. Otherwise each member would spend
+ * almost half of its CPU time finding and compiling modules, because Node.js 20 does not cache compiled code.
  *
- * This tool joins the bundled programs and their dependencies into one script, and has V8 compile it once. It writes the result to a
- * directory, with a launcher `NAME.cjs` for each program. These programs differ from the shipped ones in one way: they hash passwords
- * at a low cost. A hash names its cost, so both kinds check each other's hashes.
+ * This tool joins the bundled programs and their dependencies into one script, and has V8 compile it once. It writes
+ * the result to a directory, with a launcher `NAME.cjs` for each program. These programs differ from the shipped ones
+ * in one way: they hash passwords at a low cost. A hash names its cost, so both kinds check each other's hashes.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -53,8 +53,8 @@ async function scriptOf(folder: string): Promise<string> {
 }
 
 /**
- * Compiles all functions eagerly, using V8's `--no-lazy` flag, and returns the code cache. The flag is turned off again before the cache is
- * created, because V8 only loads a cache that was made under the flags in effect at load time.
+ * Compiles all functions eagerly, using V8's `--no-lazy` flag, and returns the code cache. The flag is turned off again
+ * before the cache is created, because V8 only loads a cache that was made under the flags in effect at load time.
  */
 function compile(source: string): Buffer {
   setFlagsFromString('--no-lazy');

@@ -1,5 +1,6 @@
 /**
- * Prints the changelog's section for a tag: `node tools/dist/release-notes.js v1.2.3`. Run it in the root of the repository.
+ * Prints the changelog's section for a tag: `node tools/dist/release-notes.js v1.2.3`. Run it in the root of the
+ * repository.
  *
  * Fails unless the package, the chart and the changelog's first section all have the tag's version.
  */

@@ -35,7 +35,10 @@ const OPTIONS = {
   costs: FLAG,
   'write-costs': FLAG,
 };
-/** Number of test processes that run at once. It exceeds the number of CPUs, because many tests wait for clusters and timers. */
+/**
+ * Number of test processes that run at once. It exceeds the number of CPUs, because many tests wait for clusters and
+ * timers.
+ */
 const PROCESSES = availableParallelism() + 1;
 /** The longest file has taken eight minutes beside the others, and CI's machine may be half as fast. */
 const LIMITS: Limits = { fileMs: 1_800_000, exitMs: 120_000 };
@@ -131,8 +134,9 @@ const idle = Math.round((100 * (idleMs - idleBeforeMs)) / Math.max(1, allMs - al
 const seconds = Math.round(performance.now() / 1000);
 console.log(`\n${files.length} files on Node.js ${process.versions.node} in ${seconds} s, with CPUs ${idle} % idle.`);
 console.log(String(report.count));
-if (isDefault)
+if (isDefault) {
   console.log(
     `\`make test-rest\` runs the other ${all.length - files.length} files on Linux, and \`npm run check\` the linters.`,
   );
+}
 process.exitCode = report.count.failed === 0 && report.count.passed > 0 ? 0 : 1;

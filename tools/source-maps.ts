@@ -1,6 +1,7 @@
 /**
- * Source maps for the bundles, so that `node --enable-source-maps` names the TypeScript files in stacks. Node.js reads no map without
- * that flag. To keep the package small, the maps give only files and lines: they hold no text, no names, and one column for each line.
+ * Source maps for the bundles, so that `node --enable-source-maps` names the TypeScript files in stacks. Node.js reads
+ * no map without that flag. To keep the package small, the maps give only files and lines: they hold no text, no names,
+ * and one column for each line.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -9,7 +10,10 @@ import { ROOT } from './files.js';
 
 const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
 
-/** Reads the numbers of a segment. Each digit has five bits and a flag for more digits, and a number's lowest bit is its sign. */
+/**
+ * Reads the numbers of a segment. Each digit has five bits and a flag for more digits, and a number's lowest bit is its
+ * sign.
+ */
 function numbersOf(segment: string): readonly number[] {
   return Array.from(segment.match(/[g-z\d+/]*[A-Za-f]/g) ?? [], (digits) => {
     const bits = digits.split('').reduceRight((sum, digit) => 32 * sum + (DIGITS.indexOf(digit) % 32), 0);
@@ -24,7 +28,10 @@ function digitsOf(number: number): string {
   return digits + DIGITS[bits];
 }
 
-/** Keeps the segments at which a line of the source begins. A segment holds its distance from the last one, so the dropped ones add up. */
+/**
+ * Keeps the segments at which a line of the source begins. A segment holds its distance from the last one, so the
+ * dropped ones add up.
+ */
 function byLine(mappings: string): string {
   let distance = [0, 0, 0, 0];
   const lines = mappings.split(';').map((line) => {
@@ -42,7 +49,10 @@ function byLine(mappings: string): string {
   return lines.join(';');
 }
 
-/** Loads each compiled module with the compiler's map, so that the bundle's map leads on to the source, and thins the bundle's map out. */
+/**
+ * Loads each compiled module with the compiler's map, so that the bundle's map leads on to the source, and thins the
+ * bundle's map out.
+ */
 export const SOURCE_MAPS: Plugin = {
   name: 'source-maps',
   generateBundle(_options, files) {
@@ -59,7 +69,10 @@ export const SOURCE_MAPS: Plugin = {
   },
 };
 
-/** A source has its path in the repository, below the root of the installed package: `node_modules/quorate/packages/api/src/store.ts`. */
+/**
+ * A source has its path in the repository, below the root of the installed package:
+ * `node_modules/quorate/packages/api/src/store.ts`.
+ */
 export const MAP_OPTIONS: OutputOptions = {
   sourcemap: true,
   sourcemapExcludeSources: true,

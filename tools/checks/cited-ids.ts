@@ -1,8 +1,9 @@
 /**
- * Checks the citations of documented rules. Each rule has an id, made of one or two letters and a number. Code, test names and documents
- * cite a rule by its id in brackets.
+ * Checks the citations of documented rules. Each rule has an id, made of one or two letters and a number. Code, test
+ * names and documents cite a rule by its id in brackets.
  *
- * Every cited rule must be defined in one of the documents below, every rule must be cited, and every invariant must be cited by a test.
+ * Every cited rule must be defined in one of the documents below, every rule must be cited, and every invariant must be
+ * cited by a test.
  */
 
 /** The documents that define the rules. Each rule is one line: `- **[S1]** text`. */

@@ -4,7 +4,8 @@
  *     plain/data, plain/backup, plain/expected.json
  *     encrypted/data, encrypted/backup, encrypted/expected.json, encrypted/key
  *
- * The keys below `app/snapshot/` are in the member's snapshot and in the backup's full. Those below `app/log/` are only in the logs.
+ * The keys below `app/snapshot/` are in the member's snapshot and in the backup's full. Those below `app/log/` are only
+ * in the logs.
  */
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -17,7 +18,10 @@ import { ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit'
 import { APP_USER, CENTURY_MS, type Expected, momentOf, ROOT_USER } from '@quorate/testkit/releases/state';
 
 const HOUR_MS = 3_600_000;
-/** A member stores its backup's URL, so the URL names the cluster's folder without a path of this machine. It works on Linux only. */
+/**
+ * A member stores its backup's URL, so the URL names the cluster's folder without a path of this machine. It works on
+ * Linux only.
+ */
 const BACKUP_URL = 'file:///proc/self/cwd/backup';
 
 /** Leaves a kept result, and two groups whose jobs were added in another order than that of their ids. */
@@ -129,8 +133,9 @@ async function write(cluster: ProcessCluster, open: typeof connect, keyFile: str
 function* filesIn(folder: string): Generator<readonly [string, Buffer]> {
   for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' }).toSorted()) {
     const file = path.join(folder, name);
-    if (statSync(file).isFile() && !name.startsWith('lock-'))
+    if (statSync(file).isFile() && !name.startsWith('lock-')) {
       yield [name.replaceAll(path.sep, '/'), readFileSync(file)];
+    }
   }
 }
 

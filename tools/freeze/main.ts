@@ -1,5 +1,6 @@
 /**
- * Freezes a release for the tests of later ones: its programs, data that they wrote, its Helm chart, and its public names.
+ * Freezes a release for the tests of later ones: its programs, data that they wrote, its Helm chart, and its public
+ * names.
  *
  * An argument names the built checkout of the release. Default: this repository, which gets the files in either case.
  */

@@ -1,13 +1,14 @@
 /**
- * Rebuilds the frozen programs of a release from its commit, so that nobody has to trust the minified code in the repository.
+ * Rebuilds the frozen programs of a release from its commit, so that nobody has to trust the minified code in the
+ * repository.
  *
  *     node tools/dist/freeze/rebuild.js COMMIT
  *
  * Writes the result to archives/. The exit code is 1 if it differs from the frozen file.
  *
- * Run `make build` first. From release 0.7.0 on, COMMIT is the one that `git log -1 FILE` shows for the frozen file. For 0.6.0 it is
- * fcfd535. The files of 0.1.0 (50db4be) and 0.3.0 (d912524) are older than `make freeze`: `make build` at those commits gives the programs,
- * but not the same bytes.
+ * Run `make build` first. From release 0.7.0 on, COMMIT is the one that `git log -1 FILE` shows for the frozen file.
+ * For 0.6.0 it is fcfd535. The files of 0.1.0 (50db4be) and 0.3.0 (d912524) are older than `make freeze`: `make build`
+ * at those commits gives the programs, but not the same bytes.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -39,15 +40,17 @@ function rebuild(commit: string | undefined): void {
   const { version } = JSON.parse(git('show', `${commit}:package.json`)) as { version: ReleaseVersion };
   // Releases without frozen data are older than `make freeze`, and their programs were packed in another way.
   const versions = frozenVersions('data');
-  if (!versions.includes(version))
+  if (!versions.includes(version)) {
     throw new Error(`${commit} has version ${version}, not one of ${versions.join(', ')}`);
+  }
   const frozen = frozenFile('programs', version);
   const rebuilt = path.join(ROOT, 'archives', path.basename(frozen));
   mkdirSync(path.dirname(rebuilt), { recursive: true });
   writeFileSync(rebuilt, build(commit));
   // Versions of zlib compress differently, so only the contents can be compared.
-  if (!gunzipSync(readFileSync(rebuilt)).equals(gunzipSync(readFileSync(frozen))))
+  if (!gunzipSync(readFileSync(rebuilt)).equals(gunzipSync(readFileSync(frozen)))) {
     throw new Error(`${rebuilt} differs from ${frozen}`);
+  }
   console.log(`${rebuilt} has the same contents as ${frozen}`);
 }
 

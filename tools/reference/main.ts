@@ -1,6 +1,6 @@
 /**
- * Generates the references in docs/ and the report of the public API in api-report/. `make reference` writes them. With `--check`, this
- * program writes nothing, and fails if a file is out of date.
+ * Generates the references in docs/ and the report of the public API in api-report/. `make reference` writes them. With
+ * `--check`, this program writes nothing, and fails if a file is out of date.
  */
 import { existsSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

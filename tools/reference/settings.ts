@@ -7,7 +7,10 @@ import { reportOf } from './report.js';
 
 const SETTINGS = Object.values(settings) as readonly Setting<unknown>[];
 
-/** The page's sections, with the names of their settings. A setting that matches no pattern belongs to the first section. */
+/**
+ * The page's sections, with the names of their settings. A setting that matches no pattern belongs to the first
+ * section.
+ */
 const SECTIONS: readonly (readonly [title: string, names: RegExp])[] = [
   ['Member and cluster', /^$/],
   ['Storage', /STORE_DIR|DEBUG|SNAPSHOT|SEGMENT|DISK|QUOTA/],
@@ -76,7 +79,10 @@ function defaultOf({ kind, default: value }: Setting<unknown>): string {
   return value === undefined ? '' : kind.format(value);
 }
 
-/** Matches the variables that the programs read without the table of settings, such as `env['QUORATE_USER']`, but no warning's code. */
+/**
+ * Matches the variables that the programs read without the table of settings, such as `env['QUORATE_USER']`, but no
+ * warning's code.
+ */
 const VARIABLE = /(?<=\benv\[')\w+(?=')|(?<=(?<!code: )')QUORATE_\w+(?=')/g;
 
 export function variablesReport(): string {
@@ -93,8 +99,9 @@ export function variablesReport(): string {
     if (setting.variable !== setting.name) lines.set(setting.variable, `same as ${setting.name}`);
     if (setting.secret) lines.set(`${setting.name}_FILE`, 'file with a secret');
   }
-  for (const { name } of etcdFlags)
+  for (const { name } of etcdFlags) {
     lines.set(`ETCD_${name.toUpperCase().replaceAll('-', '_')}`, 'flag of quorate-etcd');
+  }
   return reportOf(
     'Environment variables',
     [...lines].map(([name, text]) => `${name}: ${text}`),

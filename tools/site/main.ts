@@ -1,4 +1,6 @@
-/** Builds the manual's static site with VitePress, from a copy of the pages in which links lead to the site's own files. */
+/**
+ * Builds the manual's static site with VitePress, from a copy of the pages in which links lead to the site's own files.
+ */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { build } from 'vitepress';

@@ -36,8 +36,9 @@ export function columnTitles({ core }: MarkdownRenderer): void {
     let column = 0;
     for (const [at, token] of tokens.entries()) {
       if (token.type === 'tr_open') column = 0;
-      if (token.type === 'th_open')
+      if (token.type === 'th_open') {
         titles[column] = tokens[at + 1]?.children?.map(({ content }) => content).join('') ?? '';
+      }
       if (token.type === 'td_open' && titles[column] !== '') token.attrSet('data-title', titles[column] ?? '');
       if (token.type === 'th_close' || token.type === 'td_close') column += 1;
     }

@@ -1,6 +1,6 @@
 /**
- * Collects the site's pages: the manual, and whatever it links to. A linked source file or folder becomes a page too, so that no link
- * needs a network. Paths start at the repository's root, which is the current directory.
+ * Collects the site's pages: the manual, and whatever it links to. A linked source file or folder becomes a page too,
+ * so that no link needs a network. Paths start at the repository's root, which is the current directory.
  */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { posix } from 'node:path';

@@ -1,4 +1,7 @@
-/** The tasks behind npm's scripts and the Makefile: `node tools/tasks/main.mjs TASK [ARGUMENT...]`. They need only Node.js. */
+/**
+ * The tasks behind npm's scripts and the Makefile: `node tools/tasks/main.mjs TASK [ARGUMENT...]`. They need only
+ * Node.js.
+ */
 import { fileURLToPath } from 'node:url';
 import { compile, generate, install, node, TSC } from './steps.mjs';
 

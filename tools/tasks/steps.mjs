@@ -1,4 +1,7 @@
-/** Installs, generates and compiles, each only if its inputs have changed. This file is JavaScript, because it installs the compiler. */
+/**
+ * Installs, generates and compiles, each only if its inputs have changed. This file is JavaScript, because it installs
+ * the compiler.
+ */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 

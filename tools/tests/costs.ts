@@ -1,6 +1,6 @@
 /**
- * Keeps the measured cost of each test file in costs.txt, and plans a run by it. A file that is missing there, or whose figures are out of
- * date, only makes the plan a little worse.
+ * Keeps the measured cost of each test file in costs.txt, and plans a run by it. A file that is missing there, or whose
+ * figures are out of date, only makes the plan a little worse.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -12,7 +12,9 @@ import { ALONE, IN_TURN } from './selections.js';
 const TABLE = 'tools/tests/costs.txt';
 const HEADING = 'CPU s  real s  file';
 const UNMEASURED: Cost = { cpuSeconds: 2, seconds: 4 };
-/** Seconds of tests for one shared process. More would save loading time, but leave a CPU idle at the end of the run. */
+/**
+ * Seconds of tests for one shared process. More would save loading time, but leave a CPU idle at the end of the run.
+ */
 const GROUP_SECONDS = 40;
 
 export type Costs = ReadonlyMap<string, Cost>;
@@ -45,7 +47,10 @@ export function costliest(costs: Costs, count: number): string {
   return tableOf([...costs].toSorted(([, a], [, b]) => b.cpuSeconds - a.cpuSeconds).slice(0, count));
 }
 
-/** Groups neighbouring files of one package and tier, a group for each process. The longest group comes first, so that all end together. */
+/**
+ * Groups neighbouring files of one package and tier, a group for each process. The longest group comes first, so that
+ * all end together.
+ */
 export function plan(files: readonly string[], costs: Costs): string[][] {
   const groups: { readonly files: string[]; seconds: number }[] = [];
   const open = new Map<string, (typeof groups)[number]>();

@@ -6,7 +6,10 @@ const IS_NIGHTLY = process.env['NIGHTLY'] === 'true';
 export const IS_WINDOWS = process.platform === 'win32';
 export const IS_CI = process.env['CI'] === 'true';
 export const USUAL_SEED = '1000000';
-/** The seed of all random tests. It is fixed, so that a change fails only for its own faults. The nightly run draws a new one. */
+/**
+ * The seed of all random tests. It is fixed, so that a change fails only for its own faults. The nightly run draws a
+ * new one.
+ */
 export const SEED = process.env['TEST_SEED'] || (IS_NIGHTLY ? String(Date.now() % 1_000_000_000) : USUAL_SEED);
 /** The variables from which the worker, the simulator's tests and the fuzzers take their seeds. */
 const SEED_VARIABLES = ['TEST_SEED', 'QUORATE_FRESH_SEED', 'QUORATE_CALLS_SEED', 'FUZZ_SEED'];
@@ -34,9 +37,11 @@ function basicPath(scratch: string): string | undefined {
 
 /** Prepares what the environments refer to, in the directory `scratch`. */
 export async function prepareEnvironments(scratch: string): Promise<Environments> {
-  // Each process would spend 50 ms parsing NODE_EXTRA_CA_CERTS. Only npm needs the certificates: see installerEnvironment().
+  // Each process would spend 50 ms parsing NODE_EXTRA_CA_CERTS. Only npm needs the certificates: see
+  // installerEnvironment().
   const { NODE_EXTRA_CA_CERTS: certificates, NODE_TEST_CONTEXT: _context, ...inherited } = process.env;
-  // The nightly run tests the programs as they are shipped. So does Windows, because the bundler cannot be loaded under Wine.
+  // The nightly run tests the programs as they are shipped. So does Windows, because the bundler cannot be loaded under
+  // Wine.
   const isPrecompiled = !IS_NIGHTLY && !IS_WINDOWS;
   if (isPrecompiled) await (await import('../precompile.js')).precompile(scratch);
   const slow = {

@@ -1,4 +1,7 @@
-/** The messages in which a test process reports to the runner. Each is one line of JSON in its standard output, after `PREFIX`. */
+/**
+ * The messages in which a test process reports to the runner. Each is one line of JSON in its standard output, after
+ * `PREFIX`.
+ */
 
 /** Separates events from whatever the tests print themselves. */
 export const PREFIX = '\u001equorate-test ';

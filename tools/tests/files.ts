@@ -22,7 +22,10 @@ export function packageOf(file: string): string {
   return path.posix.basename(file.slice(0, file.indexOf('/test/')));
 }
 
-/** Whether one of the fragments is part of the file's path. A fragment may also be the absolute path of the compiled file. */
+/**
+ * Whether one of the fragments is part of the file's path. A fragment may also be the absolute path of the compiled
+ * file.
+ */
 export function matches(file: string, fragments: readonly string[]): boolean {
   const compiled = compiledOf(file);
   const relative = path.relative(ROOT, compiled).replaceAll(path.sep, '/');

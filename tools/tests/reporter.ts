@@ -1,4 +1,7 @@
-/** A reporter for node:test that writes the events of events.ts. It runs in the test process, where the errors are still objects. */
+/**
+ * A reporter for node:test that writes the events of events.ts. It runs in the test process, where the errors are still
+ * objects.
+ */
 import type { TestEvent } from 'node:test/reporters';
 import { inspect } from 'node:util';
 import { BOUNDARY, type Cost, type Event, PREFIX } from './events.js';

@@ -68,7 +68,8 @@ export const ALONE = [
   'grpc/test/abuse.',
   'test/member/arguments.',
   'integrations/test/socket.io.',
-  // These files mock timers or Node.js functions, which would disturb members and clients that other test files have started.
+  // These files mock timers or Node.js functions, which would disturb members and clients that other test files have
+  // started.
   'client/test/lease-terms.',
   'client/test/watch.',
   'library/test/v8-flags.',
@@ -84,7 +85,10 @@ export const ALONE = [
   'migrate/revisions.',
 ];
 
-/** The files that run one after another in one process. Chromium may raise its own priority, and several browsers starve the members. */
+/**
+ * The files that run one after another in one process. Chromium may raise its own priority, and several browsers starve
+ * the members.
+ */
 export const IN_TURN = ['system-tests/test/browser/'];
 
 /** Returns the fragments of these lists that match none of the files. */

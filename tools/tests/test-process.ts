@@ -1,4 +1,7 @@
-/** Starts one process for a group of test files, and attributes to each file its results. No way in which the process ends goes unreported. */
+/**
+ * Starts one process for a group of test files, and attributes to each file its results. No way in which the process
+ * ends goes unreported.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -11,7 +14,10 @@ const REPORTER = new URL('reporter.js', import.meta.url).href;
 const NODE_FLAGS = ['--no-turbo-inlining', `--test-reporter=${REPORTER}`];
 /** Number of the process's last lines of output that a failure shows. */
 const OUTPUT_LINES = 100;
-/** Milliseconds for which the pipes are read after the process has ended. A process that a test left behind may keep them open. */
+/**
+ * Milliseconds for which the pipes are read after the process has ended. A process that a test left behind may keep
+ * them open.
+ */
 const DRAIN_MS = 5_000;
 
 export interface Limits {
@@ -33,7 +39,10 @@ export type Result = Exclude<Event, { kind: 'boundary' }>;
 export interface Listener {
   /** `suspects` has all files of the process if any of them may have caused the failure. */
   add(file: string, result: Result, suspects?: readonly string[]): void;
-  /** Called once for each file that has run to its end. The cost leaves out the loading of modules, which the files share. */
+  /**
+   * Called once for each file that has run to its end. The cost leaves out the loading of modules, which the files
+   * share.
+   */
   measured(file: string, cost: Cost): void;
 }
 
@@ -102,7 +111,10 @@ class Progress {
   }
 }
 
-/** Returns undefined for a line that the end of the process has cut. Such a process misses its last boundary, and so fails. */
+/**
+ * Returns undefined for a line that the end of the process has cut. Such a process misses its last boundary, and so
+ * fails.
+ */
 function parse(json: string): Event | undefined {
   try {
     return JSON.parse(json) as Event;

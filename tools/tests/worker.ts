@@ -1,6 +1,7 @@
 /**
- * Runs the test files in its arguments, one after another in this process. Most files take longer to load the product than to test it, so
- * they share processes. A boundary before and after each file tells the runner whose tests it sees, and what they cost.
+ * Runs the test files in its arguments, one after another in this process. Most files take longer to load the product
+ * than to test it, so they share processes. A boundary before and after each file tells the runner whose tests it sees,
+ * and what they cost.
  */
 import { readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
@@ -37,7 +38,8 @@ async function load(file: string): Promise<void> {
 
 configureGlobal({ seed: Number(process.env['TEST_SEED']) });
 
-// The first boundary holds back all tests until every file is loaded. Node.js would otherwise run the files' `after` hooks too early.
+// The first boundary holds back all tests until every file is loaded. Node.js would otherwise run the files' `after`
+// hooks too early.
 let release = (): void => {};
 const loaded = new Promise<void>((resolve) => {
   release = resolve;

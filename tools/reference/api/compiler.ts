@@ -1,6 +1,6 @@
 /**
- * Reads the entry points' declaration files with the compiler's own API. TypeDoc and API Extractor would need TypeScript 5 as a second
- * compiler, and TypeDoc takes several times as long as `make check` can spare.
+ * Reads the entry points' declaration files with the compiler's own API. TypeDoc and API Extractor would need
+ * TypeScript 5 as a second compiler, and TypeDoc takes several times as long as `make check` can spare.
  */
 import path from 'node:path';
 import { isExportSpecifier, type Node } from 'typescript/unstable/ast';

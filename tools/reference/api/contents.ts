@@ -1,6 +1,6 @@
 /**
- * The pages of docs/reference/api/ and their sections. A section lists exports (`open`) and members (`AnyStore.lock`). The types that
- * these mention follow them, unless an earlier topic has them or some section lists them.
+ * The pages of docs/reference/api/ and their sections. A section lists exports (`open`) and members (`AnyStore.lock`).
+ * The types that these mention follow them, unless an earlier topic has them or some section lists them.
  */
 
 export interface Page {

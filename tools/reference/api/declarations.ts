@@ -23,7 +23,10 @@ const KINDS: ReadonlyMap<SyntaxKind, Declaration['kind']> = new Map([
 
 const METHODS: ReadonlySet<SyntaxKind> = new Set([SyntaxKind.MethodDeclaration, SyntaxKind.MethodSignature]);
 
-/** Returns the nodes that declare a symbol in this repository. Declarations of JavaScript, Node.js and libraries are left out. */
+/**
+ * Returns the nodes that declare a symbol in this repository. Declarations of JavaScript, Node.js and libraries are
+ * left out.
+ */
 function nodesOf(symbol: TsSymbol): NamedNode[] {
   return symbol.declarations.flatMap((handle) => (isOwnFile(handle.path) ? (handle.resolve() ?? []) : []));
 }
@@ -47,7 +50,9 @@ export class Declarations {
     this.#checker = checker;
   }
 
-  /** Returns the declaration of a symbol, or undefined for type parameters and for symbols from outside this repository. */
+  /**
+   * Returns the declaration of a symbol, or undefined for type parameters and for symbols from outside this repository.
+   */
   of(given: TsSymbol): Declaration | undefined {
     const symbol = (given.flags & SymbolFlags.Alias) === 0 ? given : this.#checker.getAliasedSymbol(given);
     const known = this.#known.get(symbol.id);
@@ -123,7 +128,10 @@ export class Declarations {
       declaration.members.length > 0 && (!isTypeAliasDeclaration(node) || this.#isRecord(type, node.type));
   }
 
-  /** Whether an alias stands for one set of fields. It may be a union in disguise, as options that exclude each other are. */
+  /**
+   * Whether an alias stands for one set of fields. It may be a union in disguise, as options that exclude each other
+   * are.
+   */
   #isRecord(type: Type, written: Node): boolean {
     if (written.kind === SyntaxKind.UnionType) return false;
     const counts = (type.isUnionType() ? type.getTypes() : [type]).map(

@@ -10,8 +10,9 @@ export function errorCodesBlock(entries: readonly EntryPoint[]): string {
       .find(({ name }) => name === 'StoreError')
       ?.declaration.members.find(({ name }) => name === field);
     const [type] = member?.signatures[0]?.references.values() ?? [];
-    if (type === undefined || type.values.length === 0)
+    if (type === undefined || type.values.length === 0) {
       throw new Error(`StoreError.${field} is not a union of strings`);
+    }
     return type.values;
   };
   const errors = valuesOf('code').map((one) => new StoreError(one as AnyErrorCode, 'rejected', ''));

@@ -1,4 +1,7 @@
-/** The public API as plain data. It holds no paths, so moving a source file changes neither the reference nor the report. */
+/**
+ * The public API as plain data. It holds no paths, so moving a source file changes neither the reference nor the
+ * report.
+ */
 
 export interface EntryPoint {
   /** Name in tools/libraries.ts. */

@@ -47,8 +47,9 @@ class Pages {
       }
       if (page.rest === undefined) continue;
       const rest = { page, title: page.rest, anchor: anchorOf(page.rest) };
-      for (const { declaration } of placement.restOf(page))
+      for (const { declaration } of placement.restOf(page)) {
         if (!this.#places.has(declaration)) this.#places.set(declaration, rest);
+      }
     }
     checkExamples([...this.#places.values()]);
   }
@@ -72,8 +73,9 @@ class Pages {
     this.#page = undefined;
     const listed = exports.filter(({ isInternal }) => !isInternal);
     const lost = listed.find(({ declaration }) => !this.#places.has(declaration));
-    if (lost !== undefined)
+    if (lost !== undefined) {
       throw new Error(`tools/reference/api/contents.ts: no section has ${lost.name} of ${specifier}`);
+    }
     const links = listed.filter((one) => !isMessage(one)).map(({ name, declaration }) => this.#link(name, declaration));
     return paragraphs(`### ${specifier}`, links.join(', '));
   }
@@ -146,7 +148,10 @@ class Pages {
     );
   }
 
-  /** Returns a declaration's table of fields. A field that it shares with an earlier table of the page gets a link instead of a row. */
+  /**
+   * Returns a declaration's table of fields. A field that it shares with an earlier table of the page gets a link
+   * instead of a row.
+   */
   #fields(declaration: Declaration): string {
     const fields = this.#placement.membersOf(declaration).filter((one) => !isCall(declaration, one));
     const rows: (readonly string[])[] = [];
@@ -215,7 +220,9 @@ class Pages {
     return [code(`${name}${isOptional ? '?' : ''}`), links.length === 0 ? type : linked, docsOf(signatures)];
   }
 
-  /** Points to the store's declaration of the same name, which is what most readers of a low-level `KeyValue` look for. */
+  /**
+   * Points to the store's declaration of the same name, which is what most readers of a low-level `KeyValue` look for.
+   */
   #namesakeOf({ name }: Export): string {
     const namesake = this.#placement.sections
       .flatMap(({ page, topics }) => (page.name === 'store' ? topics : []))
@@ -246,7 +253,9 @@ function isMessage({ declaration }: Export): boolean {
   return declaration.signatures.some(({ text }) => /^const (\w+): Codec<\1>$/.test(text));
 }
 
-/** Whether a member gets a heading of its own, and not a row in a table. The members of `op` and `when` are functions. */
+/**
+ * Whether a member gets a heading of its own, and not a row in a table. The members of `op` and `when` are functions.
+ */
 function isCall(owner: Declaration, { kind }: Member): boolean {
   return kind !== 'property' || (owner.kind === 'const' && /^[a-z]+$/.test(owner.name));
 }

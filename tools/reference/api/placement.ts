@@ -55,7 +55,10 @@ export class Placement {
     );
   }
 
-  /** Returns the members to explain with a declaration. A class leaves inherited members to its base class, if readers can find that. */
+  /**
+   * Returns the members to explain with a declaration. A class leaves inherited members to its base class, if readers
+   * can find that.
+   */
   membersOf(declaration: Declaration): readonly Member[] {
     const { base, members, hasFixedMembers } = declaration;
     const hasKnownBase = base !== undefined && this.#placed.has(base);
@@ -110,7 +113,10 @@ export class Placement {
     return [member === undefined ? { declaration } : { declaration, member }];
   }
 
-  /** False for internal exports, and for the exports of the lower layers, such as `quorate/proto`, which have their own pages. */
+  /**
+   * False for internal exports, and for the exports of the lower layers, such as `quorate/proto`, which have their own
+   * pages.
+   */
   #isExplainedWhereMentioned(declaration: Declaration): boolean {
     const layers = PAGES.filter(({ name, entry, isBrief }) => isBrief === true && name === entry).map(
       ({ entry }) => this.#entry(entry).specifier,
@@ -136,7 +142,10 @@ export class Placement {
   }
 }
 
-/** Returns the names of a declaration and of the types that it is made of, nearest first. A type's own fields then precede common ones. */
+/**
+ * Returns the names of a declaration and of the types that it is made of, nearest first. A type's own fields then
+ * precede common ones.
+ */
 function ancestorsOf(declaration: Declaration): readonly string[] {
   const ancestors = new Set([declaration]);
   for (const { signatures } of ancestors) {

@@ -1,6 +1,6 @@
 /**
- * Writes the exports as text, for review. Each line is `name: description`, and the lines of a declaration are sorted, so a
- * diff shows only what users would notice.
+ * Writes the exports as text, for review. Each line is `name: description`, and the lines of a declaration are sorted,
+ * so a diff shows only what users would notice.
  */
 import { type Declaration, type EntryPoint, type Member, oneLine } from './model.js';
 
@@ -41,7 +41,10 @@ function memberLines(owner: string, { name, isOptional, isStatic, isInternal, si
   return signatures.map(({ text }) => `${start}${oneLine(text)}${isInternal ? INTERNAL : ''}`);
 }
 
-/** Returns the declarations that users get hold of through the given ones. Constructors lead to the parts that a class is made of. */
+/**
+ * Returns the declarations that users get hold of through the given ones. Constructors lead to the parts that a class
+ * is made of.
+ */
 function reachedFrom(roots: readonly Declaration[]): Declaration[] {
   const reached = new Set(roots);
   for (const { kind, signatures, members, hasFixedMembers } of reached) {
@@ -51,8 +54,9 @@ function reachedFrom(roots: readonly Declaration[]): Declaration[] {
       for (const declaration of references.values()) reached.add(declaration);
     }
     // A union of strings in a declaration's head picks fields from a type of Node.js.
-    for (const { references } of signatures)
+    for (const { references } of signatures) {
       for (const one of references.values()) if (one.values.length > 0) reached.add(one);
+    }
   }
   return [...reached];
 }

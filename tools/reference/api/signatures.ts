@@ -12,7 +12,9 @@ export function docsOf(signatures: readonly Signature[]): string {
   return paragraphs(...new Set(signatures.map(({ doc }) => prose(doc.replaceAll(RULE_IDS, '')))));
 }
 
-/** Puts a call on one line, breaks a long union of names or strings into lines, and indents other types by two spaces. */
+/**
+ * Puts a call on one line, breaks a long union of names or strings into lines, and indents other types by two spaces.
+ */
 export function wrapped(text: string): string {
   if (!text.includes('/**') && (!text.startsWith('type ') || oneLine(text).length <= LINE_MAX)) return oneLine(text);
   if (text.length > LINE_MAX && /^type \w+ = [^{(<\n]*$/.test(text)) {
@@ -25,8 +27,9 @@ export function wrapped(text: string): string {
 
 /** Returns the branches of a union of names or strings as rows of a table, if some branches have comments. */
 export function commentedValues([first]: readonly Signature[]): readonly (readonly string[])[] {
-  if (first === undefined || !first.text.includes('/**') || !/^type \w+ = [^{(<]*$/.test(oneLine(first.text)))
+  if (first === undefined || !first.text.includes('/**') || !/^type \w+ = [^{(<]*$/.test(oneLine(first.text))) {
     return [];
+  }
   const branches = first.text.replace(/^[^=]*=/, '').matchAll(/(?:\/\*\*([^]*?)\*\/)?[\s|]*('[^']*'|\w+)/g);
   return [...branches].map(([, doc = '', value = '']) => [code(value), prose(doc.replaceAll(/^ *\* ?/gm, '').trim())]);
 }
@@ -40,7 +43,10 @@ export function briefRow({ name, declaration: { kind, signatures } }: Export): r
   return [code(kind === 'function' || head.length <= LINE_MAX ? head : `${kind} ${name}`), sentence.replace(/:$/, '.')];
 }
 
-/** States what a table of members cannot show: the type parameters, and fields that come from `Error` or from a type of Node.js. */
+/**
+ * States what a table of members cannot show: the type parameters, and fields that come from `Error` or from a type of
+ * Node.js.
+ */
 export function headFacts([first]: readonly Signature[]): string {
   if (first === undefined) return '';
   const [, parameters, bases = ''] =

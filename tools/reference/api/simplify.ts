@@ -1,4 +1,7 @@
-/** Rewrites signatures for readers. Some type parameters exist only to make the compiler refuse unknown or conflicting options. */
+/**
+ * Rewrites signatures for readers. Some type parameters exist only to make the compiler refuse unknown or conflicting
+ * options.
+ */
 
 const CHECKS: readonly (readonly [check: RegExp, meaning: string])[] = [
   [/<(Given) extends Selecting<Given, ([^<>]+)>>/, '$2'],
