@@ -3,11 +3,12 @@
  *
  *     node bench/dist/backup.js [--rounds 5] [--seconds 10] [--keys 100000] [--value-bytes 100] [--in-flight 256] [--url s3://bucket/prefix]
  *
- * Rounds without a backup alternate with rounds with an encrypted one, each on a new member in this process. An embedded put is the
- * cheapest one, so the backup's share is larger here than at a server. A round overwrites the keys in turn, with values that are half random.
- * It includes the full backups that its log causes.
+ * Rounds without a backup alternate with rounds with an encrypted one, each on a new member in this process. An
+ * embedded put is the cheapest one, so the backup's share is larger here than at a server. A round overwrites the keys
+ * in turn, with values that are half random. It includes the full backups that its log causes.
  *
- * The bucket is a temporary directory, unless --url names one. S3 is then reached through the variables AWS_*, and the files stay there.
+ * The bucket is a temporary directory, unless --url names one. S3 is then reached through the variables AWS_*, and the
+ * files stay there.
  */
 
 import { randomBytes } from 'node:crypto';

@@ -1,6 +1,6 @@
 /**
- * Compares the CPU time per unary gRPC call of two echo servers: one uses @quorate/grpc, the other plain node:http2. Writes the
- * medians of ROUNDS rounds to bench/results/grpc.json.
+ * Compares the CPU time per unary gRPC call of two echo servers: one uses @quorate/grpc, the other plain node:http2.
+ * Writes the medians of ROUNDS rounds to bench/results/grpc.json.
  *
  *     node bench/dist/grpc.js
  */

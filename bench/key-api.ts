@@ -1,16 +1,18 @@
 /**
- * Measures the HTTP API at /key (POST /key, GET /key/...). `make bench` runs this program, which writes bench/results/key-api.json. There
- * are two benchmarks:
+ * Measures the HTTP API at /key (POST /key, GET /key/...). `make bench` runs this program, which writes
+ * bench/results/key-api.json. There are two benchmarks:
  *
  * 1. The first calls the HTTP handlers directly, without a socket or Raft. It writes and reads 100,000 keys.
- * 2. The second starts three member processes. Clients `POST` to one member and `GET` from another. The load has three stages:
- *    one client that pauses for a second after each write, one client without pauses, and 64 clients.
+ * 2. The second starts three member processes. Clients `POST` to one member and `GET` from another. The load has three
+ *    stages: one client that pauses for a second after each write, one client without pauses, and 64 clients.
  *
- * The single-client test without pauses also runs against a three-member etcd cluster, through its JSON gateway. This program builds
- * etcd if necessary, and skips etcd if the build fails. `--write` puts the figures on the benchmarks page.
+ * The single-client test without pauses also runs against a three-member etcd cluster, through its JSON gateway. This
+ * program builds etcd if necessary, and skips etcd if the build fails. `--write` puts the figures on the benchmarks
+ * page.
  *
- * The API comes from a demo program written in Go, and the first load stage imitates the demo's load script. The demo's published figures
- * are printed too. They are not a fair comparison, because they come from another machine (Intel i7-6820HQ, 2.7 GHz) and another load tool.
+ * The API comes from a demo program written in Go, and the first load stage imitates the demo's load script. The demo's
+ * published figures are printed too. They are not a fair comparison, because they come from another machine (Intel
+ * i7-6820HQ, 2.7 GHz) and another load tool.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
@@ -131,7 +133,9 @@ function gatewayCall(name: string, message: unknown): Call {
   return { method: 'POST', path: `/v3/kv/${name}`, body: JSON.stringify(message), status: 200 };
 }
 
-/** Runs one client until the given time. The client repeatedly writes a new key to one member and reads it from another. */
+/**
+ * Runs one client until the given time. The client repeatedly writes a new key to one member and reads it from another.
+ */
 async function client(
   target: Target,
   keyPrefix: string,
@@ -232,8 +236,8 @@ async function warmedUp(start: () => Promise<Target>, stop: () => Promise<void>)
 }
 
 /**
- * Measures Quorate and etcd in alternating rounds, because the machine's speed drifts within minutes. Returns each system's results over
- * all rounds.
+ * Measures Quorate and etcd in alternating rounds, because the machine's speed drifts within minutes. Returns each
+ * system's results over all rounds.
  */
 async function inTurns(systems: ReadonlyMap<string, Target>): Promise<Row[]> {
   const all = new Map([...systems.keys()].map((name) => [name, { sets: [] as number[], gets: [] as number[] }]));

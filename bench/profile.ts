@@ -1,19 +1,20 @@
 /**
- * Profiles Quorate under the workloads in bench/etcd. Shows how much CPU time each part of the code uses per call, on the leader and on a
- * follower.
+ * Profiles Quorate under the workloads in bench/etcd. Shows how much CPU time each part of the code uses per call, on
+ * the leader and on a follower.
  *
  *     node bench/dist/profile.js [--rows regex] [--seconds 3] [--out bench/results/profile]
  *
- * `--rows` selects benchmarks by name, as in etcd/main.ts. Each is profiled when it is warm. To compare two versions of the code, use a separate
- * `--out` directory for each version. CPU time is grouped by code area, such as a package or directory. The output files are:
+ * `--rows` selects benchmarks by name, as in etcd/main.ts. Each is profiled when it is warm. To compare two versions of
+ * the code, use a separate `--out` directory for each version. CPU time is grouped by code area, such as a package or
+ * directory. The output files are:
  *
  *     <row>.txt                   the CPU time of each code area, and the call tree
  *     <row>-<member>.svg          the call tree as a flame chart
  *     <row>-<member>.cpuprofile   V8's profile, for the developer tools of browsers
  *     areas.json, areas.md        the CPU time of each code area in all benchmarks; also printed
  *
- * Each thread's total CPU time comes from the kernel. V8's samples are used only to split the main thread's total among the code areas.
- * Sampling makes calls a few percent slower than in `make bench-etcd`.
+ * Each thread's total CPU time comes from the kernel. V8's samples are used only to split the main thread's total among
+ * the code areas. Sampling makes calls a few percent slower than in `make bench-etcd`.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -128,8 +129,9 @@ function table(): string {
 
 requireTools();
 mkdirSync(values.out, { recursive: true });
-for (const row of rowsOf(values.rows))
+for (const row of rowsOf(values.rows)) {
   await withRow('quorate', row, { preload: SAMPLER }, (run, system, leader) => profileRow(row, run, system, leader));
+}
 const about = { date: new Date().toISOString(), machine: machine(), node: process.version, seconds };
 writeFileSync(path.join(values.out, 'areas.json'), `${JSON.stringify({ about, rows: all }, undefined, 1)}\n`);
 writeFileSync(path.join(values.out, 'areas.md'), `${table()}\n`);

@@ -3,8 +3,9 @@
  *
  *     node bench/dist/queue-metrics.js [--jobs 1000000] [--queues 1000] [--seconds 20]
  *
- * Each case gets a new member. One client sends puts, one at a time: first alone, and then while another thread scrapes once a second.
- * The member has not read the queues before, so the second period includes that work. Its resident memory is read during both periods.
+ * Each case gets a new member. One client sends puts, one at a time: first alone, and then while another thread scrapes
+ * once a second. The member has not read the queues before, so the second period includes that work. Its resident
+ * memory is read during both periods.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -15,7 +16,10 @@ import { leaderMember, machine } from './etcd/cluster.js';
 import { residentBytes, System, type SystemMember } from './etcd/systems.js';
 
 const BATCH_JOBS = 10_000;
-/** A thread of its own scrapes, so that parsing a response delays no put. It posts the number of queues' series in each response. */
+/**
+ * A thread of its own scrapes, so that parsing a response delays no put. It posts the number of queues' series in each
+ * response.
+ */
 const SCRAPER = `
   const { parentPort, workerData: url } = require('node:worker_threads');
   setInterval(async () => {
@@ -71,8 +75,9 @@ async function timed(call: () => Promise<unknown>): Promise<number> {
 async function period(member: SystemMember, store: ClientStore): Promise<{ tookMs: number[]; peakBytes: number }> {
   const result = { tookMs: [] as number[], peakBytes: 0 };
   const timer = setInterval(() => (result.peakBytes = Math.max(result.peakBytes, residentBytes(member.pid))), 100);
-  for (const endMs = performance.now() + periodMs; performance.now() < endMs; )
+  for (const endMs = performance.now() + periodMs; performance.now() < endMs; ) {
     result.tookMs.push(await timed(() => store.kv.put('written', 'a value')));
+  }
   clearInterval(timer);
   return result;
 }

@@ -1,9 +1,11 @@
 /**
- * Measures the way back from a continuous backup on a local S3 server: the time of a restore, and the writes that a crash loses.
+ * Measures the way back from a continuous backup on a local S3 server: the time of a restore, and the writes that a
+ * crash loses.
  *
  *     node bench/dist/restore.js [megabytes]     default 1,000; four fifths are in a full snapshot, and the rest in the log
  *
- * Each step runs in a process of its own, as this file with the step's name. The values are half random, so they compress to about half.
+ * Each step runs in a process of its own, as this file with the step's name. The values are half random, so they
+ * compress to about half.
  */
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes, randomFillSync } from 'node:crypto';
@@ -67,8 +69,9 @@ const STEPS: Readonly<Record<string, (job: Job) => Promise<unknown>>> = {
   async 'if-empty'({ options, keys }) {
     const store = await open({ ...options, restore: 'if-empty' });
     await store.ready();
-    if (store.cluster.status().keys !== keys)
+    if (store.cluster.status().keys !== keys) {
       throw new Error(`${store.cluster.status().keys} of ${keys} keys are back`);
+    }
   },
   /** Writes the time until it is killed. */
   async write({ options }) {
@@ -128,8 +131,9 @@ async function main(megabytes: number): Promise<void> {
     console.log(`${megabytes} MB in ${keys} keys`);
     await measure('fill', jobIn('large'));
     await delay(QUIET_MS);
-    for (const step of ['verify', 'restore', 'if-empty'])
+    for (const step of ['verify', 'restore', 'if-empty']) {
       console.log(`${step.padEnd(10)}${await measure(step, jobIn('large'))}`);
+    }
     const losses: number[] = [];
     for (let count = 0; count < CRASHES; count++) losses.push(await crash(jobIn(`crash${count}`)));
     console.log(`${'kill -9'.padEnd(10)}lost the writes of the last ${losses.join(', ')} ms`);

@@ -3,8 +3,9 @@
  *
  *     node bare-member.js FOLDER [FOLLOWER_PORT ...]
  *
- * The process prints its port, and is the leader if it is given followers. The first byte of a message is 1 for a write and 0 for a read.
- * The second byte is the call's number. A write is answered once the leader and one follower have synced it. A read asks one follower.
+ * The process prints its port, and is the leader if it is given followers. The first byte of a message is 1 for a write
+ * and 0 for a read. The second byte is the call's number. A write is answered once the leader and one follower have
+ * synced it. A read asks one follower.
  */
 import { constants, fsyncSync, openSync, writeSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';

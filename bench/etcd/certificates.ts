@@ -1,4 +1,7 @@
-/** Sets up TLS in the same way for Quorate and etcd. Clients and members use TLS, and members check each other's certificates. */
+/**
+ * Sets up TLS in the same way for Quorate and etcd. Clients and members use TLS, and members check each other's
+ * certificates.
+ */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { makeCertificate } from '@quorate/io/tls';

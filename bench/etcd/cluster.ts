@@ -10,8 +10,8 @@ import { ETCD, ROOT, System, type SystemMember, type SystemName, type SystemOpti
 
 const STATUS = '/etcdserverpb.Maintenance/Status';
 /**
- * Interval between polls of a member. Each poll opens a connection, so frequent polls disturb the measurement: a 5 ms interval slows a
- * restart by 10%.
+ * Interval between polls of a member. Each poll opens a connection, so frequent polls disturb the measurement: a 5 ms
+ * interval slows a restart by 10%.
  */
 export const POLL_MS = 20;
 const GRPC_PREFIX_BYTES = 5;
@@ -45,7 +45,10 @@ export async function startServing(member: SystemMember, key: Uint8Array, state?
   }
 }
 
-/** Makes one call over a new connection. Returns the response message, or undefined if the call is refused or unanswered. */
+/**
+ * Makes one call over a new connection. Returns the response message, or undefined if the call is refused or
+ * unanswered.
+ */
 export async function callOnce(origin: string, rpc: string, message: Uint8Array): Promise<Uint8Array | undefined> {
   let connection: LoadConnection;
   try {
@@ -66,8 +69,8 @@ export async function callOnce(origin: string, rpc: string, message: Uint8Array)
 }
 
 /**
- * Retries a call until it succeeds. Retries are needed because Quorate and etcd reject a membership change that closely follows another. A
- * new Quorate cluster also rejects changes to users for a short time.
+ * Retries a call until it succeeds. Retries are needed because Quorate and etcd reject a membership change that closely
+ * follows another. A new Quorate cluster also rejects changes to users for a short time.
  */
 export async function untilDone(origin: string, rpc: string, message: Uint8Array): Promise<Uint8Array> {
   const giveUpAt = performance.now() + REFUSED_TIMEOUT_MS;
@@ -79,7 +82,10 @@ export async function untilDone(origin: string, rpc: string, message: Uint8Array
   }
 }
 
-/** Waits until all members know the same leader, and returns that leader. Throws with the members' last log lines on timeout. */
+/**
+ * Waits until all members know the same leader, and returns that leader. Throws with the members' last log lines on
+ * timeout.
+ */
 export async function leaderMember(system: System): Promise<SystemMember> {
   const deadlineMs = performance.now() + LEADER_TIMEOUT_MS;
   while (performance.now() < deadlineMs) {
@@ -100,8 +106,8 @@ export async function leaderMember(system: System): Promise<SystemMember> {
 }
 
 /**
- * Starts a new cluster, runs `work` once the cluster has a leader, and removes the cluster. After `timeoutMs` the members are killed and
- * the promise is rejected, so that a stuck measurement cannot hold up the others.
+ * Starts a new cluster, runs `work` once the cluster has a leader, and removes the cluster. After `timeoutMs` the
+ * members are killed and the promise is rejected, so that a stuck measurement cannot hold up the others.
  */
 export async function withCluster<T>(
   name: SystemName,
@@ -114,8 +120,9 @@ export async function withCluster<T>(
   try {
     system.start();
     return await new Promise<T>((resolve, reject) => {
-      if (timeoutMs !== undefined)
+      if (timeoutMs !== undefined) {
         timer = setTimeout(() => reject(new Error(`${name} took more than ${timeoutMs} ms`)), timeoutMs);
+      }
       leaderMember(system)
         .then((leader) => work(system, leader))
         .then(resolve, reject);
@@ -126,7 +133,10 @@ export async function withCluster<T>(
   }
 }
 
-/** Installs h2load and an optimized etcd into the checkout, unless the variable ETCD is set. Throws if either program is unfit. */
+/**
+ * Installs h2load and an optimized etcd into the checkout, unless the variable ETCD is set. Throws if either program is
+ * unfit.
+ */
 export function requireTools(): void {
   const installer = path.join(ROOT, 'tools', 'install-test-tools.sh');
   if (!process.env['ETCD']) execFileSync('sh', [installer, 'benchmarks'], { cwd: ROOT, stdio: ['ignore', 2, 2] });
@@ -141,8 +151,9 @@ export function requireTools(): void {
     }
   }
   // The tests build their etcd without optimization, which would flatter Quorate.
-  if (existsSync(ETCD) && /\nbuild\t-gcflags=.*-N\b/.test(readFileSync(ETCD, 'latin1')))
+  if (existsSync(ETCD) && /\nbuild\t-gcflags=.*-N\b/.test(readFileSync(ETCD, 'latin1'))) {
     throw new Error(`${ETCD} was built without optimization: set ETCD to the path of a release`);
+  }
 }
 
 export function machine(): string {

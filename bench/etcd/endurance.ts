@@ -1,6 +1,6 @@
 /**
- * Writes many keys at a steady rate while snapshots, compaction and garbage collection run. Plots the latency over time to reveal
- * pauses. Writes bench/results/endurance-<system>.json and .svg.
+ * Writes many keys at a steady rate while snapshots, compaction and garbage collection run. Plots the latency over time
+ * to reveal pauses. Writes bench/results/endurance-<system>.json and .svg.
  *
  *     node bench/dist/etcd/endurance.js [--system quorate] [--minutes 10] [--rate 5000] [--keys 1000000]
  */
@@ -67,7 +67,9 @@ async function activities(origin: string): Promise<Record<string, number>> {
   return Object.fromEntries(entries);
 }
 
-/** Draws the median, the 99.9th percentile and the maximum of each second, on a logarithmic scale from 0.1 ms to 10 s. */
+/**
+ * Draws the median, the 99.9th percentile and the maximum of each second, on a logarithmic scale from 0.1 ms to 10 s.
+ */
 function drawn(slices: readonly Slice[]): string {
   const [width, height] = [960, 320];
   const y = (ms: number): number => height - 20 - (Math.log10(Math.max(0.1, ms) / 0.1) / 5) * (height - 40);
@@ -98,7 +100,8 @@ try {
   const block = headerBlock(leader.origin, '/etcdserverpb.KV/Put');
   const value = new Uint8Array(256).fill(0x77);
   let i = 0;
-  // Step through the keys with a large stride, to write them in a scattered order. The stride is a prime, so every key is visited.
+  // Step through the keys with a large stride, to write them in a scattered order. The stride is a prime, so every key
+  // is visited.
   const next = (): { block: Buffer; framedMessage: Uint8Array } => {
     i = (i + 618_031) % keys;
     return { block, framedMessage: framed(PutRequest.encode({ key: spreadKey(i), value })) };

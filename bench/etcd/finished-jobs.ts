@@ -1,11 +1,12 @@
 /**
- * Measures the restart of one member whose jobs are all done. The same program works the queue at each side, so etcd gets about as many
- * transactions. The table has the revision to show that.
+ * Measures the restart of one member whose jobs are all done. The same program works the queue at each side, so etcd
+ * gets about as many transactions. The table has the revision to show that.
  *
  *     node bench/dist/etcd/finished-jobs.js [etcd ../before .] [--jobs 15000,150000]
  *
- * A side is `etcd`, or the directory of a built checkout. Default: etcd and this checkout. The member is killed right after the last job,
- * started, stopped with SIGTERM, and started again. A start lasts until the member serves a key that was written after the jobs.
+ * A side is `etcd`, or the directory of a built checkout. Default: etcd and this checkout. The member is killed right
+ * after the last job, started, stopped with SIGTERM, and started again. A start lasts until the member serves a key
+ * that was written after the jobs.
  */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

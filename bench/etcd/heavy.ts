@@ -1,7 +1,7 @@
 /**
- * Measures the worst latency of small requests while another client sends a heavy request: a list of all keys.
- * Both clients connect to the leader of three members. They run in separate processes, so that neither delays the other.
- * A measurement begins when the members are idle.
+ * Measures the worst latency of small requests while another client sends a heavy request: a list of all keys. Both
+ * clients connect to the leader of three members. They run in separate processes, so that neither delays the other. A
+ * measurement begins when the members are idle.
  */
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -80,7 +80,10 @@ export interface Measured {
   readonly hasNewTerm: boolean;
 }
 
-/** Waits until the members have finished the snapshots and compactions that earlier writes caused, or for at most SETTLE_MS_MAX. */
+/**
+ * Waits until the members have finished the snapshots and compactions that earlier writes caused, or for at most
+ * SETTLE_MS_MAX.
+ */
 async function settle(system: System): Promise<void> {
   for (let waitedMs = 0; waitedMs < SETTLE_MS_MAX; waitedMs += SETTLE_STEP_MS) {
     const before = system.usage().cpuSeconds;

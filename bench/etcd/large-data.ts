@@ -1,10 +1,11 @@
 /**
- * Measures how one member copes with a large store, beside etcd: its memory and disk, restarts, a second member that catches up, a backup
- * and a restore. Prints a table.
+ * Measures how one member copes with a large store, beside etcd: its memory and disk, restarts, a second member that
+ * catches up, a backup and a restore. Prints a table.
  *
  *     node bench/dist/etcd/large-data.js [--gigabytes 1]
  *
- * A gigabyte is 10^9 bytes of keys and values: 3.5 million keys. The machine needs seven times that much memory and disk.
+ * A gigabyte is 10^9 bytes of keys and values: 3.5 million keys. The machine needs seven times that much memory and
+ * disk.
  */
 import { execFile } from 'node:child_process';
 import { parseArgs, promisify } from 'node:util';
@@ -46,8 +47,8 @@ async function remove(member: SystemMember, leader: SystemMember): Promise<void>
 }
 
 /**
- * Starts a new member, and waits until it serves, beside one put a second. In an idle cluster, a new member of etcd can refuse its own first
- * proposal with "too many requests" for ever.
+ * Starts a new member, and waits until it serves, beside one put a second. In an idle cluster, a new member of etcd can
+ * refuse its own first proposal with "too many requests" for ever.
  */
 async function catchUp(member: SystemMember, leader: SystemMember): Promise<void> {
   const put = PutRequest.encode({ key: spreadKey(0), value: VALUE });

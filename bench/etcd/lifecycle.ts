@@ -1,5 +1,6 @@
 /**
- * Measures how Quorate and etcd start, restart and catch up. Prints a table, and writes bench/results/etcd-lifecycle.json.
+ * Measures how Quorate and etcd start, restart and catch up. Prints a table, and writes
+ * bench/results/etcd-lifecycle.json.
  *
  *     node bench/dist/etcd/lifecycle.js [--keys 100000] [--trials 3] [--systems etcd,quorate]
  *
@@ -36,8 +37,8 @@ import { ETCD, SYSTEMS, System, type SystemMember, type SystemName } from './sys
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'results');
 /**
- * Maximum number of writes that a stopped follower misses in the catch-up benchmark. The number is large enough to make etcd send the
- * follower a snapshot. Every 100,000 entries, etcd trims its log to the last 5,000.
+ * Maximum number of writes that a stopped follower misses in the catch-up benchmark. The number is large enough to make
+ * etcd send the follower a snapshot. Every 100,000 entries, etcd trims its log to the last 5,000.
  */
 const MISSED_MAX = 100_000;
 
@@ -122,8 +123,8 @@ async function catchUp(system: System): Promise<number> {
 }
 
 /**
- * Replaces a follower that has lost its data directory, and times the replacement from its start. Quorate and etcd both require a new
- * member id for the replacement, because the follower has forgotten its votes.
+ * Replaces a follower that has lost its data directory, and times the replacement from its start. Quorate and etcd both
+ * require a new member id for the replacement, because the follower has forgotten its votes.
  */
 async function replaceWiped(system: System, last: Uint8Array): Promise<number> {
   const member = await follower(system);

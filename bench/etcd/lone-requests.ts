@@ -1,9 +1,9 @@
 /**
- * Measures requests that arrive alone, in etcd, in Quorate, and in three bare Node.js processes (bare-member.ts). The bare processes show
- * the least time and memory that any store in Node.js needs on this machine.
+ * Measures requests that arrive alone, in etcd, in Quorate, and in three bare Node.js processes (bare-member.ts). The
+ * bare processes show the least time and memory that any store in Node.js needs on this machine.
  *
- * All three clusters are new and run at the same time. They take turns, so that each gets one put and one linearizable read a second. etcd
- * and Quorate then serve WARM_UP_REQUESTS at full speed, and are measured again.
+ * All three clusters are new and run at the same time. They take turns, so that each gets one put and one linearizable
+ * read a second. etcd and Quorate then serve WARM_UP_REQUESTS at full speed, and are measured again.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

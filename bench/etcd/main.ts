@@ -1,5 +1,6 @@
 /**
- * Measures Quorate beside etcd: the figures of the README and of docs/reference/benchmarks.md, which explains the method.
+ * Measures Quorate beside etcd: the figures of the README and of docs/reference/benchmarks.md, which explains the
+ * method.
  *
  *     node bench/dist/etcd/main.js [--write] [--rounds 3] [--scale 1]
  *     node bench/dist/etcd/main.js --rows 'serializable read, 64'
@@ -9,8 +10,8 @@
  * --rounds    how often each row of throughput and each fault is measured
  * --scale     multiplies the durations and the number of listed keys
  *
- * A measurement that fails is left out, and the exit code is then 1. bench/results/etcd.json and the pages are updated after every
- * measurement, so an interruption loses little.
+ * A measurement that fails is left out, and the exit code is then 1. bench/results/etcd.json and the pages are updated
+ * after every measurement, so an interruption loses little.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -88,7 +89,9 @@ function timeoutMs(kind: keyof typeof TIMEOUTS): number {
   return Math.ceil(TIMEOUTS[kind] * 1000 * Math.max(1, scale));
 }
 
-/** Measures both systems. The order changes with each round, because the first system's load may slow down the second. */
+/**
+ * Measures both systems. The order changes with each round, because the first system's load may slow down the second.
+ */
 async function inTurns<T>(round: number, measure: (name: SystemName) => Promise<T>): Promise<Pair<T>> {
   const pair: Partial<Record<SystemName, T>> = {};
   for (const name of round % 2 === 1 ? SYSTEMS : SYSTEMS.toReversed()) pair[name] = await measure(name);

@@ -1,5 +1,6 @@
 /**
- * Measures what programs notice when one of three members is killed or frozen. All clients run at once, so they meet the same fault.
+ * Measures what programs notice when one of three members is killed or frozen. All clients run at once, so they meet
+ * the same fault.
  *
  * A wait lasts from one success of a caller to its next, so quick rejections do not shorten it.
  */
@@ -19,8 +20,8 @@ interface Client {
 }
 
 /**
- * The README's client. When a follower of etcd forwards a put to a dead leader, the put waits for its deadline. With a deadline below
- * the election timeout, the wait is mostly the cluster's own.
+ * The README's client. When a follower of etcd forwards a put to a dead leader, the put waits for its deadline. With a
+ * deadline below the election timeout, the wait is mostly the cluster's own.
  */
 export const SUMMARY_CLIENT = 'Go, deadline of 0.5 s';
 export const CLIENTS: readonly Client[] = [
@@ -31,8 +32,9 @@ export const CLIENTS: readonly Client[] = [
 
 const WARM_UP_MS = 1_500;
 /**
- * A caller counts until its first success this long after the fault. A response that was already on its way shows no recovery, and the
- * Go client keeps sending every third put to a frozen member until its keep-alive gives up, after about 16 s.
+ * A caller counts until its first success this long after the fault. A response that was already on its way shows no
+ * recovery, and the Go client keeps sending every third put to a frozen member until its keep-alive gives up, after
+ * about 16 s.
  */
 const OBSERVED_MS = { SIGKILL: 1_000, SIGSTOP: 18_000 } as const;
 const RECOVERY_MS_MAX = 40_000;
@@ -57,7 +59,8 @@ async function measure(system: System, fault: Fault): Promise<Loss[]> {
       const stop = await start(endpoints, (caller, hasSucceeded) => {
         const lastMs = servedMs[caller] ?? 0;
         if (faultMs !== undefined) {
-          // A caller that has recovered counts no further, or a client's figures would depend on how long the others take.
+          // A caller that has recovered counts no further, or a client's figures would depend on how long the others
+          // take.
           if (lastMs > faultMs + OBSERVED_MS[signal]) return;
           loss.longestMs = Math.max(loss.longestMs, performance.now() - lastMs);
           if (!hasSucceeded) loss.failed += 1;

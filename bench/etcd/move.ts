@@ -1,11 +1,12 @@
 /**
- * Moves one member from etcd to Quorate and back, with the steps of docs/operating/moving-from-etcd.md. Prints the seconds per GB of each
- * step, and the longest turn of Quorate's event loop during `etcdctl snapshot save`.
+ * Moves one member from etcd to Quorate and back, with the steps of docs/operating/moving-from-etcd.md. Prints the
+ * seconds per GB of each step, and the longest turn of Quorate's event loop during `etcdctl snapshot save`.
  *
  *     node bench/dist/etcd/move.js [--gigabytes 1] [--no-check]
  *
- * A gigabyte is 10^9 bytes of keys and values: 3.5 million keys. `--no-check` leaves out the listings of all keys, for which etcd and
- * etcdctl each hold several copies of the data in memory. etcdctl and etcdutl are taken from etcd's directory.
+ * A gigabyte is 10^9 bytes of keys and values: 3.5 million keys. `--no-check` leaves out the listings of all keys, for
+ * which etcd and etcdctl each hold several copies of the data in memory. etcdctl and etcdutl are taken from etcd's
+ * directory.
  */
 import { execFile } from 'node:child_process';
 import path from 'node:path';

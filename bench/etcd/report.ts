@@ -78,7 +78,10 @@ export function throughputTables(results: Results, rows: readonly Row[]): string
   return `${speeds}\n\n${costs}`;
 }
 
-/** Returns a figure of one client, at etcd and at Quorate. A cell is empty if the client does not run against that system. */
+/**
+ * Returns a figure of one client, at etcd and at Quorate. A cell is empty if the client does not run against that
+ * system.
+ */
 function lossCells(pair: Pair<readonly Loss[]> | undefined, client: string, figure: 'longestMs' | 'failed'): string[] {
   return both(pair, (losses) => {
     const values = losses.filter((loss) => loss.client === client).map((loss) => loss[figure]);
@@ -145,11 +148,15 @@ export function sections(results: Results, rows: readonly Row[]): Readonly<Recor
 
 const MARKED = /(<!-- measured: (\w+) -->)[^]*?(<!-- \/measured -->)/g;
 
-/** Replaces the text between each `<!-- measured: NAME -->` and `<!-- /measured -->` with the section of that name, if given. */
+/**
+ * Replaces the text between each `<!-- measured: NAME -->` and `<!-- /measured -->` with the section of that name, if
+ * given.
+ */
 export function withSections(page: string, texts: Readonly<Record<string, string>>): string {
   const names = Object.keys(texts);
-  if (!names.some((name) => page.includes(`<!-- measured: ${name} -->`)))
+  if (!names.some((name) => page.includes(`<!-- measured: ${name} -->`))) {
     throw new Error(`the page has no markers <!-- measured: NAME --> for ${names.join(', ')}`);
+  }
   return page.replace(MARKED, (old, begin: string, name: string, end: string) =>
     name in texts ? `${begin}\n\n${texts[name]}\n\n${end}` : old,
   );

@@ -1,15 +1,16 @@
 /**
- * Measures the cost of a code change. Runs the throughput rows of main.ts on several builds ("sides"), and prints each side's throughput
- * and CPU time relative to the first side.
+ * Measures the cost of a code change. Runs the throughput rows of main.ts on several builds ("sides"), and prints each
+ * side's throughput and CPU time relative to the first side.
  *
  *     node bench/dist/etcd/side-by-side.js ../before . [--rows '^put, 64 in flight$'] [--rounds 3] [--repeats 5] [--seconds 0.3] [--cold]
  *
- * A side is the directory of a built checkout, or `etcd`. Each round starts new clusters and warms them up. `--cold` skips the warm-up
- * and measures each cluster once, so it needs more rounds.
+ * A side is the directory of a built checkout, or `etcd`. Each round starts new clusters and warms them up. `--cold`
+ * skips the warm-up and measures each cluster once, so it needs more rounds.
  *
- * A shared machine's speed can drift within a minute, and this drift is larger than the effect of most code changes. To cancel the drift,
- * all clusters stay up and are measured in rotation: one has load while the others are idle. Each measurement is divided by the first side's
- * measurement in the same rotation. The table shows the geometric mean of these ratios, with its 95% confidence interval.
+ * A shared machine's speed can drift within a minute, and this drift is larger than the effect of most code changes. To
+ * cancel the drift, all clusters stay up and are measured in rotation: one has load while the others are idle. Each
+ * measurement is divided by the first side's measurement in the same rotation. The table shows the geometric mean of
+ * these ratios, with its 95% confidence interval.
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -39,7 +40,9 @@ interface Side {
   readonly measured: Figures[];
 }
 
-/** Starts the sides one after the other. When all are up, `turns` has a function for each side that measures it once. */
+/**
+ * Starts the sides one after the other. When all are up, `turns` has a function for each side that measures it once.
+ */
 async function runRound(
   row: Row,
   [side, ...rest]: readonly Side[],
@@ -79,7 +82,8 @@ function ratioOf(own: readonly Figures[], base: readonly Figures[], figure: keyo
   const ratio = `**${Math.exp(mean).toFixed(2)}**`;
   const t = T_VALUES[Math.min(rounds - 2, T_VALUES.length - 1)];
   if (t === undefined) return ratio;
-  // Treat each round's mean as one sample. The measurements within a round are not independent, because they use the same clusters.
+  // Treat each round's mean as one sample. The measurements within a round are not independent, because they use the
+  // same clusters.
   const means = Array.from({ length: rounds }, (_, round) =>
     meanOf(logs.slice(round * repeats, (round + 1) * repeats)),
   );

@@ -1,6 +1,6 @@
 /**
- * Measures three members with slow disks, and a member that catches up over a narrow link, beside etcd. Prints a table. Needs strace, and
- * the permission to attach it to a process.
+ * Measures three members with slow disks, and a member that catches up over a narrow link, beside etcd. Prints a table.
+ * Needs strace, and the permission to attach it to a process.
  *
  *     node bench/dist/etcd/slow.js [--seconds 20]
  */
@@ -59,8 +59,9 @@ function slowDisks(syncMs: number, membersOf: (cluster: Cluster) => readonly Pro
 const catchingUp: Trouble = async ({ store, follower, links }) => {
   await follower.kill();
   let revision = 0;
-  for (let at = 0; at < MISSED_VALUES; at += 1)
+  for (let at = 0; at < MISSED_VALUES; at += 1) {
     ({ revision } = await store.kv.put(`missed/${at}`, randomBytes(VALUE_BYTES)));
+  }
   for (const link of links) link.bytesPerSecond = NARROW_BYTES_PER_SECOND;
   follower.start();
   const isBack = async (): Promise<boolean> =>
@@ -86,11 +87,12 @@ async function measure(cluster: Cluster, trouble: Trouble): Promise<readonly str
   const over = new AbortController();
   const lasting = untilOver().finally(() => over.abort());
   let [puts, failed] = [0, 0];
-  for (; !over.signal.aborted; await sleep(WRITE_PAUSE_MS))
+  for (; !over.signal.aborted; await sleep(WRITE_PAUSE_MS)) {
     await store.kv.put('small', 'x').then(
       () => (puts += 1),
       () => (failed += 1),
     );
+  }
   await lasting;
   const [seconds, megabytes] = [(performance.now() - begunMs) / 1000, (bytes() - bytesBefore) / 1e6];
   return [...[Math.round(seconds), puts, failed, (await term()) - termBefore].map(String), shown(megabytes, 1)];

@@ -1,6 +1,6 @@
 /**
- * The compared systems: Quorate and etcd, each with three processes on this machine. Both get the same etcd flags, keep the default
- * durability, and have their directories on the same file system.
+ * The compared systems: Quorate and etcd, each with three processes on this machine. Both get the same etcd flags, keep
+ * the default durability, and have their directories on the same file system.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
@@ -14,13 +14,14 @@ export const SYSTEMS: readonly SystemName[] = ['etcd', 'quorate'];
 export const ROOT: string = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const QUORATE_ETCD = path.join('packages', 'server', 'dist', 'programs', 'quorate-etcd.js');
 /**
- * Path of Quorate's unbundled server program. Profiling uses this program, because a bundle would hide which package each function is from.
+ * Path of Quorate's unbundled server program. Profiling uses this program, because a bundle would hide which package
+ * each function is from.
  */
 const QUORATE_ETCD_MODULES = path.join('packages', 'cli', 'dist', 'src', 'etcd-bin.js');
 const NAMED_ETCD = process.env['ETCD'] || path.join(ROOT, '.tools', 'benchmarks', 'etcd');
 /**
- * The etcd program: the one that the variable ETCD names, or else the one that requireTools() builds. A path is absolute, because members
- * run in their own directory. A bare name is looked up in PATH.
+ * The etcd program: the one that the variable ETCD names, or else the one that requireTools() builds. A path is
+ * absolute, because members run in their own directory. A bare name is looked up in PATH.
  */
 export const ETCD: string = NAMED_ETCD.includes(path.sep) ? path.resolve(NAMED_ETCD) : NAMED_ETCD;
 export const ETCDCTL: string = path.join(path.dirname(ETCD), 'etcdctl');
@@ -39,7 +40,10 @@ export interface Usage {
   readonly residentBytes: number;
 }
 
-/** Reads one of a process's figures of memory from /proc: all that is resident, its peak, or the part that no file backs. */
+/**
+ * Reads one of a process's figures of memory from /proc: all that is resident, its peak, or the part that no file
+ * backs.
+ */
 export function residentBytes(pid: number, field: 'VmRSS' | 'VmHWM' | 'RssAnon' = 'VmRSS'): number {
   const status = readFileSync(`/proc/${pid}/status`, 'latin1');
   return Number(new RegExp(`${field}:\\s+(\\d+) kB`).exec(status)?.[1] ?? 0) * 1024;
@@ -91,7 +95,10 @@ export class SystemMember {
     return pid;
   }
 
-  /** Starts the member with `--initial-cluster-state` set to `state`. Pass `existing` for a member that joins a running cluster. */
+  /**
+   * Starts the member with `--initial-cluster-state` set to `state`. Pass `existing` for a member that joins a running
+   * cluster.
+   */
   start(state: 'new' | 'existing' = 'new'): void {
     this.#process.start(...this.#words, `--initial-cluster-state=${state}`);
   }
@@ -135,7 +142,8 @@ function folderBytes(folder: string): number {
   let bytes = 0;
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     const at = path.join(folder, entry.name);
-    // Count allocated blocks. Quorate and etcd both extend files in advance, so a file's length may overstate its disk usage.
+    // Count allocated blocks. Quorate and etcd both extend files in advance, so a file's length may overstate its disk
+    // usage.
     bytes += entry.isDirectory() ? folderBytes(at) : statSync(at).blocks * 512;
   }
   return bytes;
@@ -211,7 +219,9 @@ export class System {
     };
   }
 
-  /** Kills the members and removes their directories. Uses SIGKILL, because etcd takes five seconds to stop gracefully. */
+  /**
+   * Kills the members and removes their directories. Uses SIGKILL, because etcd takes five seconds to stop gracefully.
+   */
   destroy(): Promise<void> {
     return this.#servers.stop();
   }

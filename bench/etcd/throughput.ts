@@ -11,9 +11,15 @@ import { loginAsNewUser } from './users.js';
 
 /** Seconds of each stage. */
 const DURATIONS = { warmUp: 3, warmUpMax: 9, round: 20 } as const;
-/** With these flags, a round also pays for snapshots and compaction, as a cluster does in the long run. The count is etcd's default. */
+/**
+ * With these flags, a round also pays for snapshots and compaction, as a cluster does in the long run. The count is
+ * etcd's default.
+ */
 const FLAGS = { 'snapshot-count': '10000', 'auto-compaction-retention': '10s' };
-/** V8 optimizes a function after a number of calls, so a warm-up with a low rate is extended until it has this many requests. */
+/**
+ * V8 optimizes a function after a number of calls, so a warm-up with a low rate is extended until it has this many
+ * requests.
+ */
 const WARM_UP_REQUESTS = 5_000;
 
 const IN_FLIGHT = [1, 64, 1_008] as const;
@@ -90,8 +96,9 @@ export function withRow<T>(
 /** Runs the warm-up. `scale` multiplies its duration. */
 export async function warmUp(run: Run, scale = 1): Promise<void> {
   let { calls } = await run(DURATIONS.warmUp * scale);
-  for (let seconds = DURATIONS.warmUp; seconds < DURATIONS.warmUpMax && calls < WARM_UP_REQUESTS * scale; seconds++)
+  for (let seconds = DURATIONS.warmUp; seconds < DURATIONS.warmUpMax && calls < WARM_UP_REQUESTS * scale; seconds++) {
     calls += (await run(scale)).calls;
+  }
 }
 
 /** Measures a row once. `scale` multiplies all durations. */

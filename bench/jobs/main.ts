@@ -128,7 +128,8 @@ for (let round = 1; round <= rounds && rateRows.length + timeRows.length > 0; ro
   }
 }
 
-// Each of three members holds all keys, so one member says it all. Each row needs a new server, which has no freed memory to use again.
+// Each of three members holds all keys, so one member says it all. Each row needs a new server, which has no freed
+// memory to use again.
 const memory: Measured = new Map(systems.filter((name) => name !== THREE).map((name) => [name, [{}]]));
 for (const [name, [bytes = {}]] of memory) {
   for (const row of memoryRows) Object.assign(bytes, await measure(name, [row], row));

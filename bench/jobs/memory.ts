@@ -1,4 +1,7 @@
-/** The rows of the table of memory: the resident bytes that a server needs for each stored key. They are read from Linux's /proc. */
+/**
+ * The rows of the table of memory: the resident bytes that a server needs for each stored key. They are read from
+ * Linux's /proc.
+ */
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Jobs } from './rows.js';
@@ -16,7 +19,10 @@ function residentBytes(pid: number): number {
   return 1024 * Number(/^VmRSS:\s*(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
 }
 
-/** Fills an empty server with keys of 24 bytes. Only the last three quarters count, so that buffers and compiled code count little. */
+/**
+ * Fills an empty server with keys of 24 bytes. Only the last three quarters count, so that buffers and compiled code
+ * count little.
+ */
 export async function bytesPerKey(write: Jobs['put'], pid: number, keys: number): Promise<number> {
   let written = 0;
   const fillTo = async (end: number): Promise<number> => {

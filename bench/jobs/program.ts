@@ -1,4 +1,7 @@
-/** The measured program. main.ts starts one for each system and round, so that no system inherits another's heap or compiled code. */
+/**
+ * The measured program. main.ts starts one for each system and round, so that no system inherits another's heap or
+ * compiled code.
+ */
 import { bytesPerKey, MEMORY_ROWS } from './memory.js';
 import { connected, embedded } from './quorate.js';
 import { redis } from './redis.js';

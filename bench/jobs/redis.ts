@@ -1,4 +1,7 @@
-/** The rows' calls on Redis, with its usual libraries. `tools/install-test-tools.sh redis` puts the server and the libraries in place. */
+/**
+ * The rows' calls on Redis, with its usual libraries. `tools/install-test-tools.sh redis` puts the server and the
+ * libraries in place.
+ */
 import { spawn } from 'node:child_process';
 import { type EventEmitter, once } from 'node:events';
 import { createRequire } from 'node:module';

@@ -1,4 +1,7 @@
-/** The rows of the table: what Node.js programs use Redis for. Each row measures calls per second on any system, or a time. */
+/**
+ * The rows of the table: what Node.js programs use Redis for. Each row measures calls per second on any system, or a
+ * time.
+ */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { median } from '../etcd/statistics.js';
@@ -100,8 +103,9 @@ function working(parallel: number, perMs: number, workers = 1): Measure {
   return (jobs, name, ms) =>
     withQueue(jobs, name, async (queue) => {
       const count = Math.ceil((ms * perMs) / 100) * 100;
-      for (let added = 0; added < count; added += 100)
+      for (let added = 0; added < count; added += 100) {
         await Promise.all(Array.from({ length: 100 }, () => queue.add()));
+      }
       const start = performance.now();
       const handlers = new EventEmitter();
       let left = count;
@@ -186,7 +190,10 @@ const WARM_UPS_MAX = 8;
 /** A run that beats the best before it by a smaller factor shows that the rate has stopped rising. */
 const STEADY = 1.05;
 
-/** Runs a row until its rate is steady, and returns the rate of one more run. A run that ended the warm-up would be biased towards slow. */
+/**
+ * Runs a row until its rate is steady, and returns the rate of one more run. A run that ended the warm-up would be
+ * biased towards slow.
+ */
 export async function steadyRate(run: (turn: number) => Promise<number>): Promise<number> {
   let [best, turn] = [0, 0];
   while (turn < WARM_UPS_MAX) {

@@ -3,9 +3,10 @@
  *
  *     node bench/dist/jobs/tenants.js [--seconds 40] [CHECKOUT]
  *
- * Three members each serve one worker process with four slots. A job takes 50 ms. 96 tenants, each with a group, add 50 jobs a second
- * between them. Of the other four, one has a backlog, one's jobs are always put off, one's always fail, and one's job kills its worker,
- * which is then started again. The jobs that are put off have no group, so they can fill every slot.
+ * Three members each serve one worker process with four slots. A job takes 50 ms. 96 tenants, each with a group, add 50
+ * jobs a second between them. Of the other four, one has a backlog, one's jobs are always put off, one's always fail,
+ * and one's job kills its worker, which is then started again. The jobs that are put off have no group, so they can
+ * fill every slot.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -39,7 +40,9 @@ const NOISY = [
   ...many(1_000, { value: 'fails', group: 'fails' }),
 ];
 
-/** Returns the milliseconds from add() to the first start, for each job of the well-behaved tenants that has started. */
+/**
+ * Returns the milliseconds from add() to the first start, for each job of the well-behaved tenants that has started.
+ */
 async function waitsBeside(
   store: Store,
   endpoints: readonly string[],
@@ -57,8 +60,9 @@ async function waitsBeside(
     for (const endpoint of endpoints) start(endpoint);
     while ((await queue.workers()).length < endpoints.length) await sleep(PAUSE_MS);
     await queue.addMany(others);
-    for (let job = 0; job < jobs; job += 1)
+    for (let job = 0; job < jobs; job += 1) {
       await Promise.all([queue.add(Date.now(), { group: `tenant-${job % TENANTS}` }), sleep(PAUSE_MS)]);
+    }
     for (const endMs = Date.now() + DRAIN_MS; waits.size < jobs && Date.now() < endMs; ) await sleep(PAUSE_MS);
     return [...waits.values()].toSorted((one, other) => one - other);
   } finally {

@@ -1,4 +1,7 @@
-/** Callers that put their own keys at a steady pace, and go on after a failure: through etcd's Go client, or through connect(). */
+/**
+ * Callers that put their own keys at a steady pace, and go on after a failure: through etcd's Go client, or through
+ * connect().
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync } from 'node:fs';
@@ -19,7 +22,10 @@ export type StartCallers = (
   onResult: (caller: number, hasSucceeded: boolean) => void,
 ) => Promise<() => Promise<unknown>>;
 
-/** Builds a copy, because Go writes beside the source. The caches are those with which install-test-tools.sh builds etcd. */
+/**
+ * Builds a copy, because Go writes beside the source. The caches are those with which install-test-tools.sh builds
+ * etcd.
+ */
 export function buildGoClient(): void {
   const cwd = path.dirname(GO_CLIENT);
   cpSync(path.join(ROOT, 'bench', 'load', 'go-client'), cwd, { recursive: true });

@@ -1,6 +1,6 @@
 /**
- * One HTTP/2 connection of the load generator. The generator competes with the measured servers for CPU time, so it does as little as
- * possible. It encodes each method's headers only once, and counts any response message as success.
+ * One HTTP/2 connection of the load generator. The generator competes with the measured servers for CPU time, so it
+ * does as little as possible. It encodes each method's headers only once, and counts any response message as success.
  *
  * This class implements only the parts of HTTP/2 that Quorate and etcd use.
  */
@@ -30,8 +30,8 @@ const WINDOW_REFILL_BYTES = 2 ** 26;
 export type HeaderBlock = Buffer;
 
 /**
- * Encodes a method's request headers once for all calls. The headers are unindexed HPACK literals (RFC 7541 6.2.2), which do not depend on
- * connection state. `origin` may carry an auth token: see SystemMember.origin.
+ * Encodes a method's request headers once for all calls. The headers are unindexed HPACK literals (RFC 7541 6.2.2),
+ * which do not depend on connection state. `origin` may carry an auth token: see SystemMember.origin.
  */
 export function headerBlock(origin: string, rpc: string): HeaderBlock {
   const { host, username } = new URL(origin);
@@ -112,7 +112,10 @@ export class LoadConnection {
     this.#sendData(id, framedMessage, END_STREAM);
   }
 
-  /** Like call(), but passes the response bytes, including the gRPC prefix, to `done`. Passes undefined if there is no response. */
+  /**
+   * Like call(), but passes the response bytes, including the gRPC prefix, to `done`. Passes undefined if there is no
+   * response.
+   */
   callForReply(block: HeaderBlock, framedMessage: Uint8Array, done: (bytes: Buffer | undefined) => void): void {
     const chunks: Buffer[] = [];
     const data = (bytes: Buffer): void => {
@@ -144,8 +147,8 @@ export class LoadConnection {
   }
 
   /**
-   * Sends a DATA frame, or queues it if the connection's flow-control window is too small. The stream's own window is not checked, because
-   * the benchmark's messages always fit in it.
+   * Sends a DATA frame, or queues it if the connection's flow-control window is too small. The stream's own window is
+   * not checked, because the benchmark's messages always fit in it.
    */
   #sendData(id: number, message: Uint8Array, flags: number): void {
     const data = frame(DATA, flags, id, message);

@@ -1,6 +1,6 @@
 /**
- * An HTTP client that does as little as possible, because it shares the CPUs with the measured members. It has one connection, and
- * makes one call at a time.
+ * An HTTP client that does as little as possible, because it shares the CPUs with the measured members. It has one
+ * connection, and makes one call at a time.
  */
 import { connect, type Socket } from 'node:net';
 

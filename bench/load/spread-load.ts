@@ -1,6 +1,6 @@
 /**
- * A load tool for many keys and mixed calls, which h2load does not support. It keeps a fixed number of calls in flight for a given time, and
- * records the latency of each.
+ * A load tool for many keys and mixed calls, which h2load does not support. It keeps a fixed number of calls in flight
+ * for a given time, and records the latency of each.
  */
 import { type LoadResult, percentiles } from './h2load.js';
 import { type HeaderBlock, LoadConnection } from './load-connection.js';
@@ -25,7 +25,10 @@ export interface SpreadResult extends LoadResult {
   readonly beganMs: Float64Array;
 }
 
-/** Stores samples in fixed-size chunks. Growing a single array would pause the load tool and inflate the measured latency. */
+/**
+ * Stores samples in fixed-size chunks. Growing a single array would pause the load tool and inflate the measured
+ * latency.
+ */
 class Samples {
   static readonly #BLOCK = 65_536;
   readonly #blocks: Float64Array[] = [];
@@ -60,7 +63,8 @@ export async function spreadLoad(origin: string, next: () => Call, load: SpreadL
     for (;;) {
       let at = performance.now();
       if (load.perSecondMax !== undefined) {
-        // Measure latency from the time at which the call was due. A late start, for example after a stall, then counts as latency.
+        // Measure latency from the time at which the call was due. A late start, for example after a stall, then counts
+        // as latency.
         const due = begin + (started * 1000) / load.perSecondMax;
         started += 1;
         if (due - at > 1) await new Promise((resolve) => setTimeout(resolve, due - at));

@@ -1,4 +1,7 @@
-/** The workloads whose throughput is measured. h2load sends those that repeat one request, and spread-load.ts the others. */
+/**
+ * The workloads whose throughput is measured. h2load sends those that repeat one request, and spread-load.ts the
+ * others.
+ */
 import {
   LeaseGrantRequest,
   LeaseKeepAliveRequest,
@@ -49,7 +52,10 @@ function random(name: string, keys: number, make: (origin: string) => () => Call
   return { name, prepare: (origin) => bulkFill(origin, keys), run };
 }
 
-/** Returns a generator of pseudo-random key numbers. The sequence is fixed, so Quorate and etcd get the same keys in the same order. */
+/**
+ * Returns a generator of pseudo-random key numbers. The sequence is fixed, so Quorate and etcd get the same keys in the
+ * same order.
+ */
 function draw(): () => number {
   let state = 0x2545f491;
   return () => {

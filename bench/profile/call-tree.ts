@@ -1,9 +1,9 @@
 /**
- * Turns a V8 CPU profile into a call tree, and counts the samples per code area. A code area is a package, a directory, or a part
- * of Node.js.
+ * Turns a V8 CPU profile into a call tree, and counts the samples per code area. A code area is a package, a directory,
+ * or a part of Node.js.
  *
- * CPU time is estimated from the number of samples, not from the intervals between samples. Those intervals would overstate the CPU time,
- * because they include time spent waiting for a CPU.
+ * CPU time is estimated from the number of samples, not from the intervals between samples. Those intervals would
+ * overstate the CPU time, because they include time spent waiting for a CPU.
  */
 import type { Profiler } from 'node:inspector';
 
@@ -28,8 +28,8 @@ export const AREAS = [
 export type Area = (typeof AREAS)[number];
 
 /**
- * Patterns that assign each source file to a code area. The first match wins. An adapter counts towards the area that uses it: for example,
- * io/src/disk counts as `wal`.
+ * Patterns that assign each source file to a code area. The first match wins. An adapter counts towards the area that
+ * uses it: for example, io/src/disk counts as `wal`.
  */
 const AREA_OF_FILE: readonly (readonly [RegExp, Area])[] = [
   [/\/grpc\/dist\//, 'grpc'],
@@ -105,7 +105,10 @@ function areaOf(url: string): Area {
   return AREA_OF_FILE.find(([file]) => file.test(url))?.[1] ?? 'node';
 }
 
-/** Returns the code area of a native function, which is its caller's area. The exception is socket writes, which have their own area. */
+/**
+ * Returns the code area of a native function, which is its caller's area. The exception is socket writes, which have
+ * their own area.
+ */
 function nativeArea(caller: { readonly area: Area; readonly url: string }): Area {
   return caller.url === 'node:internal/stream_base_commons' ? 'socket writes' : caller.area;
 }

@@ -1,6 +1,6 @@
 /**
- * Draws a call tree as an SVG flame chart with tooltips, or as indented text. In the chart, each function is a bar below its caller, and
- * the bar's width shows the CPU time of the function and its callees.
+ * Draws a call tree as an SVG flame chart with tooltips, or as indented text. In the chart, each function is a bar
+ * below its caller, and the bar's width shows the CPU time of the function and its callees.
  */
 import { ANONYMOUS, AREAS, type Area, type Call } from './call-tree.js';
 

@@ -1,6 +1,7 @@
 /**
- * Samples the main thread of a member's process. The process preloads this file (`node --import`), so the member's code needs no change.
- * The parent process sends the message `begin` to start sampling and `end` to stop it. This module answers `end` with V8's profile.
+ * Samples the main thread of a member's process. The process preloads this file (`node --import`), so the member's code
+ * needs no change. The parent process sends the message `begin` to start sampling and `end` to stop it. This module
+ * answers `end` with V8's profile.
  */
 import { Session } from 'node:inspector/promises';
 

@@ -59,7 +59,8 @@ function threads(pid: number): ReadonlyMap<number, Thread> {
   const folder = `/proc/${pid}/task`;
   return new Map(
     readdirSync(folder).map((id) => {
-      // The `schedstat` file begins with the CPU time in nanoseconds. The `stat` file is too coarse: it counts hundredths of a second.
+      // The `schedstat` file begins with the CPU time in nanoseconds. The `stat` file is too coarse: it counts
+      // hundredths of a second.
       const cpuMicros = Number.parseInt(readFileSync(`${folder}/${id}/schedstat`, 'latin1'), 10) / 1000;
       const [, written = '0'] = /^write_bytes: (\d+)$/m.exec(readFileSync(`${folder}/${id}/io`, 'latin1')) ?? [];
       return [Number(id), { cpuMicros, writtenBytes: Number(written) }];

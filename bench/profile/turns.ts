@@ -1,12 +1,15 @@
 /**
- * Finds the longest turn of a member's event loop. The process preloads this file (`node --import`), and answers each message of its parent
- * with the longest gap between two timers since the previous message.
+ * Finds the longest turn of a member's event loop. The process preloads this file (`node --import`), and answers each
+ * message of its parent with the longest gap between two timers since the previous message.
  */
 import { readFileSync } from 'node:fs';
 
 export interface LongestTurn {
   readonly wallMs: number;
-  /** CPU time of the main thread, which leaves out the waits of a busy machine. The kernel counts it in steps of up to 4 ms. */
+  /**
+   * CPU time of the main thread, which leaves out the waits of a busy machine. The kernel counts it in steps of up to
+   * 4 ms.
+   */
   readonly cpuMs: number;
 }
 

@@ -5,7 +5,10 @@ import { test } from 'node:test';
 import { areaShares, type CallTree, callTree } from '../profile/call-tree.js';
 import { flameChart, textChart } from '../profile/flame-chart.js';
 
-/** Builds a profile from lines of "name url samples". Callees are indented below their caller, and "-" marks native code. */
+/**
+ * Builds a profile from lines of "name url samples". Callees are indented below their caller, and "-" marks native
+ * code.
+ */
 function profile(text: string): Profiler.Profile {
   const nodes: Profiler.ProfileNode[] = [];
   const path: number[] = [];

@@ -3,9 +3,9 @@
  *
  *     node bench/dist/transactions/busy-key.js [--seconds 15] [--deadline-ms 2000] [--work-ms 5] [CHECKOUT]
  *
- * One process calls one member on loopback. The capacity is the rate of four callers that each await their last call. Then calls arrive at a
- * fixed rate, however many still wait. Each function waits for `--work-ms` after its read, in place of a network. Without that wait, ten
- * times the capacity would overload the CPU, and not the key.
+ * One process calls one member on loopback. The capacity is the rate of four callers that each await their last call.
+ * Then calls arrive at a fixed rate, however many still wait. Each function waits for `--work-ms` after its read, in
+ * place of a network. Without that wait, ten times the capacity would overload the CPU, and not the key.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -64,8 +64,9 @@ async function rowAt(store: Store, rate: number): Promise<readonly number[]> {
     if (outcome === 'confirmed' && elapsed() < seconds) inTime += 1;
     return outcome;
   };
-  for (; elapsed() < seconds; await sleep(1))
+  for (; elapsed() < seconds; await sleep(1)) {
     for (const due = rate * elapsed(); calls.length < due; ) calls.push(call());
+  }
   const outcomes = await Promise.all(calls);
   const counts = ['confirmed', 'rejected', 'unknown'].map((one) => outcomes.filter((other) => other === one).length);
   return [rate, inTime / seconds, ...counts, Number((await store.kv.get(key))?.value)];
@@ -79,8 +80,9 @@ try {
   const capacity = await capacityOf(store, seconds / 3);
   console.log('| load | calls a second | confirmed a second | confirmed | refused | unknown | applied |');
   console.log('|---|--:|--:|--:|--:|--:|--:|');
-  for (const times of [1, 3, 10])
+  for (const times of [1, 3, 10]) {
     console.log(`| ${times} x | ${(await rowAt(store, times * capacity)).map((cell) => shown(cell)).join(' | ')} |`);
+  }
 } finally {
   await server.stop();
 }

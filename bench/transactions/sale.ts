@@ -5,8 +5,8 @@
  *
  * --buyers    the concurrent buyers in each process
  *
- * Each row gets new servers and new processes. The program fails unless the orders equal the seats that have left the stock.
- * `tools/install-test-tools.sh redis` installs Redis.
+ * Each row gets new servers and new processes. The program fails unless the orders equal the seats that have left the
+ * stock. `tools/install-test-tools.sh redis` installs Redis.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -72,8 +72,9 @@ async function ratesOf(start: Start, way: Way, members: number): Promise<number[
   const clients = Array.from({ length: PROCESSES }, () =>
     fork(new URL('sale-client.js', import.meta.url), [way, ...servers.endpoints]),
   );
-  for (const client of clients)
+  for (const client of clients) {
     client.on('exit', (code) => code && client.emit('error', new Error(`a client that sells by ${way} has failed`)));
+  }
   try {
     await Promise.all(clients.map((client) => replyOf(client)));
     const first = clients[0] as ChildProcess;

@@ -1,4 +1,7 @@
-/** The client process of transfers.ts. Its arguments are the endpoint, and a checkout of Quorate, or an empty text for `etcd3`. */
+/**
+ * The client process of transfers.ts. Its arguments are the endpoint, and a checkout of Quorate, or an empty text for
+ * `etcd3`.
+ */
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { clientOf } from '../jobs/quorate.js';
 

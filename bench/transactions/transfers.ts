@@ -3,9 +3,9 @@
  *
  *     node bench/dist/transactions/transfers.js [--seconds 1] [--rounds 3] [--no-etcd] [CHECKOUT...]
  *
- * Each system is one member on loopback and one client process. The systems take turns, and the table has the medians. The client's CPU time
- * shows how much of a difference is due to the client library. Several built checkouts show the cost of a change. The program fails if
- * money is made or lost.
+ * Each system is one member on loopback and one client process. The systems take turns, and the table has the medians.
+ * The client's CPU time shows how much of a difference is due to the client library. Several built checkouts show the
+ * cost of a change. The program fails if money is made or lost.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -59,12 +59,13 @@ async function start(name: string, command: readonly string[], checkout: string)
 }
 
 try {
-  for (const checkout of positionals.length > 0 ? positionals : [ROOT])
+  for (const checkout of positionals.length > 0 ? positionals : [ROOT]) {
     await start(
       positionals.length > 0 ? checkout : 'Quorate',
       [process.execPath, programOf(checkout, 'quorate-etcd')],
       checkout,
     );
+  }
   if (!values['no-etcd']) {
     requireTools();
     await start('etcd with etcd3', [ETCD], '');
@@ -74,8 +75,9 @@ try {
   );
   for (const [row, load] of Object.entries(ROWS)) {
     const systems = Array.from(clients, ([name, client]) => ({ name, client, results: [] as Figures[] }));
-    for (let round = 0; round < rounds; round++)
+    for (let round = 0; round < rounds; round++) {
       for (const { client, results } of systems) results.push(await measure(client, load));
+    }
     for (const { name, results } of systems) {
       const all = (figure: keyof Figures): number[] => results.map((result) => result[figure]);
       const cells = [medianAndRange(all('rate')), shown(median(all('cpuUs'))), shown(median(all('runs')), 2)];

@@ -1,8 +1,13 @@
-/** The network of main.ts: forwards ports on loopback, and delays all bytes. Arguments: milliseconds each way, then pairs FROM:TO. */
+/**
+ * The network of main.ts: forwards ports on loopback, and delays all bytes. Arguments: milliseconds each way, then
+ * pairs FROM:TO.
+ */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 
-/** Longest sleep in milliseconds while bytes wait. Timers would be off by up to a millisecond, which is the whole delay. */
+/**
+ * Longest sleep in milliseconds while bytes wait. Timers would be off by up to a millisecond, which is the whole delay.
+ */
 const NAP_MS = 0.1;
 const NAP = new Int32Array(new SharedArrayBuffer(4));
 

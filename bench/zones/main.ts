@@ -3,9 +3,10 @@
  *
  *     node bench/dist/zones/main.js [--round-trip-ms 2] [--seconds 1] [--rounds 5]
  *
- * Each system has three members on this machine. A proxy delays every link, between members and from the client. Quorate's client has all
- * addresses, with a follower first. `etcd3` runs twice: with all addresses, and with only the leader's, which is its best case. The clients
- * take turns, and the table has the median of the rounds' medians. The variable ETCD names another etcd.
+ * Each system has three members on this machine. A proxy delays every link, between members and from the client.
+ * Quorate's client has all addresses, with a follower first. `etcd3` runs twice: with all addresses, and with only the
+ * leader's, which is its best case. The clients take turns, and the table has the median of the rounds' medians. The
+ * variable ETCD names another etcd.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -48,8 +49,9 @@ async function start(command: readonly string[]): Promise<readonly string[]> {
   const peers = fronts.splice(members.length);
   cleanUps.push(() => servers.stop());
   const cluster = members.map(({ name }, at) => `${name}=http://${peers[at]}`).join(',');
-  for (const [at, member] of members.entries())
+  for (const [at, member] of members.entries()) {
     member.start(`--initial-cluster=${cluster}`, `--initial-advertise-peer-urls=http://${peers[at]}`);
+  }
   const leader = await waitUntil(async () => {
     const all = await Promise.all(endpoints.map((endpoint) => statusOf(`http://${endpoint}`)));
     return fronts.find((_, at) => all.every((status) => status && status.leader === all[at]?.header?.memberId));
@@ -92,8 +94,9 @@ try {
   for (const row of ROWS) {
     const times = clients.map((): number[] => []);
     // The first round warms up.
-    for (let round = 0; round <= rounds; round++)
+    for (let round = 0; round <= rounds; round++) {
       for (const [at, calls] of clients.entries()) times[at]?.push(await medianMs(calls[row]));
+    }
     const [own = 0, ...others] = times.map((all) => median(all.slice(1)));
     const cells = [...[own, ...others].map((ms) => shown(ms, 1)), ...others.map((ms) => shown(own / ms, 2))];
     console.log(`| ${[row, ...cells].join(' | ')} |`);
