@@ -1,5 +1,6 @@
 /**
- * Several processes share configuration, elect a leader for a job, and count together. Kill any of them: the others go on.
+ * Several processes share configuration, elect a leader for a job, and count together. Kill any of them: the others go
+ * on.
  *
  *     node together.mjs 1        and 2 and 3 in other terminals: each process is a member of the store
  *     STORE=localhost:2379 node together.mjs 1        the same over the network, for as many processes as you like

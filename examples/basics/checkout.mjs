@@ -4,8 +4,9 @@ const store = await open({ dir: './data' });
 await store.kv.put('accounts/a', '100');
 
 async function charge(tx, account, price) {
-  if (!Number.isSafeInteger(price) || price <= 0)
+  if (!Number.isSafeInteger(price) || price <= 0) {
     throw new Error('the price must be a positive integer');
+  }
   const left = await tx.update(
     store.value(account).json({ initial: 0 }),
     (balance) => balance - price,

@@ -14,8 +14,9 @@ const page = await store.kv.range({
 });
 console.log(String(page.keyValues[0].key)); // => users/bob
 
-for await (const { key } of store.kv.scan({ from: 'users/b', to: 'users/f' }))
+for await (const { key } of store.kv.scan({ from: 'users/b', to: 'users/f' })) {
   console.log(String(key));
+}
 // => users/bob
 // => users/eve
 

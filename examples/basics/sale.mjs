@@ -20,10 +20,12 @@ export function shopOf(store) {
   }
 
   async function buy(id, buyer, seats) {
-    if (![id, buyer].every((text) => typeof text === 'string' && /^.{1,200}$/.test(text)))
+    if (![id, buyer].every((text) => typeof text === 'string' && /^.{1,200}$/.test(text))) {
       throw new Error('the id and the buyer must be strings of 1 to 200 characters');
-    if (!Number.isSafeInteger(seats) || seats <= 0)
+    }
+    if (!Number.isSafeInteger(seats) || seats <= 0) {
       throw new Error('the number of seats must be a positive integer');
+    }
     try {
       const { succeeded } = await store
         .txn()

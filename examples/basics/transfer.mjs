@@ -4,8 +4,9 @@ const store = await open({ dir: './data' });
 await store.kv.put('accounts/a', '100');
 
 async function transfer(from, to, amount) {
-  if (!Number.isSafeInteger(amount) || amount <= 0)
+  if (!Number.isSafeInteger(amount) || amount <= 0) {
     throw new Error('the amount must be a positive integer');
+  }
   const [source, target] = [from, to].map((key) => store.value(key).json({ initial: 0 }));
   await store.transact(async (tx) => {
     const left = await tx.update(source, (balance) => balance - amount);

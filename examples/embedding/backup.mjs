@@ -5,8 +5,9 @@ import { inspectSnapshot, open, restore } from 'quorate';
 function* piecesOf(snapshot) {
   try {
     // Copy each piece, which is valid only until the next one.
-    for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next())
+    for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) {
       yield Buffer.from(piece);
+    }
   } finally {
     snapshot.release();
   }

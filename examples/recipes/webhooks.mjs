@@ -15,8 +15,9 @@ function pauseMsOf(retryAfter) {
 }
 
 async function httpPost(url, event, signal, id) {
-  if (!URL.canParse(url) || !HTTP_WITHOUT_LOGIN.test(new URL(url).href))
+  if (!URL.canParse(url) || !HTTP_WITHOUT_LOGIN.test(new URL(url).href)) {
     throw new JobError('the URL is not HTTP, or contains a login', { retry: false });
+  }
   const { ok, status, headers, body } = await fetch(url, {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'webhook-id': id },
@@ -26,8 +27,9 @@ async function httpPost(url, event, signal, id) {
   });
   await body?.cancel();
   if (status === 410) throw GONE;
-  if (status === 429)
+  if (status === 429) {
     throw new JobError('HTTP 429', { postponeMs: pauseMsOf(headers.get('retry-after')) });
+  }
   if (!ok) throw new JobError(`HTTP ${status}`, { retry: ![400, 413, 422].includes(status) });
 }
 
@@ -68,16 +70,18 @@ export function webhooksOf(store) {
   function deliver(post = httpPost) {
     const handle = (job, { signal }) =>
       withinCap(job.value.tenant, async () => {
-        if (await store.kv.get(`webhooks/disabled/${job.group}`, { signal }))
+        if (await store.kv.get(`webhooks/disabled/${job.group}`, { signal })) {
           throw new JobError('the endpoint is disabled', { retry: false });
+        }
         await post(job.value.url, job.value.event, signal, job.id);
       });
     return queue.work(handle, { parallel: 32, onFailure: disableIfGone });
   }
 
   async function disableIfGone(error, job) {
-    if (error === GONE || job.attempt >= ATTEMPTS)
+    if (error === GONE || job.attempt >= ATTEMPTS) {
       await store.kv.put(`webhooks/disabled/${job.group}`, job.value.url);
+    }
   }
 
   async function redeliver(tenant, url) {
