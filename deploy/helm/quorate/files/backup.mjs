@@ -1,4 +1,5 @@
-// Saves the cluster to a new file. Old files make room for it, but the newest one stays until its successor is complete.
+// Saves the cluster to a new file. Old files make room for it, but the newest one stays until its successor is
+// complete.
 //
 //   node backup.mjs <directory> <files to keep> [--first]
 import { spawnSync } from 'node:child_process';
@@ -31,7 +32,8 @@ function hasRoomForAnother() {
   return newest === undefined || bavail * bsize >= statSync(newest).size;
 }
 
-// A release that is installed again is empty until its restore. Its first backup must not displace the file that the restore needs.
+// A release that is installed again is empty until its restore. Its first backup must not displace the file that the
+// restore needs.
 if (flag === '--first' && files(BACKUP).length > 0) process.exit(0);
 for (const file of files(UNFINISHED)) rmSync(file);
 while (!hasRoomForAnother() && removeOldest());

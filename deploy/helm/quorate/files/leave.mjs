@@ -1,5 +1,6 @@
-// Runs in a pod before it stops. If the StatefulSet is to have fewer pods than before, the member of this one leaves the cluster first:
-// left behind, it would count towards the majority for ever. A pod that only restarts finds its number still wanted, and changes nothing.
+// Runs in a pod before it stops. If the StatefulSet is to have fewer pods than before, the member of this one leaves
+// the cluster first: left behind, it would count towards the majority for ever. A pod that only restarts finds its
+// number still wanted, and changes nothing.
 //
 //   node leave.mjs <StatefulSet> <directory of the service account>
 import { spawnSync } from 'node:child_process';
