@@ -3,6 +3,7 @@
  * linked page exists.
  */
 import { checkCitedIds } from './checks/cited-ids.js';
+import { checkCommentWidth } from './checks/comment-width.js';
 import { checkTypeNames } from './checks/type-names.js';
 import { filesOf, ROOT, read, sources } from './files.js';
 import { layoutProblems } from './layout.js';
@@ -23,6 +24,7 @@ const pages = [
 ];
 const problems = [
   ...layoutProblems(),
+  ...checkCommentWidth(programs, read),
   ...checkTypeNames(programs, read),
   ...checkCitedIds([...programs, ...manual], read),
   ...checkLinks(ROOT, pages, programs, read),

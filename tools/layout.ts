@@ -187,9 +187,14 @@ function* systemProblems(): Generator<string> {
   }
 }
 
+/** Blank lines are free, so that no limit discourages paragraphs. */
+function countLines(file: string): number {
+  return read(file).split('\n').filter(Boolean).length;
+}
+
 function* sizeProblems(): Generator<string> {
   const shipped = PACKAGES.map((name) => sources(`packages/${name}/src`));
-  const lines = shipped.map((files) => files.reduce((sum, file) => sum + read(file).split('\n').length, 0));
+  const lines = shipped.map((files) => files.reduce((sum, file) => sum + countLines(file), 0));
   const all = lines.reduce((sum, count) => sum + count, 0);
   for (const [at, count] of lines.entries()) {
     if (MEMBER_PACKAGES.includes(PACKAGES[at] ?? '') && count > MEMBER_PACKAGE_LINES_MAX) {
