@@ -1,6 +1,7 @@
 /** Prints a run for people: a line for each package when it has ended, then the failures in full, then the count. */
 import type { Cost } from './events.js';
 import { packageOf } from './files.js';
+import { withSourceLines } from './source-lines.js';
 import type { Listener, Result } from './test-process.js';
 
 export interface ReportOptions {
@@ -51,7 +52,7 @@ export class Report implements Listener {
       const heading = `FAILED   ${file}: ${result.name}`;
       print(heading);
       this.#failures.push(
-        `${heading}\n\n${result.details.replaceAll(/^/gm, '  ')}\n\n  Repeat: ${commandFor(suspects)}`,
+        `${heading}\n\n${withSourceLines(result.details).replaceAll(/^/gm, '  ')}\n\n  Repeat: ${commandFor(suspects)}`,
       );
     } else if (isVerbose) print(`${result.kind.padEnd(8)} ${file}: ${result.name}`);
   }
