@@ -16,6 +16,8 @@
  *
  * Up-to-date bundles are not rewritten, because a member may be loading them at that moment: `make run1`, `make run2`
  * and `make run3` may run at the same time.
+ *
+ * With `--remove-stale`, stale programs and libraries are removed instead of rebuilt (tests/bundles.ts).
  */
 import { copyFileSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
@@ -64,6 +66,9 @@ const LAZY_PROGRAM_ENTRIES = [
 ];
 const LICENSES = 'web-page-licenses.txt';
 const LIBRARY_ENTRIES = Object.fromEntries(LIBRARIES.map(({ name, module }) => [name, path.join(PACKAGES, module)]));
+const ENTRY_FILES = Object.keys({ ...PROGRAM_ENTRIES, ...LIBRARY_ENTRIES }).map((name) =>
+  path.join(PROGRAMS, `${name}.js`),
+);
 
 function modifiedMs(file: string): number {
   return statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
@@ -88,11 +93,11 @@ function isUpToDate(): boolean {
   const tools = [
     SELF,
     PAGE_MODULE,
-    ...['chunks.js', 'plain-members.js', 'source-maps.js'].map((name) => path.join(path.dirname(SELF), name)),
+    ...['chunks.js', 'libraries.js', 'plain-members.js', 'source-maps.js'].map((name) =>
+      path.join(path.dirname(SELF), name),
+    ),
   ].map(modifiedMs);
-  const names = Object.keys({ ...PROGRAM_ENTRIES, ...LIBRARY_ENTRIES });
-  const outputs = names.map((name) => modifiedMs(path.join(PROGRAMS, `${name}.js`)));
-  return Math.min(...outputs) > Math.max(...tools, ...inputs);
+  return Math.min(...ENTRY_FILES.map(modifiedMs)) > Math.max(...tools, ...inputs);
 }
 
 /**
@@ -168,4 +173,8 @@ async function bundle(): Promise<void> {
 }
 
 if (!isPageUpToDate()) await buildPage();
-if (!isUpToDate()) await bundle();
+if (!isUpToDate()) {
+  if (process.argv.includes('--remove-stale')) {
+    for (const file of ENTRY_FILES) rmSync(file, { force: true });
+  } else await bundle();
+}

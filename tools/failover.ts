@@ -17,7 +17,7 @@ const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-failover-'));
 // Ctrl-C ends only the test, so that this process can remove the test's files.
 process.on('SIGINT', () => {});
 try {
-  const env = { CELLS: 'all', ...(await prepareEnvironments(scratch)).slow, TMPDIR: scratch };
+  const env = { CELLS: 'all', ...(await prepareEnvironments(scratch, true)).slow, TMPDIR: scratch };
   process.exitCode = spawnSync(process.execPath, ['--test-reporter=spec', TEST], { env, stdio: 'inherit' }).status ?? 1;
 } finally {
   rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });

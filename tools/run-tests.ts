@@ -5,6 +5,7 @@ import { availableParallelism, cpus, tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { ROOT } from './files.js';
+import { prepareBundles, usesBundle } from './tests/bundles.js';
 import { costliest, plan, readCosts, writeCosts } from './tests/costs.js';
 import { IS_CI, IS_WINDOWS, prepareEnvironments, SEED, USUAL_SEED } from './tests/environment.js';
 import { compiledOf, isQuick, matches, testFiles } from './tests/files.js';
@@ -17,6 +18,7 @@ const USAGE = `npm test -- [OPTION...] [FRAGMENT...]
 Runs the test files that have one of the fragments in their path. Without any, runs the quick tests: all files but *.slow.test.ts. On
 Windows, which lacks a shell and signals, those are only the portable ones.
 
+  --name TEXT     only the tests and suites with TEXT in their title
   --slow          the files named *.slow.test.ts
   --each-node     the files that CI runs on each version of Node.js: the quick ones, and those that touch its internals
   --portable      the files that CI runs on macOS and Windows
@@ -28,13 +30,14 @@ TEST_SEED=N changes the seed of the random tests. Without NIGHTLY=true, the long
 
 const FLAG = { type: 'boolean', default: false } as const;
 const OPTIONS = {
+  name: { type: 'string' },
   slow: FLAG,
   'each-node': FLAG,
   portable: FLAG,
   verbose: FLAG,
   costs: FLAG,
   'write-costs': FLAG,
-};
+} as const;
 /**
  * Number of test processes that run at once. It exceeds the number of CPUs, because many tests wait for clusters and
  * timers.
@@ -94,6 +97,9 @@ const fragments = [
 const files = isDefault
   ? all.filter((file) => isQuick(file) && (!IS_WINDOWS || matches(file, PORTABLE)))
   : all.filter((file) => matches(file, fragments) || (isQuick(file) ? values['each-node'] : values.slow));
+
+const needsBundles = files.some(usesBundle);
+prepareBundles(needsBundles);
 console.log(`running ${files.length} of ${all.length} test files`);
 
 const [idleBeforeMs, allBeforeMs] = processorTimes();
@@ -111,13 +117,13 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   });
 }
 
-const { quick, slow } = await prepareEnvironments(scratch);
+const { quick, slow } = await prepareEnvironments(scratch, needsBundles);
 const waiting = plan(files, readCosts());
 async function work(): Promise<void> {
   for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
     const env = group.every(isQuick) ? quick : slow;
     const paths = new Map(group.map((file) => [file, compiledOf(file)]));
-    await runInProcess(paths, { env, limits: LIMITS, signal: stop.signal }, report);
+    await runInProcess(paths, { env, limits: LIMITS, name: values.name, signal: stop.signal }, report);
     report.finish(group);
   }
 }
@@ -132,8 +138,13 @@ report.printFailures();
 const [idleMs, allMs] = processorTimes();
 const idle = Math.round((100 * (idleMs - idleBeforeMs)) / Math.max(1, allMs - allBeforeMs));
 const seconds = Math.round(performance.now() / 1000);
-console.log(`\n${files.length} files on Node.js ${process.versions.node} in ${seconds} s, with CPUs ${idle} % idle.`);
+console.log(
+  `\n${files.length} ${files.length === 1 ? 'file' : 'files'} on Node.js ${process.versions.node} in ${seconds} s, with CPUs ${idle} % idle.`,
+);
 console.log(String(report.count));
+if (values.name !== undefined && Object.values(report.count).every((count) => count === 0)) {
+  console.log(`No test or suite in these files has "${values.name}" in its title.`);
+}
 if (isDefault) {
   console.log(
     `\`make test-rest\` runs the other ${all.length - files.length} files on Linux, and \`npm run check\` the linters.`,

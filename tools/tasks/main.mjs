@@ -3,7 +3,7 @@
  * Node.js.
  */
 import { fileURLToPath } from 'node:url';
-import { compile, generate, install, node, TSC } from './steps.mjs';
+import { bundle, compile, generate, install, node, TSC } from './steps.mjs';
 
 const PRODUCT = 'tools/tsconfig.product.json';
 const SITE = 'tools/site';
@@ -12,12 +12,18 @@ function buildProduct() {
   install();
   console.error('building Quorate; the first time takes up to a minute');
   compile(PRODUCT);
+  bundle();
 }
 
-function build() {
+function compileAll() {
   install();
   console.error('building Quorate and its tests; the first time takes a minute or two');
   compile('.');
+}
+
+function build() {
+  compileAll();
+  bundle();
 }
 
 function buildSite() {
@@ -52,7 +58,7 @@ const TASKS = {
     await import('../dist/cluster.js');
   },
   async test() {
-    build();
+    compileAll();
     await import('../dist/run-tests.js');
   },
   async docs() {
@@ -68,6 +74,7 @@ const TASKS = {
   // npm runs this task after it has installed the dependencies, as in an install from a git URL.
   prepare() {
     compile(PRODUCT);
+    bundle();
     node('tools/dist/assemble.js');
   },
 };

@@ -92,5 +92,8 @@ export function generate() {
 export function compile(project) {
   generate();
   node(TSC, '-b', project);
+}
+
+export function bundle() {
   node('tools/dist/bundle.js');
 }

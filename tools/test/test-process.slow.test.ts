@@ -11,7 +11,7 @@ const PATIENT: Limits = { fileMs: 60_000, exitMs: 60_000 };
 const GOOD = `test('good', () => {});`;
 
 /** Runs the sources as the files 0.test.ts, 1.test.ts and so on of the package `one`. */
-async function run(t: TestContext, sources: readonly string[], limits = PATIENT) {
+async function run(t: TestContext, sources: readonly string[], limits = PATIENT, name?: string) {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-runner-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const paths = new Map<string, string>();
@@ -29,14 +29,14 @@ async function run(t: TestContext, sources: readonly string[], limits = PATIENT)
     commandFor: (again) => `run ${again.join(' ')}`,
     print: (text) => lines.push(text),
   });
-  await runInProcess(paths, { env: { TEST_SEED: '1' }, limits }, report);
+  await runInProcess(paths, { env: { TEST_SEED: '1' }, limits, name }, report);
   report.finish(files);
   report.printSkips();
   report.printFailures();
   return { report, count: String(report.count), output: lines.join('\n') };
 }
 
-test('tests that pass give one line for their package, whatever they print', async (t) => {
+test('passing tests are summarized in one line per package, without their output', async (t) => {
   const noisy = `describe('suite', () => { test('noisy', () => { process.stdout.write('no line end'); }); ${GOOD} });`;
   const { output } = await run(t, [noisy, `await null; ${GOOD}`]);
   assert.match(output, /^one +\d+ s of CPU {2}3 passed, 0 failed$/);
@@ -58,7 +58,17 @@ test('skipped tests are counted by their reason', async (t) => {
   assert.match(output, / 2 {2}no etcd$/m);
 });
 
-test('the `after` hook of a file waits for the tests of the next', async (t) => {
+test('--name runs only the tests and suites whose title contains the text', async (t) => {
+  const other = `test('put x', () => { throw new Error('ran'); });`;
+  const sources = [`test('a put() [R7] x', () => {}); ${other}`, other, `describe('put() [R7]', () => { ${GOOD} });`];
+  assert.equal((await run(t, sources, PATIENT, 'put() [R7]')).count, '2 passed, 0 failed');
+});
+
+test('--name does not hide a file that fails to load', async (t) => {
+  assert.equal((await run(t, [`throw new Error('at load');`, GOOD], PATIENT, 'good')).count, '1 passed, 1 failed');
+});
+
+test("a file's `after` hook runs after the tests of all files in the process", async (t) => {
   const first = `${GOOD} after(() => { globalThis.isOver = true; });`;
   const slow = `await new Promise((resolve) => setImmediate(resolve)); test('b', () => { if (globalThis.isOver) throw 'early'; });`;
   assert.equal((await run(t, [first, slow])).count, '2 passed, 0 failed');

@@ -36,13 +36,13 @@ function basicPath(scratch: string): string | undefined {
 }
 
 /** Prepares what the environments refer to, in the directory `scratch`. */
-export async function prepareEnvironments(scratch: string): Promise<Environments> {
+export async function prepareEnvironments(scratch: string, hasBundles: boolean): Promise<Environments> {
   // Each process would spend 50 ms parsing NODE_EXTRA_CA_CERTS. Only npm needs the certificates: see
   // installerEnvironment().
   const { NODE_EXTRA_CA_CERTS: certificates, NODE_TEST_CONTEXT: _context, ...inherited } = process.env;
   // The nightly run tests the programs as they are shipped. So does Windows, because the bundler cannot be loaded under
   // Wine.
-  const isPrecompiled = !IS_NIGHTLY && !IS_WINDOWS;
+  const isPrecompiled = hasBundles && !IS_NIGHTLY && !IS_WINDOWS;
   if (isPrecompiled) await (await import('../precompile.js')).precompile(scratch);
   const slow = {
     ...Object.fromEntries(SEED_VARIABLES.map((name) => [name, SEED])),

@@ -9,6 +9,9 @@ export const PREFIX = '\u001equorate-test ';
 /** Name of the worker's own tests, which stand between those of two files. */
 export const BOUNDARY = 'between test files';
 
+/** Name of the test with which the worker reports a file that throws while it loads. */
+export const LOADING = 'the file loads';
+
 /** The time that a test process has used so far, or that one file has used. */
 export interface Cost {
   /** Seconds of CPU time, including that of the child processes which have ended. */

@@ -12,6 +12,9 @@ const COUNT = /^(?:tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\
 /** Matches the diagnostic with which node:test reports an error that is thrown after the end of its test. */
 const LATE_ERROR = /asynchronous activity after the test ended/;
 
+/** The reason with which Node.js 20 skips a test that `--name` leaves out. Later versions report no such test. */
+const FILTERED_OUT = 'test name does not match pattern';
+
 function failure(name: string, error: Error & { readonly failureType?: string }): Event | undefined {
   // The subtests have reported their own failures.
   if (error.failureType === 'subtestsFailed') return undefined;
@@ -31,6 +34,7 @@ function translate({ type, data }: TestEvent, open: string[]): Event | undefined
   if (type !== 'test:pass' && type !== 'test:fail') return undefined;
   const name = [...open.slice(0, data.nesting), data.name].join(' > ');
   if (type === 'test:fail') return failure(name, data.details.error);
+  if (data.skip === FILTERED_OUT) return undefined;
   if (data.skip !== undefined && data.skip !== false) {
     const [reason = ''] = (data.skip === true ? `no reason given for "${data.name}"` : data.skip).split('\n');
     return { kind: 'skipped', name, reason };

@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { type Cost, type Event, PREFIX } from './events.js';
+import { BOUNDARY, type Cost, type Event, LOADING, PREFIX } from './events.js';
 
 const WORKER = fileURLToPath(new URL('worker.js', import.meta.url));
 const REPORTER = new URL('reporter.js', import.meta.url).href;
@@ -30,6 +30,8 @@ export interface Limits {
 export interface ProcessOptions {
   readonly env: NodeJS.ProcessEnv;
   readonly limits: Limits;
+  /** Text that the title of a test, or of its suite, must contain for the test to run. */
+  readonly name?: string | undefined;
   /** Ends the process. */
   readonly signal?: AbortSignal;
 }
@@ -123,14 +125,21 @@ function parse(json: string): Event | undefined {
   }
 }
 
+function filterFlags(name: string | undefined): string[] {
+  if (name === undefined) return [];
+
+  const literal = name.replaceAll(/[$()*+./?[\\\]^{|}]/g, '\\$&');
+  return [`--test-name-pattern=^(?:${BOUNDARY}|${LOADING})$|${literal}`];
+}
+
 /** `paths` maps the name of each test file to the absolute path of its compiled code. */
 export async function runInProcess(
   paths: ReadonlyMap<string, string>,
-  { env, limits, signal: stop }: ProcessOptions,
+  { env, limits, name, signal: stop }: ProcessOptions,
   listener: Listener,
 ): Promise<void> {
   const progress = new Progress([...paths.keys()], listener);
-  const child = spawn(process.execPath, [...NODE_FLAGS, WORKER, ...paths.values()], {
+  const child = spawn(process.execPath, [...NODE_FLAGS, ...filterFlags(name), WORKER, ...paths.values()], {
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
   });

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { configureGlobal } from 'fast-check';
-import { BOUNDARY, type Cost } from './events.js';
+import { BOUNDARY, type Cost, LOADING } from './events.js';
 
 const TICKS_PER_SECOND = 100;
 /** Positions of utime, stime, cutime and cstime among the fields that follow the program's name in /proc/self/stat. */
@@ -32,7 +32,7 @@ async function load(file: string): Promise<void> {
   try {
     await import(pathToFileURL(file).href);
   } catch (error) {
-    test('the file loads', () => Promise.reject(error));
+    test(LOADING, () => Promise.reject(error));
   }
 }
 
