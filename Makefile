@@ -3,7 +3,7 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-vendure test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-vendure test-kubernetes clients coverage check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9%-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/%:/N:/; s/^([^:]+):.*## /  make \1\t/' | expand -t 20
@@ -58,6 +58,10 @@ test-vendure: build package ## fail members and workers under Vendure, a shop wi
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@node tools/dist/run-tests.js foreign/clients
 
+coverage: build ## measure which lines the quick tests run, or those of TEST_FILES, and write coverage/index.html
+	@node_modules/.bin/c8 node tools/dist/run-tests.js $(TEST_FILES)
+	@echo "the report is in coverage/index.html"
+
 check: ## formatting, lint and the repository's own rules
 	@$(TASK) check
 
@@ -108,5 +112,5 @@ mutants: build ## plant bugs in copies of the code, check that each is still fou
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay packages/simulator/mutants/results.md --write packages/simulator/mutants/results.md --totals docs/internals/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
-	rm -rf node_modules .tools dist archives packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist tools/site/dist tools/site/node_modules bench/dist bench/results
+	rm -rf node_modules .tools dist archives coverage packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist tools/site/dist tools/site/node_modules bench/dist bench/results
 	rm -rf node[0-9] node[0-9][0-9] *.rescued-*.db
