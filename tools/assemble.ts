@@ -42,6 +42,7 @@ function place(file: string): string {
 function copyDeclarations(file: string, to: string, done: Set<string>): void {
   if (done.has(file)) return;
   done.add(file);
+
   const target = path.join(to, place(file));
   const text = readFileSync(file, 'utf8').replace(/\n\/\/# sourceMappingURL=.*\s*$/, '\n');
   const rewritten = text.replace(SPECIFIER, (all, before: string, quote: string, specifier: string) => {
@@ -52,6 +53,7 @@ function copyDeclarations(file: string, to: string, done: Set<string>): void {
     const module = `${relative.startsWith('.') ? '' : './'}${relative.replace(/\.d\.ts$/, '.js')}`;
     return `${before}${quote}${module}${quote}`;
   });
+
   mkdirSync(path.dirname(target), { recursive: true });
   writeFileSync(target, rewritten);
 }
@@ -84,6 +86,7 @@ async function writeCommonJs(programs: string, to: string): Promise<void> {
   // Minifying takes most of this build's time, about which rolldown would warn.
   const checks = { bundlerTimings: false };
   const build = await rolldown({ input, platform: 'node', external: isDependency, plugins: [MINIFY], checks });
+
   await build.write({
     dir: to,
     format: 'cjs',
@@ -93,14 +96,17 @@ async function writeCommonJs(programs: string, to: string): Promise<void> {
     comments: false,
   });
   await build.close();
+
   writeFileSync(path.join(to, 'package.json'), '{ "type": "commonjs" }\n');
 }
 
 async function assemble(): Promise<void> {
   rmSync(DIST, { recursive: true, force: true });
+
   const programs = path.join(PACKAGES, 'server', 'dist', 'programs');
   if (!existsSync(programs)) throw new Error('build first: make build');
   cpSync(programs, path.join(DIST, 'programs'), { recursive: true });
+
   const forRequire = path.join(DIST, 'require');
   const forImport = path.join(DIST, 'types');
   mkdirSync(forImport);
@@ -114,6 +120,7 @@ async function assemble(): Promise<void> {
     writeFileSync(path.join(forRequire, `${name}.d.ts`), `export * from './${entry}';\n`);
     writeFileSync(path.join(forImport, `${name}.d.ts`), `export * from '../require/${entry}';\n`);
   }
+
   await writeCommonJs(programs, forRequire);
 }
 

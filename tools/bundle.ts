@@ -136,6 +136,7 @@ const ASCII_ONLY: Plugin = {
 async function write(options: InputOptions, lazyEntries: readonly string[] = []): Promise<readonly string[]> {
   // Import late: rolldown takes a quarter of a second to load.
   const { rolldown } = await import('rolldown');
+
   const copied = new Set<string>();
   const build = await rolldown({
     ...options,
@@ -146,6 +147,7 @@ async function write(options: InputOptions, lazyEntries: readonly string[] = [])
     makeAbsoluteExternalsRelative: false,
     plugins: [SOURCE_MAPS, options.plugins, keepingCommonJs(copied), ASCII_ONLY],
   });
+
   const merging = mergingChunks(await build.generate(), lazyEntries);
   const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false, ...merging, ...MAP_OPTIONS });
   await build.close();
@@ -159,6 +161,7 @@ async function bundle(): Promise<void> {
     code: withPlainMembers(code, file),
     map: null,
   });
+
   const programs = await write(
     {
       input: PROGRAM_ENTRIES,
@@ -167,6 +170,7 @@ async function bundle(): Promise<void> {
     },
     LAZY_PROGRAM_ENTRIES,
   );
+
   const written = new Set([LICENSES, ...programs, ...(await write({ input: LIBRARY_ENTRIES }))]);
   copyFileSync(PAGE_LICENSES, path.join(PROGRAMS, LICENSES));
   for (const name of readdirSync(PROGRAMS)) if (!written.has(name)) rmSync(path.join(PROGRAMS, name));

@@ -15,6 +15,7 @@ export function mergingChunks({ output }: RolldownOutput, lazyEntries: readonly 
   const chunks = output.filter((file): file is OutputChunk => file.type === 'chunk');
   const missing = lazyEntries.filter((id) => !chunks.some(({ moduleIds }) => moduleIds.includes(id)));
   if (missing.length > 0) throw new Error(`bundle.ts lists modules that no program loads: ${missing.join(', ')}`);
+
   const byFile = new Map(chunks.map((chunk) => [chunk.fileName, chunk]));
   /** For each module, one bit for each entry point that loads the module. */
   const loadedBy = new Map<string, number>();
@@ -28,6 +29,7 @@ export function mergingChunks({ output }: RolldownOutput, lazyEntries: readonly 
       for (const id of moduleIds) loadedBy.set(id, (loadedBy.get(id) ?? 0) | (1 << at));
     }
   }
+
   // An entry point keeps its own file.
   for (const { facadeModuleId } of entries) loadedBy.delete(facadeModuleId ?? '');
   const name = (id: string): string | null => (loadedBy.has(id) ? `shared-${loadedBy.get(id)}` : null);

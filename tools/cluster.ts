@@ -65,15 +65,18 @@ function say(text: string): void {
 function start(envFile: string, index: number): Running {
   const settings = parseEnv(readFileSync(path.join(ROOT, envFile), 'utf8'));
   const name = settings['SERVICE_RAFT_NODE_ID'] ?? envFile;
+
   const child = spawn(process.execPath, [QUORATE, 'serve', '--env-file', envFile, '--quorate-log-format', 'text'], {
     cwd: ROOT,
     detached: !IS_WINDOWS,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
+
   const prefix = paint(COLOURS[index % COLOURS.length] ?? 37, `${name} |`);
   for (const stream of [child.stdout, child.stderr]) {
     createInterface({ input: stream }).on('line', (line) => say(`${prefix} ${line}`));
   }
+
   const running: Running = { name, address: settings['SERVER_ADDRESS'] ?? '', envFile, process: child, isUp: true };
   child.on('exit', (code, signal) => {
     running.isUp = false;
@@ -142,6 +145,7 @@ function greeting(leader: string): string {
     tlsDir === undefined ? '' : ` --cacert ${tlsDir}/ca.crt --cert ${tlsDir}/client.crt --key ${tlsDir}/client.key`;
   const curl = `curl${files}`;
   const scheme = tlsDir === undefined ? 'http' : 'https';
+
   return [
     '',
     `${paint(1, `The cluster is up: ${members.length} members, ${leader} leads.`)} Any member takes any call:`,

@@ -104,6 +104,7 @@ function requireSupportedNode(): void {
 /** Copies Node.js and its libraries, and writes the few system files that programs need. */
 function layNode(root: string): void {
   place(process.execPath, root, 'usr/local/bin/node');
+
   const linked = execFileSync('ldd', [process.execPath], { encoding: 'utf8' });
   const libraries = [...linked.matchAll(/(\/\S+) \(0x/g)].map(([, file = '']) => file);
   const besides = path.dirname(libraries.find((file) => /\/libc\.|\/ld-musl/.test(file)) ?? '/lib');
@@ -114,6 +115,7 @@ function layNode(root: string): void {
   for (const file of new Set([...libraries, ...loaded])) {
     place(file, root, file.startsWith(own) ? path.join(besides, path.basename(file)) : file);
   }
+
   write(root, 'etc/passwd', `root:x:0:0:root:/:/sbin/nologin\nquorate:x:${USER}:${USER}:quorate:/data:/sbin/nologin\n`);
   write(root, 'etc/group', `root:x:0:\nquorate:x:${USER}:\n`);
   write(root, 'etc/hosts', '127.0.0.1 localhost\n::1 localhost\n');
@@ -217,6 +219,7 @@ const TYPE = 'application/vnd.oci.image';
 function writeLayout(layout: string, made: Image, manifest: Manifest): void {
   mkdirSync(path.join(layout, 'blobs', 'sha256'), { recursive: true });
   const blobs = made.layers.map(({ compressed }) => addBlob(layout, compressed));
+
   const platform = { architecture: ARCHITECTURES[process.arch] ?? process.arch, os: 'linux' };
   const config = addBlob(layout, {
     created: '1970-01-01T00:00:00Z',
@@ -230,6 +233,7 @@ function writeLayout(layout: string, made: Image, manifest: Manifest): void {
     config: { mediaType: `${TYPE}.config.v1+json`, ...config },
     layers: blobs.map((blob) => ({ mediaType: `${TYPE}.layer.v1.tar+gzip`, ...blob })),
   });
+
   const annotations = {
     'org.opencontainers.image.ref.name': manifest.version,
     // containerd does not complete the name of an image that it imports, whereas a kubelet asks for the complete name.
@@ -243,6 +247,7 @@ function writeLayout(layout: string, made: Image, manifest: Manifest): void {
   const forDocker = [
     { Config: blobPath(config), RepoTags: [`${made.name}:${manifest.version}`], Layers: blobs.map(blobPath) },
   ];
+
   write(layout, 'oci-layout', JSON.stringify({ imageLayoutVersion: '1.0.0' }));
   write(layout, 'index.json', JSON.stringify(index));
   write(layout, 'manifest.json', JSON.stringify(forDocker));

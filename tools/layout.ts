@@ -123,9 +123,11 @@ function* orderProblems(name: string): Generator<string> {
     const parent = path.posix.dirname(folder);
     return [own, folder, ...(parent === '.' ? [] : [parent])].find((one) => order.includes(one)) ?? folder;
   };
+
   for (const file of sources(root)) {
     const own = placeOf(file);
     if (!order.includes(own)) yield `${file}: tools/layout.ts does not list the folder ${own}`;
+
     for (const { specifier, target } of importsOf(file)) {
       if (!specifier.startsWith('.')) continue;
       if (!target.startsWith(`${root}/`)) {

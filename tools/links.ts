@@ -18,6 +18,7 @@ export function checkLinks(
   read: (file: string) => string,
 ): readonly string[] {
   const problems: string[] = [];
+
   const anchors = new Map<string, ReadonlySet<string>>();
   for (const page of pages) {
     for (const [, file = '', anchor] of read(page).replaceAll(CODE, '').matchAll(LINK)) {
@@ -29,6 +30,7 @@ export function checkLinks(
       }
     }
   }
+
   const names = readdirSync(path.join(root, 'docs'), { recursive: true, encoding: 'utf8' });
   for (const source of sources) {
     for (const [cited, name = ''] of read(source).matchAll(CITATION)) {

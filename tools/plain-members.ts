@@ -76,6 +76,7 @@ export function withPlainMembers(code: string, file: string): string {
     for (const { start, end } of redundantFields(node)) edits.set(start, { start, end, text: '' });
   };
   const leave = (): void => void scopes.pop();
+
   const { program, errors } = parseSync(file, code);
   if (errors.length > 0) throw new Error(`${file}: ${errors[0]?.message}`);
   new Visitor({
@@ -91,6 +92,7 @@ export function withPlainMembers(code: string, file: string): string {
       if (!edits.has(start)) edits.set(start, { start, end, text: `$${name}${suffix}` });
     },
   }).visit(program);
+
   return hasBrandCheck ? code : edited(code, [...edits.values()]);
 }
 

@@ -35,6 +35,7 @@ async function scriptOf(folder: string): Promise<string> {
   const input = path.join(folder, 'choice.mjs');
   const choices = NAMES.map((name) => `if (PROGRAM === '${name}') import(${JSON.stringify(fileOf(name))});\n`);
   writeFileSync(input, choices.join(''));
+
   const transform = (code: string, id: string): string | undefined => {
     if (NAMES.some((name) => fileOf(name) === id)) return withoutTopLevelAwait(code);
     return code.includes(SCRYPT_COST.shipped) ? code.replace(SCRYPT_COST.shipped, SCRYPT_COST.low) : undefined;
@@ -47,6 +48,7 @@ async function scriptOf(folder: string): Promise<string> {
     dynamicImportInCjs: false,
   });
   await build.close();
+
   const [{ code }] = output;
   if (!/\bLOG2_N\S* = 4;/.test(code)) throw new Error(`the programs no longer contain "${SCRYPT_COST.shipped}"`);
   return `(function (PROGRAM, require, __filename, __dirname) {${code}\n})`;

@@ -46,6 +46,7 @@ function byLine(mappings: string): string {
     }
     return kept.join();
   });
+
   return lines.join(';');
 }
 

@@ -59,14 +59,17 @@ export function plan(files: readonly string[], costs: Costs): string[][] {
     const turn = IN_TURN.find((fragment) => matches(file, [fragment]));
     const own = seconds >= GROUP_SECONDS / 2 || matches(file, ALONE) ? file : `${packageOf(file)} ${isQuick(file)}`;
     const key = turn ?? own;
+
     let group = open.get(key);
     if (group === undefined || (turn === undefined && group.seconds + seconds > GROUP_SECONDS)) {
       group = { files: [], seconds: 0 };
       groups.push(group);
       open.set(key, group);
     }
+
     group.files.push(file);
     group.seconds += seconds;
   }
+
   return groups.toSorted((a, b) => b.seconds - a.seconds).map((group) => group.files);
 }

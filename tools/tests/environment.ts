@@ -40,10 +40,12 @@ export async function prepareEnvironments(scratch: string, hasBundles: boolean):
   // Each process would spend 50 ms parsing NODE_EXTRA_CA_CERTS. Only npm needs the certificates: see
   // installerEnvironment().
   const { NODE_EXTRA_CA_CERTS: certificates, NODE_TEST_CONTEXT: _context, ...inherited } = process.env;
+
   // The nightly run tests the programs as they are shipped. So does Windows, because the bundler cannot be loaded under
   // Wine.
   const isPrecompiled = hasBundles && !IS_NIGHTLY && !IS_WINDOWS;
   if (isPrecompiled) await (await import('../precompile.js')).precompile(scratch);
+
   const slow = {
     ...Object.fromEntries(SEED_VARIABLES.map((name) => [name, SEED])),
     ...(!IS_NIGHTLY && { FEWER_ROUNDS: 'true' }),

@@ -46,8 +46,10 @@ export class Report implements Listener {
       if (isVerbose) print(`note     ${file}: ${result.text}`);
       return;
     }
+
     for (const count of [this.count, this.#packages.get(packageOf(file))]) if (count) count[result.kind] += 1;
     if (result.kind === 'skipped') this.#skips.set(result.reason, (this.#skips.get(result.reason) ?? 0) + 1);
+
     if (result.kind === 'failed') {
       const heading = `FAILED   ${file}: ${result.name}`;
       print(heading);

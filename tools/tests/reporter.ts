@@ -25,12 +25,14 @@ function failure(name: string, error: Error & { readonly failureType?: string })
 /** `open` has the names of the test that began last and of its parents, outermost first. */
 function translate({ type, data }: TestEvent, open: string[]): Event | undefined {
   if (type === 'test:start') open.splice(data.nesting, open.length, data.name);
+
   if (type === 'test:diagnostic') {
     const { message: text } = data;
     if (text.startsWith(BOUNDARY)) return { kind: 'boundary', used: JSON.parse(text.slice(BOUNDARY.length)) as Cost };
     if (LATE_ERROR.test(text)) return { kind: 'failed', name: 'an error after the end of a test', details: text };
     return COUNT.test(text) ? undefined : { kind: 'note', text };
   }
+
   if (type !== 'test:pass' && type !== 'test:fail') return undefined;
   const name = [...open.slice(0, data.nesting), data.name].join(' > ');
   if (type === 'test:fail') return failure(name, data.details.error);

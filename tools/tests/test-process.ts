@@ -143,8 +143,10 @@ export async function runInProcess(
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
+
   const end = (): boolean => child.kill();
   stop?.addEventListener('abort', end);
+
   let killed: string | undefined;
   let timer: NodeJS.Timeout | undefined;
   const allow = (ms: number): void => {
@@ -154,18 +156,21 @@ export async function runInProcess(
     }, ms);
   };
   allow(limits.fileMs);
+
   const closed = once(child, 'close');
   for (const input of [child.stdout, child.stderr]) {
     createInterface({ input }).on('line', (line) => {
       if (progress.take(line)) allow(progress.isComplete ? limits.exitMs : limits.fileMs);
     });
   }
+
   const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
   const drain = setTimeout(() => {
     for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
   }, DRAIN_MS);
   await closed;
   stop?.removeEventListener('abort', end);
+
   clearTimeout(drain);
   clearTimeout(timer);
   const ending = signal === null ? `ended with code ${code}` : `ended by ${signal}`;
