@@ -61,17 +61,20 @@ export async function simulate(
   const bin = path.join(folder, 'packages/simulator/dist/src/bin.js');
   const args = [bin, '--seed', `${firstSeed}`, '--runs', `${runsMax}`, '--json', '--no-shrink', '--lines', '0'];
   if (recipe !== undefined) args.push('--recipe', recipe);
+
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
   const clock = new WorkingClock();
   let complaint = '';
   child.stderr.on('data', (data: Buffer) => {
     complaint = `${complaint}${data.toString()}`.slice(-2000);
   });
+
   let runs = 0;
   let steps = 0;
   let found: Hunt['found'];
   let hasEnded = false;
   let lastRunSeconds = 0;
+
   const watch = setInterval(() => {
     const seconds = clock.look();
     if (seconds - lastRunSeconds > RUN_SECONDS_MAX) {
@@ -79,13 +82,16 @@ export async function simulate(
       child.kill('SIGKILL');
     } else if (seconds > secondsMax && runs > 0) child.kill('SIGKILL');
   }, LOOK_MS);
+
   const exit = once(child, 'exit').then(([code]) => code as number | null);
   for await (const line of createInterface({ input: child.stdout })) {
     const run = parseRun(line);
     if (run === undefined) continue;
+
     runs += 1;
     steps += run.events;
     lastRunSeconds = clock.look();
+
     if (run.failure === undefined) continue;
     const { rule, message } = run.failure;
     found = { seed: run.seed, rule, message };
@@ -93,14 +99,17 @@ export async function simulate(
     child.kill('SIGKILL');
     break;
   }
+
   const code = await exit;
   clearInterval(watch);
+
   // An error about a missing identifier does not count as detecting the mutant. It means that the mutant refers to code
   // that no longer exists.
   if (found !== undefined && BROKEN.test(found.message)) throw new Error(`the mutant does not fit: ${found.message}`);
   if (found === undefined && runs < runsMax && code !== null) {
     throw new Error(`the simulator ended with code ${code} after ${runs} runs:\n${complaint}`);
   }
+
   return {
     runs: hasEnded ? runs : Math.max(runs, found === undefined ? 0 : runs + 1),
     steps,
@@ -126,10 +135,12 @@ export async function runTest(folder: string, file: string): Promise<string | un
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] });
   const timer = setTimeout(() => child.kill('SIGKILL'), TEST_SECONDS_MAX * 1000);
   const exit = once(child, 'exit').then(([code]) => code as number | null);
+
   let failed: string | undefined;
   for await (const line of createInterface({ input: child.stdout })) {
     failed ??= /^\s*not ok \d+ - (.*)$/.exec(line)?.[1]?.replaceAll('\\#', '#');
   }
+
   const code = await exit;
   clearTimeout(timer);
   if (code === 0) return undefined;

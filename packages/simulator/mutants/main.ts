@@ -68,16 +68,19 @@ export async function main(args: readonly string[]): Promise<number> {
     process.stderr.write(`${messageOf(error)}\n${USAGE}`);
     return 2;
   }
+
   if (values.help) {
     process.stdout.write(USAGE);
     return 0;
   }
+
   const verdicts = await judgeAll(values);
   const told = describeTable(verdicts, withoutMutant, args);
   if (values.json) process.stderr.write(`${summary(verdicts)}\n`);
   else if (values.write === undefined) process.stdout.write(`${told}\n`);
   else writeTable(values.write, told);
   if (values.totals !== undefined) writeTable(values.totals, `${summary(verdicts)}.`);
+
   return verdicts.every(isDetected) ? 0 : 1;
 }
 
@@ -85,6 +88,7 @@ export async function main(args: readonly string[]): Promise<number> {
 async function judgeAll(values: Values): Promise<readonly Verdict[]> {
   const verdicts: Verdict[] = [];
   const left = [...values.wanted.entries()];
+
   const work = async (): Promise<void> => {
     const workshop = new Workshop();
     try {
@@ -100,22 +104,26 @@ async function judgeAll(values: Values): Promise<readonly Verdict[]> {
       workshop.remove();
     }
   };
+
   await Promise.all(Array.from({ length: values.jobs }, work));
   return verdicts;
 }
 
 function parse(args: readonly string[]): Values {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
+
   const names = values.only?.split(',') ?? mutants.map(({ name }) => name);
   const named = names.map((name) => {
     const mutant = mutants.find((candidate) => candidate.name === name);
     if (mutant === undefined) throw new RangeError(`--only: there is no mutant "${name}"`);
     return mutant;
   });
+
   const { kind } = values;
   if (kind !== undefined && !['safety', 'liveness', 'crash'].includes(kind)) {
     throw new RangeError(`--kind: "${kind}" is none of safety, liveness, crash`);
   }
+
   const defaults = values.quick ? QUICK : PATIENT;
   return {
     wanted: named.filter((mutant) => kind === undefined || mutant.kind === kind),

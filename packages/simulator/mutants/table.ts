@@ -28,6 +28,7 @@ export function describeTable(
   const rows = verdicts.map((verdict, i) => row(i + 1, verdict));
   const date = new Date().toISOString().slice(0, 10);
   const command = ['node packages/simulator/dist/mutants/bin.js', ...args].join(' ');
+
   return [
     `${summary(verdicts)}.`,
     '',

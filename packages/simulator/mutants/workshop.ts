@@ -49,11 +49,13 @@ export class Workshop {
     this.folder = mkdtempSync(path.join(tmpdir(), 'quorate-mutants-'));
     // The tests' helpers read the list of workspaces.
     cpSync(path.join(ROOT, 'package.json'), path.join(this.folder, 'package.json'));
+
     const modules = path.join(this.folder, 'node_modules');
     const link = (to: string, name: string): void => {
       mkdirSync(path.dirname(path.join(modules, name)), { recursive: true });
       symlinkSync(to, path.join(modules, name));
     };
+
     for (const folder of readdirSync(path.join(ROOT, 'packages'))) {
       if (!existsSync(path.join(ROOT, 'packages', folder, 'package.json'))) continue;
       const copy = path.join(this.folder, 'packages', folder);
@@ -63,6 +65,7 @@ export class Workshop {
       }
       link(copy, `@quorate/${folder}`);
     }
+
     for (const name of readdirSync(path.join(ROOT, 'node_modules'))) {
       if (name !== '@quorate') link(path.join(ROOT, 'node_modules', name), name);
     }
