@@ -5,10 +5,10 @@ import { type SnapshotBegin, WireError, type WireMessage } from '@quorate/transp
 
 /** Throws a WireError if the message is invalid. */
 export function validateRaftMessage(message: WireMessage): void {
-  if (message.term === 0) throw new WireError(`a ${message.type} of term 0`);
+  if (message.term === 0) throw new WireError(`invalid term 0 in ${message.type} message`);
   if (message.type !== 'append') return;
   const [first] = message.entries;
-  if (first?.term === 0) throw new WireError('an entry of term 0');
+  if (first?.term === 0) throw new WireError('invalid term 0 in log entry');
   for (const entry of message.entries) if (entry.type === 'config') validateConfigEntry(entry);
 }
 
@@ -17,7 +17,8 @@ export function validateRaftMessage(message: WireMessage): void {
  * again.
  */
 export function validateSnapshotBegin({ term, metadata }: SnapshotBegin): void {
-  if (term === 0 || metadata.term > term) throw new WireError(`a snapshot of term ${metadata.term} in term ${term}`);
+  if (term === 0 || metadata.term > term)
+    throw new WireError(`snapshot term ${metadata.term} is invalid in a message of term ${term}`);
   try {
     checkInvariants(metadata.config);
   } catch (error) {

@@ -84,9 +84,9 @@ export class AutoRestore {
     if (living !== undefined) {
       this.#runningFormerCluster = former;
       const reason =
-        `member ${memberIdText(living.id)} of the cluster that wrote the backup still runs at ${living.address}, and may have newer ` +
-        'data. To join that cluster, restart with join addresses (QUORATE_JOIN). If it has lost its majority, see ' +
-        'docs/operating/emergencies/lost-majority.md';
+        `member ${memberIdText(living.id)} of the cluster that wrote the backup still runs at ${living.address} ` +
+        'and may have newer data. To join that cluster, restart with join addresses (QUORATE_JOIN). ' +
+        'If it has lost its majority, see docs/operating/emergencies/lost-majority.md';
       trace.event('waiting-to-restore', { reason });
       return undefined;
     }
@@ -110,7 +110,8 @@ export class AutoRestore {
     const listen = { kind: 'await-caller', forMs: AWAIT_PEER_CONNECTION_MS } as const;
     if ((yield listen) === undefined) return false;
     const reason =
-      'a running cluster dials this peer address, and may have newer data than the backup: restart with join addresses, or stop that cluster';
+      'a running cluster dials this peer address and may have newer data than the backup: ' +
+      'restart with join addresses, or stop that cluster';
     this.#io.trace.event('waiting-to-restore', { reason });
     while ((yield listen) !== undefined);
     return true;

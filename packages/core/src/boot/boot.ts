@@ -136,15 +136,16 @@ function* initialise(
 const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and restore again';
 
 const RENAME_ADVICE =
-  "if it is that member's only directory, start it under that name (QUORATE_NAME, quorate-etcd's --name, or the option name). " +
-  'For a copy or another name, restore a backup with --name. A new member needs an empty directory';
+  "if this is that member's only directory, start it under that name (QUORATE_NAME, quorate-etcd's --name, or the " +
+  '`name` option). To copy or rename a member, restore a backup with --name. A new member needs an empty directory';
 /** The member's name if `open()` is given none. */
 const DEFAULT_NAME = 'default';
 const EMBEDDED_ADVICE = 'To serve an embedded store, see docs/operating/growing.md';
 
 const ETCD_DATA_MESSAGE =
-  "the data directory holds etcd's data (member/snap/db or member/wal), on which Quorate cannot start, and an empty store would hide it. " +
-  'Restore it into another directory with `quorate snapshot restore`, or copy it from the running etcd with `quorate migrate` (docs/operating/moving-from-etcd.md)';
+  "the data directory holds etcd's data (member/snap/db or member/wal): Quorate cannot start from it, and starting " +
+  'with an empty store would hide it. Restore it into another directory with `quorate snapshot restore`, or copy it ' +
+  'from the running etcd with `quorate migrate` (docs/operating/moving-from-etcd.md)';
 
 function holdsEtcdData(disk: Disk): boolean {
   try {
@@ -166,12 +167,14 @@ function* readOrCreateIdentity(name: string, { disk, platform, random }: BootIo)
   if ((present?.memberId ?? 0) === 0 && holdsEtcdData(disk)) throw new StartRefused(ETCD_DATA_MESSAGE);
   if (present === undefined) {
     if (disk.list(WAL_DIRECTORY).length > 0) {
-      throw new StartRefused(`the data directory has a log but no identity: its member is unknown; ${RESTORE_ADVICE}`);
+      throw new StartRefused(
+        `the data directory has a log but no identity file, so its member is unknown; ${RESTORE_ADVICE}`,
+      );
     }
     // A snapshot without an identity file suggests an interrupted restore. Refuse to start: a new, empty cluster would
     // make it seem that the restored data was lost.
     if (disk.list(SNAPSHOT_DIRECTORY).length > 0) {
-      throw new StartRefused(`the data directory has a snapshot but no identity: ${RESTORE_ADVICE}`);
+      throw new StartRefused(`the data directory has a snapshot but no identity file: ${RESTORE_ADVICE}`);
     }
     if (/\p{Cc}/u.test(name)) {
       throw new StartRefused(`a new member's name must not contain control characters: ${JSON.stringify(name)}`);
@@ -183,7 +186,7 @@ function* readOrCreateIdentity(name: string, { disk, platform, random }: BootIo)
   if (present.name !== name) {
     const advice = present.name === DEFAULT_NAME ? `${RENAME_ADVICE}. ${EMBEDDED_ADVICE}` : RENAME_ADVICE;
     const [deps, given] = [present.name, name].map((one) => JSON.stringify(one));
-    throw new StartRefused(`the data directory belongs to member ${deps}, it cannot be started as ${given}: ${advice}`);
+    throw new StartRefused(`the data directory belongs to member ${deps} and cannot be used by ${given}: ${advice}`);
   }
   return present;
 }
@@ -300,7 +303,9 @@ function* forceNewClusterOnce(io: BootIo, log: WalOptions, options: BootOptions,
   const { forceNewCluster: isForced, dateMs = 0 } = options;
   const wasForced = disk.list('').includes(FORCED_FILE);
   if (isForced && wasForced) {
-    const advice = `the last start had --force-new-cluster too: remove the flag. To force again, delete the file \`${FORCED_FILE}\` in the data directory`;
+    const advice =
+      'the previous start also used --force-new-cluster: remove the flag. ' +
+      `To force a new cluster again, delete the file \`${FORCED_FILE}\` in the data directory`;
     trace.event('force-ignored', { advice });
   }
   if (isForced === wasForced) return;
@@ -324,6 +329,6 @@ function* becomeOnlyMember(io: BootIo, options: WalOptions, timeMs: number): Boo
   }
   yield writeStep((done) => wal.close(done));
   if (plan.kind === 'stranger') {
-    throw new StartRefused('the log in the data directory has no cluster with this member: there is nothing to force');
+    throw new StartRefused('cannot force a new cluster: the log in the data directory does not list this member');
   }
 }

@@ -88,7 +88,7 @@ export function decideJoin(
 ): BootstrapVerdict<JoinTarget> {
   const informed = views.filter((view) => view.isMember && view.members.length > 0);
   const [first] = informed;
-  if (first === undefined) return { kind: 'wait', reason: 'no member of the cluster responds' };
+  if (first === undefined) return { kind: 'wait', reason: 'no member of the cluster is responding' };
   const other = informed.find((view) => view.clusterId !== first.clusterId);
   if (other !== undefined) {
     return refuse(`cluster ID mismatch: ${memberIdText(first.clusterId)} and ${memberIdText(other.clusterId)}`);

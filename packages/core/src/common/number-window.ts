@@ -95,7 +95,7 @@ export class NumberWindow<Value> {
 
   #ensureCapacity(span: number): void {
     if (span <= this.#slots.length) return;
-    if (span > SPAN_MAX) assertionFailed(`numbers ${span} apart in one window`);
+    if (span > SPAN_MAX) assertionFailed(`numbers in one window are too far apart: ${span}`);
     let length = this.#slots.length;
     while (length < span) length *= 2;
     const slots = emptySlots<Value>(length);

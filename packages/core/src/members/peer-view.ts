@@ -119,7 +119,7 @@ export function decodePeerView(json: Uint8Array): PeerView {
     typeof view.isRemoved === 'boolean' &&
     Array.isArray(view.members) &&
     view.members.every(isKnownMember);
-  if (!isValid) throw new RangeError('not a view of a cluster');
+  if (!isValid) throw new RangeError('malformed cluster view');
   return view as PeerView;
 }
 

@@ -61,7 +61,7 @@ const NOT_CAUGHT_UP = failure(
 const AUTH_NOT_ENABLED = failure(
   'no-leader',
   'rejected',
-  'this member serves no client until authentication is enabled',
+  'this member does not serve clients until authentication is enabled',
 );
 const SPLIT_BRAIN = failure(
   'no-leader',

@@ -94,4 +94,7 @@ export class ReceivedRequests {
   }
 }
 
-assert(SLOTS > WAITING_REQUESTS_MAX, () => 'a sender must not have more under way than is remembered');
+assert(
+  SLOTS > WAITING_REQUESTS_MAX,
+  () => 'a sender must not have more requests in flight than the receiver remembers',
+);

@@ -140,7 +140,7 @@ export class CommandRequest implements RequestBase, ProposalListener {
   }
 
   applied(response: Response | undefined): void {
-    if (response === undefined) assertionFailed('a store command has a response');
+    if (response === undefined) assertionFailed('a store command must have a response');
     this.done(success(response));
   }
 

@@ -56,7 +56,7 @@ function* keyContradiction(earlier: Store, later: Store, platform: Platform): Ge
       const theirs = walk.keyValue();
       // The log must not show a key's name or value.
       if (!isSame(earlier.get(theirs.key), theirs, platform)) {
-        return `the write of revision ${theirs.modRevision} differs`;
+        return `the write at revision ${theirs.modRevision} differs`;
       }
       valueWork += theirs.value.length / VALUE_BYTES_PER_WORK;
     }
@@ -64,7 +64,9 @@ function* keyContradiction(earlier: Store, later: Store, platform: Platform): Ge
     sliceEnd = walk.work + valueWork + SLICE_WORK;
     yield;
   }
-  return hasHistory && walk.count !== keyCount ? `the snapshot lacks keys of revision ${revision}` : undefined;
+  return hasHistory && walk.count !== keyCount
+    ? `the snapshot is missing keys that existed at revision ${revision}`
+    : undefined;
 }
 
 function isSame(ours: KeyValue | undefined, theirs: KeyValue, platform: Platform): boolean {

@@ -233,7 +233,7 @@ export class Snapshots {
     const state = this.#deps.state().freeze(this.#options.memberId);
     assert(
       state.metadata.index === message.snapshot.index,
-      () => `the snapshot to send is of ${message.snapshot.index}, the state is at ${state.metadata.index}`,
+      () => `the snapshot to send is at index ${message.snapshot.index}, but the state is at ${state.metadata.index}`,
     );
     this.#sender.start(message.to, message.term, state);
   }

@@ -11,7 +11,7 @@ const MEMBER_LIST_LENGTH_BYTES = 4;
  */
 export function encodeHead(directory: Uint8Array): Uint8Array {
   if (directory.length > MEMBER_LIST_BYTES_MAX) {
-    throw new RangeError(`a directory of ${directory.length} bytes is too long`);
+    throw new RangeError(`member list is too large: ${directory.length} bytes`);
   }
   const head = new Uint8Array(MEMBER_LIST_LENGTH_BYTES + directory.length);
   new DataView(head.buffer).setUint32(0, directory.length, true);
@@ -45,7 +45,7 @@ export class StateStream {
     if (head.length < MEMBER_LIST_LENGTH_BYTES) return;
     const length = new DataView(head.buffer).getUint32(0, true);
     if (length > MEMBER_LIST_BYTES_MAX) {
-      throw new RangeError(`snapshot: a directory of ${length} bytes is not credible`);
+      throw new RangeError(`snapshot: invalid member list length of ${length} bytes`);
     }
     const end = MEMBER_LIST_LENGTH_BYTES + length;
     if (head.length < end) return;
@@ -56,7 +56,8 @@ export class StateStream {
 
   /** Returns the member list. Call this once the store has received data, or after the whole stream has been pushed. */
   finish(): MemberList {
-    if (this.#memberList === undefined) throw new RangeError('snapshot: the stream ends before its directory');
+    if (this.#memberList === undefined)
+      throw new RangeError('snapshot: unexpected end of stream while reading the member list');
     return this.#memberList;
   }
 }

@@ -62,7 +62,7 @@ describe('NumberWindow', () => {
   it('refuses numbers that are too far apart', () => {
     const window = new NumberWindow<number>();
     window.set(1, 1);
-    assert.throws(() => window.set(2 ** 40, 2), /numbers \d+ apart in one window/);
+    assert.throws(() => window.set(2 ** 40, 2), /numbers in one window are too far apart: \d+/);
     assert.equal(window.take(1), 1);
   });
 });

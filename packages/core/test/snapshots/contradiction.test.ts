@@ -36,10 +36,13 @@ function compared(earlier: State, later: State, between: () => void = () => {}):
 
 test('a key with another name, and a lost key, are differences', () => {
   const earlier = storeOf([put('a'), put('b')]);
-  assert.equal(compared(earlier, storeOf([put('a'), put('c'), put('d')])), 'the write of revision 3 differs');
-  assert.equal(compared(earlier, storeOf([put('a'), put('a'), put('d')])), 'the write of revision 3 differs');
+  assert.equal(compared(earlier, storeOf([put('a'), put('c'), put('d')])), 'the write at revision 3 differs');
+  assert.equal(compared(earlier, storeOf([put('a'), put('a'), put('d')])), 'the write at revision 3 differs');
   const more = storeOf([{ kind: 'txn', compares: [], success: [put('a'), put('b')], failure: [] } as Operation]);
-  assert.equal(compared(more, storeOf([put('a'), put('d')])), 'the snapshot lacks keys of revision 2');
+  assert.equal(
+    compared(more, storeOf([put('a'), put('d')])),
+    'the snapshot is missing keys that existed at revision 2',
+  );
 });
 
 test('entries that the member applies between two slices are no difference, even past the later state', () => {
