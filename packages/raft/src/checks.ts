@@ -80,7 +80,7 @@ export function checkConfigChange(change: ConfigChange): void {
 
 export function checkInteger(name: string, value: unknown, min: 0 | 1 = 0): void {
   if (!Number.isSafeInteger(value) || (value as number) < min) {
-    throwInvalidArgument(name, value, `a safe integer from ${min}`);
+    throwInvalidArgument(name, value, `a safe integer of at least ${min}`);
   }
 }
 
@@ -94,7 +94,7 @@ export function checkBytes(name: string, value: Uint8Array): void {
   if (!isBytes) throwInvalidArgument(name, value, 'a Uint8Array');
   // A buffer that was transferred to another thread is detached and has length 0.
   if (value.length === 0 && isDetached(value.buffer)) {
-    throwInvalidArgument(name, value, 'a Uint8Array whose memory is still there');
+    throwInvalidArgument(name, value, 'a Uint8Array whose buffer is not detached');
   }
 }
 

@@ -60,7 +60,7 @@ export function drawElectionTimeout(core: Core): void {
 
 /** Resets the state for a new role. The vote is kept within a term, or the member could vote twice [B63]. */
 function enterRole(core: Core, role: Role, term: number, leader: MemberId): void {
-  assert(Number.isSafeInteger(term) && term >= core.term, () => `term ${term} after ${core.term}`);
+  assert(Number.isSafeInteger(term) && term >= core.term, () => `invalid term ${term} after term ${core.term}`);
   if (term !== core.term) {
     core.term = term;
     core.vote = NO_MEMBER;
@@ -95,7 +95,7 @@ export function becomeFollower(core: Core, term: number, leader: MemberId): void
 
 function becomeLeader(core: Core): void {
   const { log, options } = core;
-  assert(core.hardStatePersisted.term === core.term, () => `leads term ${core.term} that is not durable`);
+  assert(core.hardStatePersisted.term === core.term, () => `became leader before term ${core.term} was durable`);
   enterRole(core, 'leader', core.term, core.id);
   for (const id of configMembers(core.config)) {
     const own = id === core.id;

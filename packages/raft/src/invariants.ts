@@ -96,7 +96,7 @@ function checkLog(core: Core): void {
   // Check only unapplied entries, because applied entries are packed and do not store their index.
   for (let index = log.applied + 1; index <= log.lastIndex; index++) {
     const entry = log.entry(index);
-    if (entry.index !== index) assertionFailed(`S2 n${core.id}: entry ${entry.index} stands at ${index}`);
+    if (entry.index !== index) assertionFailed(`S2 n${core.id}: entry ${entry.index} is stored at index ${index}`);
   }
   assert(log.lastTerm === term, () => `S2 n${core.id}: last term ${log.lastTerm}, entries say ${term}`);
   assert(term <= core.term, () => `S2 n${core.id}: an entry of term ${term} in term ${core.term}`);

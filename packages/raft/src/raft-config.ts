@@ -49,7 +49,7 @@ export function checkRaftConfig(config: RaftConfig): void {
     `priority is ${formatValue(priority)}, must be an integer from 0 to ${PRIORITY_MAX}`,
   );
   refuseUnless(reads === 'safe' || reads === 'lease', `reads is ${formatValue(reads)}, must be 'safe' or 'lease'`);
-  refuseUnless(typeof config.random === 'function', 'random must be a function that draws an integer in [0, bound)');
+  refuseUnless(typeof config.random === 'function', 'random must be a function that returns an integer in [0, bound)');
 }
 
 function refuseUnless(condition: boolean, message: string): void {

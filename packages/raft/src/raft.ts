@@ -102,8 +102,11 @@ export class Raft {
   step(message: Message): void {
     const { core } = this;
     assert(message.to === core.id, () => `message for ${message.to} given to ${core.id}`);
-    assert(message.from !== core.id, () => `${message.type} from ${core.id} given to itself`);
-    assert(Number.isSafeInteger(message.term) && message.term > 0, () => `${message.type} of term ${message.term}`);
+    assert(message.from !== core.id, () => `member ${core.id} received its own ${message.type} message`);
+    assert(
+      Number.isSafeInteger(message.term) && message.term > 0,
+      () => `${message.type} message has invalid term ${message.term}`,
+    );
     if (message.term > core.term) {
       if (!this.#acceptHigherTerm(message)) return;
     } else if (message.term < core.term) {

@@ -127,7 +127,7 @@ describe('the codec of configuration changes', () => {
     fc.assert(
       fc.property(change, fc.nat(255), (change, byte) => {
         const bytes = [...encodeConfigChange(change)];
-        for (let length = 0; length < bytes.length; length++) refused(bytes.slice(0, length), /cut short/);
+        for (let length = 0; length < bytes.length; length++) refused(bytes.slice(0, length), /unexpected end of data/);
         refused([...bytes, byte], /too many/);
       }),
       { numRuns: 30 },
@@ -159,7 +159,7 @@ describe('the codec of configuration changes', () => {
     assert.deepEqual(decodeConfigChange(encodeConfigChange(full)), full);
     const over = { ...full, changes: [...full.changes, { type: 'update' as const, member: 1 }] };
     assert.throws(() => encodeConfigChange(over), /assertion failed/);
-    refused([1, 0, 0x81, 0x08, 0], /1025 changes/);
+    refused([1, 0, 0x81, 0x08, 0], /too many changes \(1025,/);
   });
 
   it('does not encode what it could not decode', () => {

@@ -333,7 +333,7 @@ test('committed entries are never replaced, and the commit index never passes th
   assert.throws(() => log.tryAppend(1, 1, entriesFrom(2, [2])), /would remove committed entries/);
   assert.throws(() => log.commitTo(4), {
     name: 'LostEntriesError',
-    message: /lost a part of its log.*ends at 3.*empty directory/,
+    message: /lost part of its log.*ends at 3.*empty directory/,
   });
   assert.equal(log.commitTo(1), false);
   assert.equal(log.commit, 2);

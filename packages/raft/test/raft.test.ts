@@ -115,7 +115,7 @@ test('a heartbeat with a commit index after the end of the log shows that entrie
   const raft = new Raft(configOf(), initialOf([1, 2]));
   assert.throws(
     () => raft.step({ type: 'heartbeat', from: 2, to: 1, term: 1, commit: 5, readContext: 0 }),
-    /this member has lost a part of its log/,
+    /this member has lost part of its log/,
   );
 });
 
@@ -133,7 +133,7 @@ test('a member stops if its leader lacks an entry that it has committed, and the
   ] as const) {
     assert.throws(
       () => ahead.step({ ...append, previousIndex, previousTerm, entries: others }),
-      /^LostEntriesError: other members have lost a part of their logs: entry [23] is committed here/,
+      /^LostEntriesError: other members have lost part of their logs: entry [23] is committed here/,
     );
   }
   const leader = leaderOfThree();

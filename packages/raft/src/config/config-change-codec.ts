@@ -46,7 +46,7 @@ const CHANGE_TYPE_CODES: Readonly<Record<SingleChange['type'], number>> = {
 
 export function encodeConfigChange(change: ConfigChange): Uint8Array {
   const { changes, context } = change;
-  assert(changes.length <= CONFIG_CHANGES_MAX, () => `${changes.length} changes at once`);
+  assert(changes.length <= CONFIG_CHANGES_MAX, () => `too many changes at once: ${changes.length}`);
   const bytes: number[] = [CONFIG_CHANGE_VERSION, codeOf(TRANSITION_CODES, change.transition)];
   pushVarint(bytes, changes.length);
   for (const { type, member } of changes) {
@@ -70,7 +70,7 @@ export function decodeConfigChange(bytes: Uint8Array): ConfigChange {
   if (version !== CONFIG_CHANGE_VERSION) reader.fail(`unknown version ${version}`);
   const transition = readName(reader, TRANSITIONS, 'transition');
   const count = reader.varint();
-  if (count > CONFIG_CHANGES_MAX) reader.fail(`${count} changes, at most ${CONFIG_CHANGES_MAX}`);
+  if (count > CONFIG_CHANGES_MAX) reader.fail(`too many changes (${count}, maximum ${CONFIG_CHANGES_MAX})`);
   const changes: SingleChange[] = [];
   for (let i = 0; i < count; i++) {
     changes.push({ type: readName(reader, CHANGE_TYPES, 'type of change'), member: reader.varint() });
@@ -97,7 +97,7 @@ function pushVarint(bytes: number[], value: number): void {
 
 const ERRORS: FormatErrors = {
   malformed: (problem, position) => new ConfigChangeDecodeError(problem, position),
-  truncated: (_, position) => new ConfigChangeDecodeError('cut short', position),
+  truncated: (_, position) => new ConfigChangeDecodeError('unexpected end of data', position),
 };
 
 function readName<Name extends string>(reader: ByteReader, names: readonly Name[], what: string): Name {

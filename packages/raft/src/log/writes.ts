@@ -53,7 +53,7 @@ export class WriteQueue {
   }
 
   push(write: PendingLogWrite): void {
-    assert(write.id > this.#lastId, () => `write ${write.id} after ${this.#lastId}`);
+    assert(write.id > this.#lastId, () => `write ${write.id} is out of order after write ${this.#lastId}`);
     this.#lastId = write.id;
     this.#writes.push(write);
   }

@@ -93,7 +93,7 @@ export class RaftCluster {
   }
 
   #add(id: MemberId, disk: DurableState, settings: Partial<Omit<RaftConfig, 'id'>> = {}): void {
-    assert(!this.members.has(id), () => `member ${id} is there already`);
+    assert(!this.members.has(id), () => `member ${id} already exists`);
     const config = { ...SETTINGS_DEFAULT, ...this.#options.settings, ...settings, id };
     this.members.set(
       id,
@@ -239,7 +239,7 @@ export class RaftCluster {
       for (const envelope of batch) this.deliver(envelope);
       delivered += batch.length;
     }
-    throw new Error(`the cluster does not settle within ${rounds} rounds`);
+    throw new Error(`the cluster did not settle within ${rounds} rounds`);
   }
 
   /** @deprecated Use runUntilIdle(). */

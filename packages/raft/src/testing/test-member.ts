@@ -137,7 +137,7 @@ export class TestMember {
    */
   write(): Ready {
     const oldest = this.writing.shift();
-    assert(oldest !== undefined, () => `member ${this.id} writes nothing`);
+    assert(oldest !== undefined, () => `member ${this.id} has no write in progress`);
     const { ready, state } = oldest;
     const { disk } = this;
     if (state !== undefined) {

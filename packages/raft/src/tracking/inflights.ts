@@ -48,8 +48,8 @@ export class Inflights {
 
   /** Adds a message whose last entry is `lastIndex`. The window must not be full, and indexes must ascend. */
   add(lastIndex: number, bytes: number): void {
-    assert(!this.full(), () => 'add to a full window');
-    assert(Number.isSafeInteger(bytes) && bytes >= 0, () => `message of ${bytes} bytes`);
+    assert(!this.full(), () => 'cannot add to a full window');
+    assert(Number.isSafeInteger(bytes) && bytes >= 0, () => `invalid message size: ${bytes} bytes`);
     if (this.#count > 0) {
       const previous = this.#lastIndexes[this.#slot(this.#count - 1)] as number;
       assert(lastIndex > previous, () => `index ${lastIndex} added after ${previous}`);
