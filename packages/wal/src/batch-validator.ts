@@ -75,17 +75,21 @@ export class BatchValidator {
   }
 
   #acceptHardState(state: HardState, before: HardState, lastIndex: number): void {
-    if (!(state.term >= before.term)) assertionFailed(`term ${state.term} after ${before.term}`);
-    if (!(state.commit >= before.commit)) assertionFailed(`commit ${state.commit} after ${before.commit}`);
+    if (!(state.term >= before.term)) assertionFailed(`term went backwards from ${before.term} to ${state.term}`);
+    if (!(state.commit >= before.commit))
+      assertionFailed(`commit index went backwards from ${before.commit} to ${state.commit}`);
     if (!(state.commit <= lastIndex)) assertionFailed(`commit ${state.commit} beyond the log's end ${lastIndex}`);
     const sameVote = state.term !== before.term || before.vote === 0 || state.vote === before.vote;
-    if (!sameVote) assertionFailed(`vote ${state.vote} after ${before.vote} in term ${state.term}`);
+    if (!sameVote) assertionFailed(`vote changed from ${before.vote} to ${state.vote} in term ${state.term}`);
   }
 }
 
 /** Throws an error that explains why `entry` cannot be appended to the log. */
 function throwInvalidEntry({ index, term, data }: Entry, commit: number, lastIndex: number, lastTerm: number): never {
-  assert(Number.isSafeInteger(index) && Number.isSafeInteger(term), `entry ${index} of term ${term}`);
+  assert(
+    Number.isSafeInteger(index) && Number.isSafeInteger(term),
+    `invalid index or term: entry ${index} of term ${term}`,
+  );
   assert(data.length <= ENTRY_DATA_BYTES_MAX, `entry ${index} has ${data.length} bytes`);
   assert(index > commit, `entry ${index} would replace a committed one (commit ${commit})`);
   assert(index <= lastIndex || term >= lastTerm, `entry ${index} of term ${term} after term ${lastTerm}`);

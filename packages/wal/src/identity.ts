@@ -99,7 +99,7 @@ function isId(value: unknown): value is number {
 
 /** Replaces the identity. It is durable when `done` is called without an error. */
 export function writeIdentity(disk: Disk, platform: Platform, identity: Identity, done: DiskDone): void {
-  assert(isId(identity.clusterId) && isId(identity.memberId), 'ids are safe integers');
+  assert(isId(identity.clusterId) && isId(identity.memberId), 'ids must be safe integers');
   const text = asciiJson({ ...fields(identity), checksum: checksum(platform, identity) });
   assert(text.length <= IDENTITY_BYTES_MAX, 'name or instance too long');
   const bytes = encode(platform, text);

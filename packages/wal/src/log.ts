@@ -47,10 +47,19 @@ export const GROUP_COMMIT_BYTES: number = 4 * 1024 * 1024;
  */
 export const UNSYNCED_BYTES_MAX: number = 64 * 1024;
 
-assert(FIRST_SEGMENT_BYTES >= SEGMENT_BYTES_MIN && SEGMENT_BYTES_DEFAULT <= SEGMENT_BYTES_MAX, 'sizes of segments fit');
-assert(SEGMENT_HEADER_BYTES + FRAME_HEADER_BYTES < SEGMENT_BYTES_MIN, 'the smallest segment has room for a frame');
+assert(
+  FIRST_SEGMENT_BYTES >= SEGMENT_BYTES_MIN && SEGMENT_BYTES_DEFAULT <= SEGMENT_BYTES_MAX,
+  'the segment size limits must be consistent',
+);
+assert(
+  SEGMENT_HEADER_BYTES + FRAME_HEADER_BYTES < SEGMENT_BYTES_MIN,
+  'the smallest segment must have room for a frame',
+);
 // The frame header stores the payload length and the unsynced byte count in 32-bit fields.
-assert(ENTRY_DATA_BYTES_MAX + GROUP_COMMIT_BYTES + UNSYNCED_BYTES_MAX < 2 ** 31, 'one write fits into 32 bits');
+assert(
+  ENTRY_DATA_BYTES_MAX + GROUP_COMMIT_BYTES + UNSYNCED_BYTES_MAX < 2 ** 31,
+  'the size of one write must fit into 32 bits',
+);
 
 export interface WalOptions {
   /** Size of a segment file, the unit in which the log grows and shrinks. Normally SEGMENT_BYTES_DEFAULT. */
@@ -143,7 +152,10 @@ export class Wal {
   /** Only recoverWal() may call this. */
   constructor(disk: Disk, platform: Platform, options: WalOptions, state: WalState) {
     const { segmentBytes } = options;
-    assert(segmentBytes >= SEGMENT_BYTES_MIN && segmentBytes <= SEGMENT_BYTES_MAX, `segments of ${segmentBytes} bytes`);
+    assert(
+      segmentBytes >= SEGMENT_BYTES_MIN && segmentBytes <= SEGMENT_BYTES_MAX,
+      `invalid segment size: ${segmentBytes} bytes`,
+    );
     this.#disk = disk;
     this.#platform = platform;
     this.#options = options;
@@ -244,7 +256,7 @@ export class Wal {
   /** Called exactly once, by recoverWal(). */
   start(): void {
     const state = this.#recoveredState;
-    assert(state !== undefined, 'a log is started once');
+    assert(state !== undefined, 'a log can only be started once');
     this.#recoveredState = undefined;
     const logSteps = state.segments.length === 0 ? this.#firstSegmentSteps(state) : this.#repairSteps(state);
     const steps = state.hasSnapshot ? [this.#syncSnapshots, ...logSteps] : logSteps;
@@ -269,7 +281,7 @@ export class Wal {
    * After a disk error, the member must stop. Every later append then calls `done` synchronously with the same error.
    */
   append(batch: WalBatch, done: DiskDone): void {
-    assert(this.#onClosed === undefined && !this.#closed, 'append to a closed log');
+    assert(this.#onClosed === undefined && !this.#closed, 'cannot append to a closed log');
     if (this.#failure !== undefined) {
       done(this.#failure);
       return;
@@ -296,7 +308,7 @@ export class Wal {
 
   /** Writes all queued batches, syncs, and stops using the disk. */
   close(done: DiskDone): void {
-    assert(this.#onClosed === undefined && !this.#closed, 'a log is closed once');
+    assert(this.#onClosed === undefined && !this.#closed, 'a log can only be closed once');
     this.#onClosed = done;
     this.#pump();
   }

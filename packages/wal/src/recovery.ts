@@ -315,7 +315,7 @@ class Recovery {
     this.#path = path;
     const isWhole = decodeRecords(payload, payload.length, this.#visitor);
     this.#memory.setLastIndex(this.#replay.lastIndex);
-    if (!isWhole) throw new WalError('corrupt', path, this.#offset, 'a frame that does not consist of whole records');
+    if (!isWhole) throw new WalError('corrupt', path, this.#offset, 'frame contains an incomplete or malformed record');
   }
 
   /** Creates one visitor that is reused for every record, because recovery may read millions of records. */

@@ -120,13 +120,14 @@ export class Replay {
   /** Replays a hard state record. Returns an error if it contradicts earlier records. */
   replayHardState(state: HardState): ReplayRefusal | undefined {
     const before = this.#hardState;
-    if (state.term < before.term) return corrupt(`term ${state.term} after term ${before.term}`);
+    if (state.term < before.term) return corrupt(`term went backwards from ${before.term} to ${state.term}`);
     if (!this.#isHardStateKnown && state.term < this.#lastTerm) {
-      return corrupt(`term ${state.term} after an entry of term ${this.#lastTerm}`);
+      return corrupt(`term ${state.term} is lower than the last entry's term ${this.#lastTerm}`);
     }
-    if (state.commit < before.commit) return corrupt(`commit index ${state.commit} after ${before.commit}`);
+    if (state.commit < before.commit)
+      return corrupt(`commit index went backwards from ${before.commit} to ${state.commit}`);
     if (state.commit > this.#lastIndex) {
-      return corrupt(`commit index ${state.commit} beyond the log's end ${this.#lastIndex}`);
+      return corrupt(`commit index ${state.commit} is beyond the last log index ${this.#lastIndex}`);
     }
     if (state.term === before.term && before.vote !== 0 && state.vote !== before.vote) {
       return corrupt(`two votes in term ${state.term}: for ${before.vote} and ${state.vote}`);
@@ -145,15 +146,15 @@ export class Replay {
     start: number,
     end: number,
   ): ReplayRefusal | undefined {
-    if (index > this.#lastIndex + 1) return corrupt(`entry ${index} after index ${this.#lastIndex}`);
+    if (index > this.#lastIndex + 1) return corrupt(`gap in the log: entry ${index} follows index ${this.#lastIndex}`);
     if (index <= this.#hardState.commit) {
       return corrupt(`entry ${index} replaces a committed one (commit index ${this.#hardState.commit})`);
     }
     if (index === this.#lastIndex + 1 && term < this.#lastTerm) {
-      return corrupt(`entry ${index} of term ${term} after one of term ${this.#lastTerm}`);
+      return corrupt(`entry ${index} has term ${term}, lower than the previous entry's term ${this.#lastTerm}`);
     }
     if (term > this.#hardState.term && this.#isHardStateKnown) {
-      return corrupt(`entry ${index} of term ${term} in term ${this.#hardState.term}`);
+      return corrupt(`entry ${index} has term ${term}, higher than the current term ${this.#hardState.term}`);
     }
     this.#moveTo(index, term);
     if (index <= this.#snapshot.index) return undefined;
@@ -172,7 +173,7 @@ export class Replay {
   replayReset(position: LogPosition): ReplayRefusal | undefined {
     const { index, term } = position;
     if (index < this.#hardState.commit) {
-      return corrupt(`begins anew at ${index}, committed was ${this.#hardState.commit}`);
+      return corrupt(`the log is reset to index ${index}, below commit index ${this.#hardState.commit}`);
     }
     if (index > this.#snapshot.index) {
       return { code: 'missing', detail: `the log begins after the snapshot at ${index}, and that snapshot is missing` };
@@ -210,7 +211,7 @@ export class Replay {
     if (this.#hardState.commit < index || this.#termAtSnapshot === undefined || this.#termAtSnapshot === term) {
       return undefined;
     }
-    return corrupt(`entry ${index} was committed in term ${this.#termAtSnapshot}, the snapshot has term ${term}`);
+    return corrupt(`entry ${index} was committed in term ${this.#termAtSnapshot}, but the snapshot has term ${term}`);
   }
 }
 

@@ -77,7 +77,7 @@ export class SegmentReader {
     const header = this.#headerAt(position);
     if (header === undefined) return { kind: 'damaged', detail: 'frame header damaged' };
     if (header.payloadBytes === 0 || header.payloadBytes > PAYLOAD_BYTES_MAX) {
-      return { kind: 'damaged', detail: `a frame of ${header.payloadBytes} bytes` };
+      return { kind: 'damaged', detail: `invalid frame length: ${header.payloadBytes} bytes` };
     }
     const end = advance(payloadStart, header.payloadBytes);
     const extent = this.bytes(position, end - position);

@@ -121,7 +121,7 @@ export class SnapshotWriter {
    * in order. After an error, every later write fails immediately with the same error.
    */
   write(chunk: Uint8Array, done: DiskDone): void {
-    assert(this.#state === 'writing', 'write to a snapshot that is over');
+    assert(this.#state === 'writing', 'cannot write to a finished or aborted snapshot');
     const offset = this.#offset;
     const chunks = this.#framer.blocks(chunk);
     for (const part of chunks) this.#offset += part.length;
@@ -138,7 +138,7 @@ export class SnapshotWriter {
 
   /** Makes the snapshot durable and gives it its final name. */
   finish(done: (error: DiskError | undefined, file: SnapshotFile | undefined) => void): void {
-    assert(this.#state === 'writing', 'a snapshot is finished once');
+    assert(this.#state === 'writing', 'a snapshot can only be finished once');
     this.#state = 'finishing';
     const end = this.#framer.end();
     const offset = this.#offset;
@@ -247,7 +247,7 @@ export function* readSnapshot(
       'corrupt',
       file,
       32,
-      `holds index ${metadata.index} of term ${metadata.term}, not what its name says`,
+      `contains index ${metadata.index} of term ${metadata.term}, which does not match the file name`,
     );
   }
   let offset = headerBytes;
@@ -272,7 +272,8 @@ export function* readSnapshot(
     totalBytes += length;
     yield { bytes: body, checksum };
   }
-  if (disk.size(file) !== offset) throw new WalError('corrupt', file, offset, 'bytes after the end');
+  if (disk.size(file) !== offset)
+    throw new WalError('corrupt', file, offset, 'unexpected data after the end of the snapshot');
   return metadata;
 }
 
@@ -292,7 +293,7 @@ export function listSnapshots(disk: Disk): readonly SnapshotFile[] {
     const term = Number.parseInt(match[1] as string, 16);
     const index = Number.parseInt(match[2] as string, 16);
     if (!Number.isSafeInteger(term) || !Number.isSafeInteger(index)) {
-      throw new WalError('corrupt', file, 0, 'not a name that a snapshot can have');
+      throw new WalError('corrupt', file, 0, 'invalid snapshot file name');
     }
     found.push({ file, index, term, bytes: disk.size(file) });
   }

@@ -41,16 +41,24 @@ function refusal(records: readonly LogRecord[], snapshot = NOTHING): string | un
 describe('replay of a log', () => {
   const filled = [state(2, 3, 0), put(1, 1), put(2, 2), put(3, 2), state(2, 3, 2)];
   const cases: readonly [title: string, LogRecord, RegExp][] = [
-    ['an entry that leaves a gap', put(5, 2), /^corrupt: entry 5 after index 3/],
+    ['an entry that leaves a gap', put(5, 2), /^corrupt: gap in the log: entry 5 follows index 3/],
     ['an entry that replaces a committed one', put(2, 2), /^corrupt: entry 2 replaces a committed one/],
-    ['an entry of an earlier term than the one before', put(4, 1), /^corrupt: entry 4 of term 1 after one of term 2/],
-    ['an entry of a later term than the hard state', put(4, 3), /^corrupt: entry 4 of term 3 in term 2/],
-    ['a term that goes back', state(1, 0, 2), /^corrupt: term 1 after term 2/],
-    ['a commit index that goes back', state(2, 3, 1), /^corrupt: commit index 1 after 2/],
-    ['a commit index beyond the log', state(2, 3, 4), /^corrupt: commit index 4 beyond the log's end 3/],
+    [
+      'an entry of an earlier term than the one before',
+      put(4, 1),
+      /^corrupt: entry 4 has term 1, lower than the previous entry's term 2/,
+    ],
+    [
+      'an entry of a later term than the hard state',
+      put(4, 3),
+      /^corrupt: entry 4 has term 3, higher than the current term 2/,
+    ],
+    ['a term that goes back', state(1, 0, 2), /^corrupt: term went backwards from 2 to 1/],
+    ['a commit index that goes back', state(2, 3, 1), /^corrupt: commit index went backwards from 2 to 1/],
+    ['a commit index beyond the log', state(2, 3, 4), /^corrupt: commit index 4 is beyond the last log index 3/],
     ['a second vote in a term', state(2, 4, 2), /^corrupt: two votes in term 2/],
     ['a vote that is taken back', state(2, 0, 2), /^corrupt: two votes in term 2/],
-    ['a reset behind what is committed', { type: 'reset', index: 1, term: 1 }, /^corrupt: begins anew at 1/],
+    ['a reset behind what is committed', { type: 'reset', index: 1, term: 1 }, /^corrupt: the log is reset to index 1/],
     ['a reset beyond the snapshot', { type: 'reset', index: 9, term: 2 }, /^missing: .*snapshot at 9/],
   ];
   for (const [title, record, expected] of cases) {

@@ -195,9 +195,9 @@ describe('write-ahead log', () => {
       [/gap/, { entries: [entry(5, 2), entry(7, 2)] }],
       [/term 1 after term 2/, { entries: entries(5, 5, 1) }],
       [/commit 5 beyond/, { hardState: hardState(2, 3, 5) }],
-      [/commit 1 after 2/, { hardState: hardState(2, 3, 1) }],
-      [/term 1 after 2/, { hardState: hardState(1, 3, 2) }],
-      [/vote 4 after 3/, { hardState: hardState(2, 4, 2) }],
+      [/commit index went backwards from 2 to 1/, { hardState: hardState(2, 3, 1) }],
+      [/term went backwards from 2 to 1/, { hardState: hardState(1, 3, 2) }],
+      [/vote changed from 3 to 4/, { hardState: hardState(2, 4, 2) }],
       [/behind commit/, { reset: { index: 1, term: 2 } }],
     ];
     for (const [message, batch] of bad) assert.throws(() => wal.append(makeBatch(batch), () => {}), message);
@@ -440,7 +440,10 @@ describe('write-ahead log: directories that are refused', () => {
     const world = filled();
     const bytes = world.disk.read('wal/0000000000000002.log', 0, 4096);
     world.succeed((done) => world.disk.write('wal/0000000000000003.log', 0, [bytes], done));
-    assert.throws(() => world.recover(), refuses('corrupt', /holds segment 2, its name says 3/));
+    assert.throws(
+      () => world.recover(),
+      refuses('corrupt', /contains segment 2, but the file name indicates segment 3/),
+    );
     world.succeed((done) => world.disk.create('wal/1.log', 0, done));
     assert.throws(() => world.recover(), refuses('corrupt', /wal\/1\.log/));
   });

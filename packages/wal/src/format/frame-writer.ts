@@ -111,7 +111,7 @@ export class FrameWriter {
     const covered = sectors.bytes.subarray(this.#payload - sectors.base, sectors.position - sectors.base);
     this.#chain = this.#platform.crc32(covered, this.#chain);
     const unsyncedBytes = this.#frame - this.#syncedBytes;
-    assert(unsyncedBytes >= 0, 'a write begins after what is durable');
+    assert(unsyncedBytes >= 0, 'a write must not begin before the end of the durable data');
     const header = { payloadBytes: this.#payloadBytes + 1, unsyncedBytes, chain: this.#chain };
     encodeFrameHeader(this.#platform, this.#scratch, header, this.#sequence, this.#frame);
     sectors.patch(this.#frame, this.#scratch, FRAME_HEADER_BYTES);

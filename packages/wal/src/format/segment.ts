@@ -18,7 +18,7 @@ export const SEGMENT_BYTES_MAX: number = 2 ** 32 - 1;
 /** Offset of the header's checksum, in this and all later versions. */
 const CHECKSUM_OFFSET = 60;
 
-assert(SEGMENT_HEADER_BYTES <= SECTOR_DATA_BYTES, 'a segment header fits into one sector');
+assert(SEGMENT_HEADER_BYTES <= SECTOR_DATA_BYTES, 'a segment header must fit into one sector');
 
 export interface SegmentHeader {
   readonly clusterId: number;
@@ -48,7 +48,7 @@ export function segmentSequence(name: string): number | undefined {
   if (!name.endsWith('.log')) return undefined;
   const sequence = NAME.test(name) ? Number(name.slice(0, 16)) : 0;
   if (!Number.isSafeInteger(sequence) || sequence === 0) {
-    throw new WalError('corrupt', `${WAL_DIRECTORY}/${name}`, 0, 'not a name that a segment can have');
+    throw new WalError('corrupt', `${WAL_DIRECTORY}/${name}`, 0, 'invalid segment file name');
   }
   return sequence;
 }
@@ -107,7 +107,12 @@ export function decodeSegmentHeader(
     );
   }
   if (header.sequence !== expected.sequence) {
-    throw new WalError('corrupt', path, 32, `holds segment ${header.sequence}, its name says ${expected.sequence}`);
+    throw new WalError(
+      'corrupt',
+      path,
+      32,
+      `contains segment ${header.sequence}, but the file name indicates segment ${expected.sequence}`,
+    );
   }
   return header;
 }

@@ -36,7 +36,7 @@ export function encodeSnapshotHeader(
   const { config } = metadata;
   const members = LISTS.reduce((sum, list) => sum + config[list].length, 0);
   const length = FIXED_BYTES + 1 + 4 * LISTS.length + 8 * members + CHECKSUM_BYTES;
-  assert(length <= SNAPSHOT_HEADER_BYTES_MAX, `a configuration of ${members} members`);
+  assert(length <= SNAPSHOT_HEADER_BYTES_MAX, `too many members in the configuration: ${members}`);
   const bytes = new Uint8Array(length);
   bytes.set(MAGIC);
   writeU32(bytes, 8, FORMAT_VERSION);

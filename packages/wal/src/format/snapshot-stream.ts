@@ -122,7 +122,7 @@ export class SnapshotUnframer {
       this.#offset += part.length;
     }
     if (this.#hasEnded && this.#bufferedBytes + chunk.length - at > TRAILER_BYTES_MAX) {
-      throw this.#corrupt('bytes after the end');
+      throw this.#corrupt('unexpected data after the end of the snapshot');
     }
     this.#appendToBuffer(chunk.subarray(at));
   }
@@ -137,7 +137,7 @@ export class SnapshotUnframer {
    * stream is incomplete.
    */
   finish(): SnapshotHeader & { readonly trailer: Uint8Array } {
-    if (!this.#hasEnded || this.#header === undefined) throw this.#corrupt('the stream ends early');
+    if (!this.#hasEnded || this.#header === undefined) throw this.#corrupt('unexpected end of stream');
     return { ...this.#header, trailer: this.#buffer.slice(0, this.#bufferedBytes) };
   }
 
@@ -173,7 +173,7 @@ export class SnapshotUnframer {
 
   readonly #readBlockHeader = (part: Uint8Array): void => {
     const length = blockLength(part);
-    if (length > BLOCK_BYTES_MAX) throw this.#corrupt(`a block of ${length} bytes`);
+    if (length > BLOCK_BYTES_MAX) throw this.#corrupt(`invalid block length: ${length} bytes`);
     const header = new Uint8Array(part);
     this.#expect(length === 0 ? BLOCK_END_BYTES - BLOCK_HEADER_BYTES : length, (body) => this.#readBlock(header, body));
   };
