@@ -156,7 +156,7 @@ export class FrameParser {
   #length(bytes: Uint8Array, offset: number): number {
     const length = readU32(bytes, offset);
     if (length > this.#frameBytesMax) {
-      throw new FrameError('length', `a frame of ${length} bytes, at most ${this.#frameBytesMax} are allowed`);
+      throw new FrameError('length', `frame too large: ${length} bytes, maximum ${this.#frameBytesMax}`);
     }
     return length;
   }
@@ -164,7 +164,10 @@ export class FrameParser {
   #deliver(payload: Uint8Array, checksum: number, deliver: (frame: Uint8Array) => boolean): boolean {
     const actual = this.#platform.crc32(payload, 0);
     if (actual !== checksum) {
-      throw new FrameError('checksum', `a frame of ${payload.length} bytes has checksum ${actual}, not ${checksum}`);
+      throw new FrameError(
+        'checksum',
+        `checksum mismatch in a frame of ${payload.length} bytes: got ${actual}, expected ${checksum}`,
+      );
     }
     return payload.length === 0 || deliver(payload);
   }

@@ -160,9 +160,9 @@ export function decodeHello(
   const clusterId = reader.varint();
   const from = reader.varint();
   const to = reader.varint();
-  if (from === 0) throw new WireError('member 0 says hello');
+  if (from === 0) throw new WireError('invalid member id 0 in handshake');
   const channel = CHANNELS[reader.byte()];
-  if (channel === undefined) throw new WireError('no such channel');
+  if (channel === undefined) throw new WireError('unknown channel');
   const address = readShortString(reader, platform, ADDRESS_CHARS_MAX, 'address');
   const marks = speaks.highest >= SINCE.directoryMarks ? readDirectoryIds(reader, speaks.highest) : [];
   checkTrailingBytes(reader, speaks);
@@ -219,7 +219,7 @@ export function decodeHandshakeResponse(body: Uint8Array): HandshakeResponse {
   const speaks = readVersions(reader);
   const from = reader.varint();
   const code = reader.byte();
-  if (code >= REFUSALS.length) throw new WireError(`no refusal has the code ${code}`);
+  if (code >= REFUSALS.length) throw new WireError(`unknown refusal code ${code}`);
   checkTrailingBytes(reader, speaks);
   return { speaks, from, refusal: REFUSALS[code] };
 }
@@ -238,7 +238,7 @@ function readVersions(reader: ByteReader): VersionRange {
   const highest = reader.varint();
   if (highest <= FIRST_VERSION.highest) return { lowest: highest, highest };
   const lowest = reader.varint();
-  if (lowest > highest) throw new WireError(`versions from ${lowest} to ${highest}`);
+  if (lowest > highest) throw new WireError(`invalid version range: ${lowest} to ${highest}`);
   return { lowest, highest };
 }
 
@@ -340,17 +340,17 @@ export class HandshakeReader {
     const [type] = this.#candidateTypes;
     if (type === undefined && String.fromCharCode(...bytes.subarray(0, 5)) === 'HTTP/') {
       throw new WireError(
-        'not a member: it responds with HTTP, like a client port; --peer-advertise takes the peer port',
+        'not a member: the address responds with HTTP, like a client port; --peer-advertise must use the peer port',
       );
     }
-    if (type === undefined) throw new WireError('not a member: wrong magic');
+    if (type === undefined) throw new WireError('not a member: wrong magic number');
     if (bytes.length < ENVELOPE_BYTES) return undefined;
     const length = readU32(bytes, 4);
-    if (length > FORMATS[type].bytesMax) throw new WireError(`a handshake of ${length} bytes`);
+    if (length > FORMATS[type].bytesMax) throw new WireError(`handshake too large: ${length} bytes`);
     const end = ENVELOPE_BYTES + length;
     if (bytes.length < end) return undefined;
     const body = bytes.subarray(ENVELOPE_BYTES, end);
-    if (this.#platform.crc32(body, 0) !== readU32(bytes, 8)) throw new WireError('handshake with a wrong checksum');
+    if (this.#platform.crc32(body, 0) !== readU32(bytes, 8)) throw new WireError('handshake checksum mismatch');
     return { type, body, rest: chunk.subarray(end - before) };
   }
 }
@@ -358,7 +358,7 @@ export class HandshakeReader {
 /** Throws a RangeError if the body is too long for this kind of message. */
 export function envelope(platform: Platform, type: HandshakeMessageType, body: Uint8Array): Uint8Array {
   const { magic, bytesMax } = FORMATS[type];
-  if (body.length > bytesMax) throw new RangeError(`a handshake of ${body.length} bytes`);
+  if (body.length > bytesMax) throw new RangeError(`handshake too large: ${body.length} bytes`);
   const writer = new WireWriter(platform);
   for (const byte of magic) writer.u8(byte);
   writer.u32(body.length);

@@ -90,7 +90,7 @@ export class TcpInbound {
     this.remoteAddress = `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`;
     this.remoteIp = remoteIp(socket);
     this.#parser = new FrameParser(platform, limits.frameBytesMax);
-    this.#timer = realSetTimeout(() => this.#abort('no hello in time', true), limits.handshakeTimeoutMs).unref();
+    this.#timer = realSetTimeout(() => this.#abort('handshake timed out', true), limits.handshakeTimeoutMs).unref();
     const handshake = new AcceptingHandshake(options, options.versions);
     readDirectly(socket, 'large');
     socket.on('data', (chunk: Uint8Array) => this.#onData(handshake, chunk));
@@ -115,7 +115,7 @@ export class TcpInbound {
   tick(): void {
     if (this.#hello === undefined) return;
     if (this.#isTokenExempt && this.#options.token?.admitsOldCallers !== true) {
-      this.#abort('it has not proved the join token', false);
+      this.#abort('the peer has not authenticated with the join token', false);
       return;
     }
     if (this.#hasUnackedData) {
@@ -176,7 +176,7 @@ export class TcpInbound {
     const respond = (json: Uint8Array): void => {
       if (this.#socket.destroyed) return;
       if (json.length >= MEMBER_LIST_BYTES_MAX) {
-        this.#abort(`a view of ${json.length} bytes cannot be sent`, true);
+        this.#abort(`cluster view too large to send: ${json.length} bytes`, true);
         return;
       }
       this.#socket.write(encodeView(platform, json));

@@ -58,7 +58,7 @@ export function checkTcpLimits(limits: TcpLimits): void {
   const relations: readonly (readonly [boolean, string])[] = [
     [
       limits.keepaliveMs > 0 && limits.silenceMs >= 3 * limits.keepaliveMs,
-      'silenceMs must be three keepaliveMs or more',
+      'silenceMs must be at least three times keepaliveMs',
     ],
     [limits.backoffFirstMs > 0 && limits.backoffFirstMs <= limits.backoffMaxMs, 'backoffFirstMs exceeds backoffMaxMs'],
     [limits.frameBytesMax > 0 && limits.frameBytesMax < 2 ** 32, 'frameBytesMax must fit into 32 bits'],

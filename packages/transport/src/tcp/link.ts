@@ -298,7 +298,7 @@ export class TcpLink {
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
     if (this.#isTokenExempt && this.#options.token?.mayHaveOldPeers !== true) {
-      socket.destroy(new Error('it has not proved the join token'));
+      socket.destroy(new Error('the peer has not authenticated with the join token'));
       return;
     }
     // Reset the backoff only after the peer acknowledges data, not when it merely accepts the connection.

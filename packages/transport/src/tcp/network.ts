@@ -172,7 +172,7 @@ export class TcpNetwork implements Network {
    * address. If listening fails, rejects with an Error that names the failing address.
    */
   async start(input: NetworkInput): Promise<{ readonly address: string; readonly port: number }> {
-    if (this.#state !== 'new') throw new Error('a network starts once');
+    if (this.#state !== 'new') throw new Error('the network can only be started once');
     this.#state = 'started';
     this.#input = input;
     const { listenHost, listenPort } = this.#options;
@@ -275,7 +275,7 @@ export class TcpNetwork implements Network {
       for (const peer of this.#peers.values()) for (const link of peer.links.values()) link.close(true);
       this.#peers.clear();
       this.#linksToFlush = [];
-      for (const inbound of this.#inbound) inbound.close('this member stops');
+      for (const inbound of this.#inbound) inbound.close('this member is stopping');
       this.#transport.closeHandshaking();
     }
     const listening = this.#servers.filter((server) => server.listening);
@@ -438,7 +438,7 @@ export class TcpNetwork implements Network {
   #checkHistory(inbound: TcpInbound, hello: Hello): boolean {
     inbound.lastComparedIds = this.#directoryIds;
     if (!this.#isOtherCluster(hello, inbound.directoryIds) && !this.#isForked(inbound.directoryIds)) return true;
-    inbound.close('it belongs to another cluster');
+    inbound.close('the peer belongs to another cluster');
     return false;
   }
 

@@ -28,9 +28,9 @@ import { type JoinToken, PROOF_BYTES } from './join-token.js';
 const NONCE_BYTES = 16;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-const OTHER_TOKEN = 'it has another join token';
-const NO_TOKEN = 'it has no join token';
-const TOO_OLD = 'it offers a protocol version that cannot prove the join token';
+const OTHER_TOKEN = 'the peer has a different join token';
+const NO_TOKEN = 'the peer has no join token';
+const TOO_OLD = "the peer's protocol version does not support join token authentication";
 
 export interface HandshakeContext {
   readonly platform: Platform;
@@ -78,7 +78,7 @@ export class DiallingHandshake {
 
   #prove(challenge: Uint8Array): void {
     const { platform, socket, token } = this.#context;
-    if (challenge.length !== NONCE_BYTES) throw new WireError(`a challenge of ${challenge.length} bytes`);
+    if (challenge.length !== NONCE_BYTES) throw new WireError(`invalid challenge length: ${challenge.length} bytes`);
     const nonce = randomBytes(NONCE_BYTES);
     this.#transcript.push(challenge, nonce);
     // A member without a token responds too, because the proof may be optional at the other side.
@@ -90,7 +90,7 @@ export class DiallingHandshake {
   #confirm(proof: Uint8Array): void {
     const { platform, socket, token } = this.#context;
     if (token === undefined && proof.length === 0) {
-      throw new WireError('it needs a join token, and this member has none');
+      throw new WireError('the peer requires a join token, but this member has none');
     }
     const isWrong = token?.demandsProof(socket) === true && !token.verifyProof(proof, 'acceptor', this.#transcript);
     if (isWrong || proof.length === 0) throw refusal(this.#context, OTHER_TOKEN);

@@ -75,7 +75,7 @@ export function queryPeer(
         const complete = reader.push(chunk);
         if (complete === undefined) return;
         const json = decodeView(complete.body);
-        if (json === undefined) end(new Error('it speaks another version of the protocol'));
+        if (json === undefined) end(new Error('the peer uses a different protocol version'));
         else end(undefined, json);
       } catch (error) {
         end(error as Error);

@@ -40,7 +40,7 @@ export function parseAddress(address: string): HostPort {
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3]);
   if (host === undefined || !(port >= 1 && port <= 65_535)) {
-    throw new RangeError(`${JSON.stringify(address)} is not an address; allowed: host:port or [IPv6 address]:port`);
+    throw new RangeError(`invalid address ${JSON.stringify(address)}: expected host:port or [IPv6 address]:port`);
   }
   return { host, port };
 }
@@ -90,7 +90,7 @@ export function remoteIp({ remoteAddress }: Socket): string | undefined {
 export function resetIfSelfConnected(socket: Socket, address: string): void {
   const isOwn = socket.localPort === socket.remotePort && socket.localAddress === socket.remoteAddress;
   if (!isOwn) return;
-  socket.emit('error', new Error(`no process listens on ${address}: the connection led to itself`));
+  socket.emit('error', new Error(`no process is listening on ${address}: the socket connected to itself`));
   // Close a TLS connection with destroy(), because Node.js can reset only plain TCP connections.
   if ('encrypted' in socket) socket.destroy();
   else socket.resetAndDestroy();
@@ -117,10 +117,10 @@ export async function listenAt(create: () => Server, at: HostPort): Promise<Boun
   } catch (cause) {
     const where = formatAddress(at);
     const messages: Record<string, string> = {
-      EADDRINUSE: `cannot listen for members on ${where}: another process listens there already`,
+      EADDRINUSE: `cannot listen for members on ${where}: address already in use`,
       EADDRNOTAVAIL: `cannot listen for members on ${where}: this machine does not have that address`,
       EACCES: `cannot listen for members on ${where}: permission denied`,
-      ENOTFOUND: `cannot listen for members on ${where}: the name has no address`,
+      ENOTFOUND: `cannot listen for members on ${where}: the host name does not resolve`,
     };
     const { code = '' } = cause as NodeJS.ErrnoException;
     throw new Error(messages[code] ?? `cannot listen for members on ${where}`, { cause });

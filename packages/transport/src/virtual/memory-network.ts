@@ -114,7 +114,7 @@ export class MemoryNetwork {
 
   /** Sets the latency of frames, which is evenly distributed in this range. */
   setLatency(minMs: number, maxMs: number): void {
-    if (!(minMs >= 0 && maxMs >= minMs)) throw new RangeError(`latency from ${minMs} to ${maxMs} ms`);
+    if (!(minMs >= 0 && maxMs >= minMs)) throw new RangeError(`invalid latency range: ${minMs} to ${maxMs} ms`);
     this.#latency = { minMs, maxMs };
   }
 
@@ -238,7 +238,7 @@ export class MemoryNetwork {
       return;
     }
     if (!chunksEqual(frame.chunks, frame.copy)) {
-      throw new Error(`member ${from.id} changed a frame to ${to} on ${channel} after it had sent it`);
+      throw new Error(`member ${from.id} modified a frame after sending it to ${to} on ${channel}`);
     }
     this.#deliveredFrames += 1;
     try {
@@ -313,7 +313,7 @@ export class MemoryEndpoint implements Network {
   }
 
   start(input: NetworkInput): void {
-    if (this.#closed || this.#input !== undefined) throw new Error('an endpoint starts once');
+    if (this.#closed || this.#input !== undefined) throw new Error('an endpoint can only be started once');
     this.#input = input;
     this.#deps.started();
   }

@@ -117,7 +117,7 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
     case PEER_CODES.date:
       return { kind: 'date', requestId: reader.varint(), dateMs: reader.varint() };
     default:
-      throw new WireError(`no message has the code ${code}`);
+      throw new WireError(`unknown message code ${code}`);
   }
 }
 
@@ -125,7 +125,7 @@ function readHash(reader: ByteReader): HashMessage {
   const index = reader.varint();
   const code = reader.byte();
   const status = code === HASH_WITH_ORIGIN ? 'done' : HASH_STATUSES[code];
-  if (status === undefined) throw new WireError(`no status has the code ${code}`);
+  if (status === undefined) throw new WireError(`unknown status code ${code}`);
   const message = { kind: 'hash', index, status, hash: reader.varint() } as const;
   if (code !== HASH_WITH_ORIGIN) return message;
   const copiedIndex = reader.varint();
@@ -188,7 +188,7 @@ function readRaft(
     case 'read-index-response':
       return { type, from, to, term, context: reader.varint(), index: reader.varint() };
     default:
-      throw new WireError(`no message has the type ${String(type satisfies never)}`);
+      throw new WireError(`unknown message type ${String(type satisfies never)}`);
   }
 }
 
@@ -207,13 +207,14 @@ function readEntries(
   let dataBytes = 0;
   for (let position = 0; position < count; position += 1) {
     const bits = reader.byte();
-    if (bits > (ENTRY_CONFIG_BIT | ENTRY_TERM_BIT)) throw new WireError(`an entry's bits are ${bits}`);
+    if (bits > (ENTRY_CONFIG_BIT | ENTRY_TERM_BIT)) throw new WireError(`invalid entry flags: ${bits}`);
     if ((bits & ENTRY_TERM_BIT) !== 0) {
       const termBefore = term;
       term = reader.varint();
-      if (term <= termBefore) throw new WireError(`an entry's term goes from ${termBefore} to ${term}`);
+      if (term <= termBefore) throw new WireError(`invalid change of entry term from ${termBefore} to ${term}`);
     }
-    if (position === 0 && term < previousTerm) throw new WireError(`term ${term} follows term ${previousTerm}`);
+    if (position === 0 && term < previousTerm)
+      throw new WireError(`entry term ${term} is lower than the previous term ${previousTerm}`);
     const length = reader.varint();
     dataBytes += length;
     // Check the total length after each entry, not just at the end. Otherwise corrupt lengths could push the sum beyond
@@ -244,7 +245,8 @@ function readMembers(reader: ByteReader): readonly MemberId[] {
   let before = 0;
   for (let position = 0; position < count; position += 1) {
     const member = reader.varint();
-    if (member <= before) throw new WireError(`member ${member} after ${before}: a configuration's lists ascend`);
+    if (member <= before)
+      throw new WireError(`member ids in a configuration must be in ascending order: got ${member} after ${before}`);
     members.push(member);
     before = member;
   }
@@ -254,6 +256,6 @@ function readMembers(reader: ByteReader): readonly MemberId[] {
 function readStatus<Status>(reader: ByteReader, statuses: readonly Status[]): Status {
   const code = reader.byte();
   const status = statuses[code];
-  if (status === undefined) throw new WireError(`no status has the code ${code}`);
+  if (status === undefined) throw new WireError(`unknown status code ${code}`);
   return status;
 }

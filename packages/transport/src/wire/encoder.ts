@@ -160,7 +160,8 @@ export function writeConfigState(writer: WireWriter, config: ConfigState): void 
     writer.varint(members.length);
     let before = 0;
     for (const member of members) {
-      if (member <= before) throw new RangeError(`member ${member} after ${before}: a configuration's lists ascend`);
+      if (member <= before)
+        throw new RangeError(`member ids in a configuration must be in ascending order: got ${member} after ${before}`);
       writer.varint(member);
       before = member;
     }
@@ -219,7 +220,7 @@ function encodeEntries(platform: Platform, writer: WireWriter, entries: readonly
   for (const entry of entries) {
     if (entry.index !== index || entry.term < term) {
       throw new RangeError(
-        `entry ${entry.index} of term ${entry.term} where ${index} of term ${term} or later belongs`,
+        `unexpected entry ${entry.index} of term ${entry.term}: expected entry ${index} of term ${term} or later`,
       );
     }
     writer.u8((entry.type === 'config' ? ENTRY_CONFIG_BIT : 0) | (entry.term === term ? 0 : ENTRY_TERM_BIT));
@@ -270,7 +271,7 @@ function sameEntries(a: readonly Entry[], b: readonly Entry[]): boolean {
 }
 
 function unknownMessage(message: never): RangeError {
-  return new RangeError(`no such message: ${JSON.stringify(message)}`);
+  return new RangeError(`unknown message: ${JSON.stringify(message)}`);
 }
 
 function writeHash(writer: WireWriter, { status, hash, origin }: HashMessage): void {
@@ -284,6 +285,6 @@ function writeHash(writer: WireWriter, { status, hash, origin }: HashMessage): v
 /** Returns the numeric code that encodes `name` in a frame: its index in `names`. */
 function codeOf<Name extends string>(names: readonly Name[], name: Name): number {
   const code = names.indexOf(name);
-  if (code < 0) throw new RangeError(`a status ${name}; known are ${names.join(', ')}`);
+  if (code < 0) throw new RangeError(`unknown status ${name}: expected one of ${names.join(', ')}`);
   return code;
 }

@@ -8,7 +8,7 @@ import { WireError } from './error.js';
 
 const ERRORS: FormatErrors = {
   malformed: (problem) => new WireError(problem),
-  truncated: () => new WireError('frame ends early'),
+  truncated: () => new WireError('unexpected end of frame'),
 };
 
 export function frameReader(frame: Uint8Array): ByteReader {
@@ -18,6 +18,6 @@ export function frameReader(frame: Uint8Array): ByteReader {
 /** Reads a length-prefixed latin1 string. `what` names the field in error messages. */
 export function readShortString(reader: ByteReader, platform: Platform, bytesMax: number, what: string): string {
   const length = reader.varint();
-  if (length > bytesMax) reader.fail(`length of ${what} is ${length}, at most ${bytesMax} is allowed`);
+  if (length > bytesMax) reader.fail(`${what} is too long (length ${length}, maximum ${bytesMax})`);
   return length === 0 ? '' : platform.latin1(reader.source, reader.skip(length), reader.position);
 }

@@ -51,8 +51,8 @@ export function commonVersion(one: VersionRange, other: VersionRange): number | 
 /** Describes a version mismatch between this member (`own`) and a peer (`other`), and how to fix it. */
 export function describeMismatch(own: VersionRange, other: VersionRange): string {
   const isOlder = own.highest < other.lowest;
-  const remedy = isOlder ? 'start this member with the release that the other one runs' : 'upgrade the other member';
-  return `this member speaks ${describe(own)}, the other one ${describe(other)}: ${remedy}`;
+  const remedy = isOlder ? 'start this member with the same release as the other member' : 'upgrade the other member';
+  return `this member supports protocol ${describe(own)}, but the other member supports ${describe(other)}: ${remedy}`;
 }
 
 function describe({ lowest, highest }: VersionRange): string {

@@ -41,7 +41,7 @@ export class WireWriter {
   }
 
   varint(value: number): void {
-    if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`${value} is not a safe integer from 0`);
+    if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`${value} is not a non-negative safe integer`);
     this.#reserve(VARINT_BYTES_MAX);
     this.#offset = writeVarint(this.#slab, this.#offset, value);
   }
@@ -56,11 +56,11 @@ export class WireWriter {
   /** Writes a length-prefixed latin1 string. */
   shortString(text: string, bytesMax: number): void {
     if (text.length > bytesMax) {
-      throw new RangeError(`a string of ${text.length} chars, at most ${bytesMax} are allowed`);
+      throw new RangeError(`string too long: ${text.length} characters, maximum ${bytesMax}`);
     }
     for (let index = 0; index < text.length; index += 1) {
       if (text.charCodeAt(index) > 0xff) {
-        throw new RangeError(`char ${index} of ${JSON.stringify(text)} is beyond latin1`);
+        throw new RangeError(`character ${index} of ${JSON.stringify(text)} is outside the Latin-1 range`);
       }
     }
     this.varint(text.length);

@@ -237,7 +237,7 @@ describe('TcpNetwork', () => {
   test('reports a port in use clearly', async () => {
     const one = await start(1);
     await assert.rejects(TestMember.start(2, { listenPort: one.port }), {
-      message: `cannot listen for members on 127.0.0.1:${one.port}: another process listens there already`,
+      message: `cannot listen for members on 127.0.0.1:${one.port}: address already in use`,
     });
   });
 

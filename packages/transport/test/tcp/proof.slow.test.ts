@@ -85,8 +85,13 @@ test('members with the same token exchange frames and views', async (t) => {
 });
 
 for (const [what, transport, ours, theirs] of [
-  ['no token', () => plainTransport, 'it has no join token', 'it needs a join token, and this member has none'],
-  ['another token', () => having(OTHER), 'it has another join token', 'it has another join token'],
+  [
+    'no token',
+    () => plainTransport,
+    'the peer has no join token',
+    'the peer requires a join token, but this member has none',
+  ],
+  ['another token', () => having(OTHER), 'the peer has a different join token', 'the peer has a different join token'],
 ] as const) {
   test(`a member with ${what} neither sends nor receives, and both sides say why`, async (t) => {
     const [a, b] = [await start(t, 1, { transport: having(TOKEN) }), await start(t, 2, { transport: transport() })];
@@ -106,7 +111,7 @@ test('a member that is bootstrapping shows its view only for the token', async (
   await listener.listen({ host: '127.0.0.1', port });
   t.after(() => listener.close());
   assert.equal(await viewAt(`127.0.0.1:${port}`, having(TOKEN)), 'the view');
-  await assert.rejects(viewAt(`127.0.0.1:${port}`, plainTransport), /it needs a join token/);
+  await assert.rejects(viewAt(`127.0.0.1:${port}`, plainTransport), /the peer requires a join token/);
 });
 
 test('a recorded handshake is good in neither direction, and does not hold the token', async (t) => {
@@ -122,7 +127,7 @@ test('a recorded handshake is good in neither direction, and does not hold the t
   const replayed = await refusalOf(a, Buffer.concat(sent));
   assert.deepEqual(replayed.subarray(-12), Buffer.from(envelope(platform, 'confirmation', new Uint8Array(0))));
   const recording = await serving(t, (socket) => socket.resume().write(Buffer.concat(received)));
-  await assert.rejects(viewAt(recording, having(TOKEN)), /another join token/);
+  await assert.rejects(viewAt(recording, having(TOKEN)), /a different join token/);
 });
 
 test('frames in place of a proof, and a proof that is cut short, are refused', async (t) => {
@@ -142,9 +147,12 @@ test('an old release is served during an upgrade, and cut off once the cluster i
   assert.equal(await viewAt(upgraded.address, plainTransport), 'the view');
   version = 4;
   await waitUntil(() => old.log.refused.length > 0, 'the old release is refused');
-  assert.match(old.log.refused[0]?.why ?? '', /speaks versions 1 to 3, the other one versions 4 to /);
+  assert.match(
+    old.log.refused[0]?.why ?? '',
+    /supports protocol versions 1 to 3, but the other member supports versions 4 to /,
+  );
   await waitUntil(() => old.network.stats().inboundConnections === 0, 'it receives nothing more');
-  await assert.rejects(viewAt(upgraded.address, plainTransport), /it needs a join token/);
+  await assert.rejects(viewAt(upgraded.address, plainTransport), /the peer requires a join token/);
   const answer = new HandshakeReader(platform, 'answer').push(
     await refusalOf(upgraded, helloBytes({ to: 1, speaks: OLD })),
   );
@@ -166,7 +174,7 @@ test('a refusal without a proof does not tell a member that it was removed', asy
   const a = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => 4 });
   const removed = encodeHandshakeResponse(platform, { speaks: OLD, from: 2, refusal: 'removed' });
   a.network.setPeers([{ id: 2, address: await serving(t, (socket) => socket.resume().write(removed)) }]);
-  assert.match(String(await dialFailure(a)), /cannot prove the join token/);
+  assert.match(String(await dialFailure(a)), /does not support join token authentication/);
   assert.deepEqual(a.log.refused, []);
 });
 
@@ -195,7 +203,7 @@ test('verified certificates replace the token, and unverified ones do not', asyn
     return members;
   };
   await reaches(...(await pair({ caFile: ca.caFile })));
-  assert.equal(await dialFailure((await pair({ verifyServers: false }))[0]), 'it has another join token');
+  assert.equal(await dialFailure((await pair({ verifyServers: false }))[0]), 'the peer has a different join token');
 });
 
 test('an old release is served where only the dialling side verifies a certificate', async (t) => {

@@ -116,7 +116,7 @@ describe('a query', () => {
     const view = Buffer.from(encodeView(platform, Buffer.from('view')));
     view[12] = 99;
     view.writeUInt32LE(platform.crc32(view.subarray(12), 0), 8);
-    await assert.rejects(ask(await parrot(view)), /another version/);
+    await assert.rejects(ask(await parrot(view)), /different protocol version/);
     const query = Buffer.from(encodeQuery(platform, 7));
     query[12] = 99;
     query.writeUInt32LE(platform.crc32(query.subarray(12), 0), 8);

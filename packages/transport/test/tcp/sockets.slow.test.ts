@@ -39,7 +39,7 @@ const noNetwork = inOwnNetwork('true').status === 0 ? false : 'this system allow
 describe('a socket between members', () => {
   it('is not connected to itself, and leaves the port free for a server', { skip: noNetwork }, () => {
     const { stdout } = inOwnNetwork(process.execPath, '--input-type=module', '--eval', PROGRAM);
-    assert.equal(stdout, 'no process listens on 127.0.0.1:45000: the connection led to itself\nlistens\n');
+    assert.equal(stdout, 'no process is listening on 127.0.0.1:45000: the socket connected to itself\nlistens\n');
   });
 
   it('finds a member at every address of its host name', async (t) => {

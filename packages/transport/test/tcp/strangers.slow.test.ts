@@ -113,7 +113,7 @@ describe('a member’s port', () => {
     }, 10);
     await waitUntil(() => silent.closed() && slow.closed(), 'both are closed');
     clearInterval(timer);
-    await closesBecause('no hello in time');
+    await closesBecause('handshake timed out');
     // A member dials again if a stall makes its own hello late.
     const peer = await other(2);
     peer.network.setPeers([member]);
@@ -161,16 +161,16 @@ describe('a member’s port', () => {
   test('closes a connection whose frame is too long before it has arrived', async () => {
     const visitor = await joinsAndSends(Buffer.from('ffffffff00000000', 'hex'));
     await waitUntil(visitor.closed, 'the connection is closed');
-    await closesBecause(/4294967295 bytes, at most/u);
+    await closesBecause(/4294967295 bytes, maximum/u);
   });
 
   test('closes a connection whose frame the member cannot decode', async () => {
     member.log.onFrame = () => {
-      throw new WireError('no message has the code 99');
+      throw new WireError('unknown message code 99');
     };
     const visitor = await joinsAndSends(Buffer.concat([frameOf('nonsense'), frameOf('more')]));
     await waitUntil(visitor.closed, 'the connection is closed');
-    await closesBecause('no message has the code 99');
+    await closesBecause('unknown message code 99');
     assert.deepEqual(member.texts('control'), ['nonsense']);
   });
 

@@ -144,11 +144,12 @@ describe('members of different releases', () => {
     const speaks = `versions ${VERSIONS.lowest} to ${VERSIONS.highest}`;
     assert.equal(
       present.log.refused[0]?.why,
-      `this member speaks ${speaks}, the other one versions 98 to 99: start this member with the release that the other one runs`,
+      `this member supports protocol ${speaks}, but the other member supports versions 98 to 99: ` +
+        'start this member with the same release as the other member',
     );
     assert.equal(
       distant.log.refused[0]?.why,
-      `this member speaks versions 98 to 99, the other one ${speaks}: upgrade the other member`,
+      `this member supports protocol versions 98 to 99, but the other member supports ${speaks}: upgrade the other member`,
     );
   });
 });

@@ -237,7 +237,7 @@ describe('MemoryNetwork', () => {
     const bytes = Buffer.from('before');
     one.endpoint.send(2, 'control', [bytes]);
     bytes.write('after!');
-    assert.throws(() => world.scheduler.run(), /changed a frame/u);
+    assert.throws(() => world.scheduler.run(), /modified a frame/u);
   });
 
   test('overwrites a frame that the receiver kept without copying', () => {

@@ -250,7 +250,7 @@ describe('peer messages', () => {
   test('an install-snapshot message cannot be sent: only the receiver itself makes one', () => {
     const formerCode = 9;
     const frame = Uint8Array.from([formerCode, 1, 5, 1, 0, 0, 0, 0, 0]);
-    assert.throws(() => decodePeerMessage(platform, frame, parties), /no message has the code 9/);
+    assert.throws(() => decodePeerMessage(platform, frame, parties), /unknown message code 9/);
   });
 
   test('a message with one byte too many or too few is refused', () => {
