@@ -98,6 +98,7 @@ function addMigrate(program: Command, io: CliIo): void {
           credentials: credentialsOf({ user }, io),
           timeoutMs: MIGRATE_TIMEOUT_MS,
         });
+
         await migrate(io, {
           from: connection(from, flags.fromUser),
           to: connection(to, flags.toUser),
@@ -188,6 +189,7 @@ function addRestore(snapshot: Command, io: CliIo): void {
       const { snapshotRestore } = await import('./backup/snapshot.js');
       const { initialCluster, initialAdvertisePeerUrls, skipHashCheck, markCompacted, json, ...given } = flags;
       if (given.walDir) io.err('quorate: warning: --wal-dir is ignored: the log is in the data directory\n');
+
       await snapshotRestore(io, file, {
         ...given,
         dataDir: given.dataDir ?? `${given.name}.etcd`,

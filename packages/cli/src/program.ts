@@ -60,10 +60,12 @@ export async function runCli(
     io.err(INTRODUCTION);
     return EXIT.usage;
   }
+
   let exitCode: number = EXIT.ok;
   const exit = (code: number): void => {
     exitCode = code;
   };
+
   try {
     await programOf(io, loadServe, exit).parseAsync([...argv], { from: 'user' });
     return exitCode;
@@ -93,12 +95,14 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
       'after',
       '\nExamples:\n  quorate serve --name a --data-dir ./a --listen localhost:8888\n  quorate put colour blue\n  quorate get colour\n  quorate status',
     );
+
   allowEndpointBeforeCommand(program);
   fallBackToDev(program, io);
   program.hook('preAction', (_program, command) => {
     if (!BINARY_ARGUMENT_COMMANDS.has(command.name())) requireText(command);
   });
   addLoginHook(program, io);
+
   addDev(program, io, loadServe);
   addPlayground(program, io, parsePort);
   addServe(program, io, loadServe);
@@ -115,6 +119,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
   addQueues(program, io);
   addSchedules(program, io);
   addSimulate(program, io, exit);
+
   addHelp(program);
   addHelpHints(program, program.name());
   return program;
@@ -214,6 +219,7 @@ function addKeys(program: Command, io: CliIo): void {
         const { put: store, valueOfFile } = await import('./keys/keys.js');
         const { file } = options;
         if (file !== undefined && value !== undefined) self.error('error: give a value or --file, not both');
+
         const isInline = value !== undefined && value !== '-';
         const given = file === undefined ? (isInline ? value : await valueFromInput(io, self)) : valueOfFile(file);
         await store(contextOf(io, options), key, given, options.create === true);
@@ -226,6 +232,7 @@ function addKeys(program: Command, io: CliIo): void {
     'quorate put logo < logo.png',
     'quorate put logo --file logo.png',
   );
+
   const get = clientCommand(program, 'get', "Print a key's value.")
     .argument('<key>')
     .addOption(
@@ -241,6 +248,7 @@ function addKeys(program: Command, io: CliIo): void {
         await getAll(io, key, options);
         return;
       }
+
       const keys = await import('./keys/keys.js');
       await keys.get(contextOf(io, options), key, { ...options, raw: options.raw === true });
     });
@@ -253,6 +261,7 @@ function addKeys(program: Command, io: CliIo): void {
     'quorate get --raw logo > logo.png',
   );
   get.addHelpText('after', '\nWith --json, a key or value that is not UTF-8 is printed as keyBase64 or valueBase64.');
+
   const history = clientCommand(program, 'history', 'Show when a key was changed, and by which user.')
     .argument('<key>')
     .action(async (key: string, options: ClientFlags) => {
@@ -308,6 +317,7 @@ function addCluster(program: Command, io: CliIo): void {
       return status(contextOf(io, options), hasExplicitEndpoint ? [] : fallbackEndpoints(io.env), options.strict);
     });
   addExamples(show, 'quorate status', 'quorate status --json -e localhost:8889');
+
   const check = clientCommand(program, 'check', 'Compare the data of all members now.', '1h').action(
     async (options: ClientFlags) => (await import('./cluster/check.js')).check(contextOf(io, options)),
   );
@@ -316,17 +326,20 @@ function addCluster(program: Command, io: CliIo): void {
     '\nExits with 0 if all members are equal, 1 if they differ, and 4 if one could not be checked.',
   );
   addExamples(check, 'quorate check', 'quorate check --json');
+
   const disarm = clientCommand(program, 'disarm', 'End the alarm CORRUPT, so that the members serve again.').action(
     async (options: ClientFlags) => (await import('./cluster/disarm.js')).disarm(contextOf(io, options)),
   );
   disarm.addHelpText('after', '\nThis repairs nothing. Follow docs/operating/emergencies/member-differs.md.');
   addExamples(disarm, 'quorate disarm');
+
   const transfer = clientCommand(program, 'transfer-leadership', 'Transfer leadership to another member.')
     .argument('[target]', 'id or name of the next leader (default: the member with the longest log)')
     .action(async (target: string | undefined, options: ClientFlags) =>
       (await members()).transferLeadership(contextOf(io, options), target),
     );
   addExamples(transfer, 'quorate transfer-leadership', 'quorate transfer-leadership node2');
+
   addMember(program.command('member').description('List, add, promote and remove members.'), io);
 }
 
@@ -337,6 +350,7 @@ function addMember(member: Command, io: CliIo): void {
     ),
     'quorate member list',
   );
+
   const add = clientCommand(
     member,
     'add',
@@ -360,12 +374,14 @@ function addMember(member: Command, io: CliIo): void {
       },
     );
   addExamples(add, 'quorate member add node4 localhost:21004 --promote');
+
   const promote = clientCommand(member, 'promote', 'Make a learner a voter.')
     .argument('<member>', 'id or name')
     .action(async (idOrName: string, options: ClientFlags) =>
       (await members()).memberPromote(contextOf(io, options), idOrName),
     );
   addExamples(promote, 'quorate member promote node4');
+
   const remove = clientCommand(member, 'remove', 'Remove a member, running or not.')
     .argument('<member>', 'id or name')
     .option('--rejoin', 'let the member join again if it starts with QUORATE_REJOIN')

@@ -52,11 +52,13 @@ export function isNoLeader(error: unknown): boolean {
 /** Resolves with the first endpoint that is up to date. Rejects with a CliFailure that gives each endpoint's reason. */
 export async function chooseSource(options: SourceOptions): Promise<BackupSource> {
   if (isSharedDirectory(options)) throw new CliFailure(EXIT.failed, NEEDS_SERVER);
+
   const { addresses, stale } = options;
   const members = addresses.map((address) => {
     const connection = { ...options, addresses: [address], timeoutMs: Math.min(options.timeoutMs, CONFIRM_TIMEOUT_MS) };
     return { address, connection, client: new Client(settingsOf(connection)) };
   });
+
   const decided = new AbortController();
   let chosen: BackupSource | undefined;
   try {
@@ -88,6 +90,7 @@ async function confirmUpToDate({
   } catch (error) {
     if (!(error instanceof ClientError) || error.etcdName !== 'NotSupportedForLearner') throw error;
   }
+
   // A learner serves backups, but linearizable reads only through the HTTP API. It lists the members even after it has
   // stopped serving because of a split brain. A read of any key fails then, and also if the learner has refused the
   // login.
@@ -95,6 +98,7 @@ async function confirmUpToDate({
     key: Buffer.from('any'),
     serializable: true,
   });
+
   // The HTTP request has a connection of its own, which a load balancer may lead to another member than the learner.
   const listed = parseExpectation(await requestOrThrow(connection, { method: 'GET', path: '/cluster/members' }));
   return [header, listed].filter((expectation) => expectation !== undefined);
@@ -114,16 +118,19 @@ function isDeadlineExceeded(error: unknown): boolean {
 function noSourceError(errors: readonly unknown[], { addresses, stale }: SourceOptions): unknown {
   const bug = errors.find((error) => !(error instanceof ClientError || error instanceof CliFailure));
   if (bug !== undefined) return bug;
+
   const failures = errors as readonly (ClientError | CliFailure)[];
   const reasons = failures.map(({ message }, index) => `${addresses[index]}: ${plainMessage(message)}`);
   const codes = failures.map((failure) =>
     failure instanceof CliFailure ? failure.exitCode : exitCodeOf('backup', failure),
   );
+
   const isUnavailable = codes.every((code) => code === EXIT.unavailable);
   if (isUnavailable && !stale) reasons.push(STALE_ADVICE);
   else if (stale && failures.some((failure) => isNoLeader(failure) || isDeadlineExceeded(failure))) {
     reasons.push(REFUSAL_ADVICE);
   }
+
   const message = reasons.join('; ');
   return new CliFailure(isUnavailable ? EXIT.unavailable : EXIT.failed, message, { cause: failures[0] });
 }

@@ -89,6 +89,7 @@ function timelineText(timeline: TimelineSummary, withFullBackups: boolean): stri
     const next = fulls.find(({ index }) => index >= last);
     return `entries ${first} to ${last} are missing${next === undefined ? '' : `; restorable again from ${momentText(next)}`}`;
   };
+
   return table([
     ['timeline', isCurrent ? `${id} (current)` : id],
     ...(parent === undefined ? [] : [['parent', parent]]),
@@ -124,6 +125,7 @@ export async function verifyBackup(io: CliIo, flags: VerifyFlags): Promise<void>
     ),
   );
   warn(io, warnings);
+
   const rows = table([
     ['from', momentText(verified.from)],
     ['to', momentText(verified.to)],
@@ -142,6 +144,7 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
   const config = bucketSettings(io, flags);
   await withBucket(io, config, async (archive) => {
     const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
+
     const isNoted = catalog.timelines.some(({ notes }) => notes.ends.length > 0);
     const keepMs = config.backupKeepMs ?? Number.POSITIVE_INFINITY;
     const ids =
@@ -152,12 +155,14 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
         "the bucket does not say how long its members keep a backup: set QUORATE_BACKUP_KEEP, or give a member's --env-file",
       );
     }
+
     const timelines = ids.map((id) => requireTimeline(catalog, id));
     if (flags.timeline !== undefined) {
       refuseIfMiddleTimeline(catalog, requireTimeline(catalog, flags.timeline));
       warn(io, (await checkRestorable(archive, catalog, { depth: 'listed' })).reader?.caveats ?? []);
       warn(io, await deletionWarnings(archive, catalog, requireTimeline(catalog, flags.timeline)));
     }
+
     for (const { id, earliest, latest, bytes } of timelines) {
       const about = `timeline ${id} (${formatAmount(bytes, 'bytes')}; latest: ${momentText(latest)})`;
       if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {
@@ -166,9 +171,11 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
           `this deletes ${about} for good, with all its moments since ${momentText(earliest)}: stop any cluster that writes it, and add --yes`,
         );
       }
+
       if (!dryRun) await withProgress(io, { label: `deleting ${id}` }, () => deleteTimeline(archive, id));
       if (flags.json !== true) io.out(`${dryRun ? 'would delete' : 'deleted'} ${about}\n`);
     }
+
     const result = { dryRun, timelines: timelines.map(({ id, bytes }) => ({ id, bytes })) };
     print(io, flags, result, ids.length === 0 ? 'no timeline is old enough to be deleted\n' : '');
   });

@@ -20,7 +20,9 @@ export function addBucketCommands(program: Command, io: CliIo): void {
       .action(async (flags: ListFlags) => (await import('./bucket-commands.js')).list(io, flags)),
     'quorate backup list --env-file node1.env',
   );
+
   addRestore(backup, io);
+
   addExamples(
     bucketCommand(backup, 'verify', "Test a restore in memory, and compare the state's hashes.")
       .option(
@@ -31,6 +33,7 @@ export function addBucketCommands(program: Command, io: CliIo): void {
       .action(async (flags: VerifyFlags) => (await import('./bucket-commands.js')).verifyBackup(io, flags)),
     'quorate backup verify --env-file node1.env',
   );
+
   addExamples(
     bucketCommand(backup, 'prune', 'Delete the timelines that a restore replaced more than QUORATE_BACKUP_KEEP ago.')
       .option('--timeline <id>', 'delete this timeline instead, whatever its age; needs --yes')

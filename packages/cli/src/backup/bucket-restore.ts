@@ -47,6 +47,7 @@ export async function restoreBackup(io: CliIo, flags: BucketRestoreFlags): Promi
   const target = targetOf(flags);
   const config = bucketSettings(io, flags, ['raftStoreDir', 'raftNodeId', 'raftAddress', 'raftAdvertiseAddress']);
   const destination = flags.dryRun === true ? undefined : await destinationOf(flags, config);
+
   const { timeline, writer: writers, full } = flags;
   const { rebuilt, report, ids, risks } = await withBucket(io, config, (archive) =>
     withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) => {
@@ -60,6 +61,7 @@ export async function restoreBackup(io: CliIo, flags: BucketRestoreFlags): Promi
         progress: (done, total) => progress.set(done, total),
       });
       if (target.kind === 'time') refuseFutureTimestamps(catalog, read);
+
       const renewed = await prepareForNewCluster(read);
       const made = destination && (await writeDataDirectory(read, destination, progress));
       if (destination !== undefined) {
@@ -69,12 +71,14 @@ export async function restoreBackup(io: CliIo, flags: BucketRestoreFlags): Promi
           generation: await archive.bucket.generation?.(),
         });
       }
+
       const isMove = made !== undefined && target.kind === 'latest';
       const found = isMove ? await recordLatestRestore(archive, read, made.clusterId) : [];
       if (isMove && (await isBackupGrowing(archive, read, config.backupIntervalMs))) found.push(STILL_RUNNING_WARNING);
       return { rebuilt: read, report: renewed, ids: made, risks: found };
     }),
   );
+
   const { moment, state, isPastEnd, warnings } = rebuilt;
   warn(io, [...warnings, ...risks]);
   if (isPastEnd) {
@@ -82,6 +86,7 @@ export async function restoreBackup(io: CliIo, flags: BucketRestoreFlags): Promi
       `the backup ends at ${formatLocalTime(moment.timeMs)}: the cluster was idle since then, or its last uploads failed`,
     ]);
   }
+
   const { advice, ...facts } = report;
   const counts = { leases: state.store.leaseCount, users: state.store.auth.users.size };
   const rows = table([
@@ -92,6 +97,7 @@ export async function restoreBackup(io: CliIo, flags: BucketRestoreFlags): Promi
     ['users', String(counts.users)],
     ['timeline', report.timeline],
   ]);
+
   const location = destination && ids && { dataDir: destination.dir, name: destination.name, ...ids };
   const head =
     location === undefined

@@ -74,6 +74,7 @@ export async function withBucket<T>(
   if (options === undefined) {
     throw new CliFailure(EXIT.usage, "no backup is named: set QUORATE_BACKUP_URL, or give a member's --env-file");
   }
+
   try {
     const waiting = (problem: string): void => warn(io, [`waiting for the bucket: ${problem}`]);
     return await work(

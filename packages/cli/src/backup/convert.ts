@@ -18,6 +18,7 @@ export async function snapshotConvert(io: CliIo, source: string, file: string, o
   const { revision, keys, hash } = await withBackup(io, source, 'checking', (backup) =>
     inspectBackup(backup, source, skipHashCheck),
   );
+
   const losses = await withBackup(io, source, 'loading', async (backup, progress) => {
     const converted = await convertToEtcd(backup.pieces, backup.bytes);
     progress.begin({ label: 'writing', unit: 'bytes' });
@@ -25,16 +26,19 @@ export async function snapshotConvert(io: CliIo, source: string, file: string, o
     const check = (written: { readonly hash: number }): void => {
       if (written.hash !== hash) throw new Error(`${file} does not hold the keys of ${source}`);
     };
+
     if (isOutput) await pipeAndVerify(pieces, 'standard output', requireBinaryOutput(io), check);
     else await saveStream(pieces, file, { overwrite, check });
     return converted.losses;
   });
+
   // If the snapshot goes to standard output, print to standard error: the SHA-256 must remain its last bytes.
   const print = (text: string): void => (isOutput ? io.err(text) : io.out(text));
   if (json) {
     print(`${JSON.stringify({ path: file, revision, keys, losses })}\n`);
     return;
   }
+
   print(`converted ${source} to ${file}: revision ${revision}, ${keys} keys\n`);
   print(`Quorate restores all of it. At etcd:\n${losses.map((loss) => `  - ${printable(loss)}\n`).join('')}`);
 }

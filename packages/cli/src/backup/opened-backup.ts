@@ -51,6 +51,7 @@ export function withBackup<T>(
       const restoreFile: OpenedBackup['restore'] = (options) => restore({ ...options, source: pieces });
       return await use({ format: 'quorate', header, bytes, pieces, restore: restoreFile }, progress);
     }
+
     const backup = await openEtcdBackup(source);
     try {
       progress.begin({ label, unit: 'bytes' });
@@ -94,6 +95,7 @@ async function sizeOf(file: string): Promise<number> {
 async function readHeader(file: string): Promise<SnapshotHeader> {
   const reader = new SnapshotUnframer(nodePlatform, 'the snapshot', () => undefined);
   let packing: string | undefined;
+
   try {
     for await (const piece of readFileStream(file)) {
       packing ??= archiveProblemOf(piece);

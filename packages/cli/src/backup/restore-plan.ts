@@ -42,6 +42,7 @@ export function planRestore(flags: RestoreFlags, saved: SavedPosition): Restored
   if (bumpRevision > 0 !== markCompacted) {
     throw usageError('--bump-revision and --mark-compacted need each other: skipped revisions must count as compacted');
   }
+
   const advertised = flags.initialAdvertisePeerUrls ?? PEER_URL_DEFAULT;
   const list =
     flags.initialCluster ??
@@ -51,6 +52,7 @@ export function planRestore(flags: RestoreFlags, saved: SavedPosition): Restored
       .join(',');
   const members = parseInitialCluster(list);
   if (typeof members === 'string') throw usageError(members);
+
   const own = members.find((member) => member.name === name);
   if (own === undefined) throw usageError(`--initial-cluster does not have "${name}" (--name)`);
   const urls = flags.initialAdvertisePeerUrls
@@ -62,6 +64,7 @@ export function planRestore(flags: RestoreFlags, saved: SavedPosition): Restored
       `--initial-cluster has ${own.peerUrls.join(',')} for "${name}", --initial-advertise-peer-urls ${urls.join(',')}`,
     );
   }
+
   const token = members.length === 1 ? randomUUID() : flags.initialClusterToken;
   const ids = idsOf(restoredToken(token, { ...saved, bumpRevision }), members);
   return {

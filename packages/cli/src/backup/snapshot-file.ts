@@ -33,6 +33,7 @@ export async function* readFileStream(file: string): AsyncGenerator<Buffer> {
     for (;;) {
       const { buffer, bytesRead } = await reading;
       if (bytesRead === 0) return;
+
       reading = handle.read(spare, 0, TRANSFER_BYTES, null);
       // The read may fail while the caller is busy. The `await` above then throws the error.
       reading.catch(() => {});
@@ -90,10 +91,12 @@ export async function saveStream(
     return writeToDevice(pieces, given, options.check);
   }
   requireReplaceable(given, present, options.overwrite);
+
   // Resolve symlinks, so that the backup replaces the linked file and not the link itself.
   const file = present === undefined ? given : await realpath(given);
   const folder = path.dirname(file);
   await requireDirectory(folder);
+
   const temporary = path.join(folder, `.${path.basename(file)}.${process.pid}.part`);
   try {
     const summary = await withFileErrors(file, writeAndInspect(pieces, temporary));
@@ -111,6 +114,7 @@ async function writeAndInspect(pieces: AsyncIterable<Uint8Array>, file: string):
   // Let only the owner read the backup file, because it contains all of the store's data.
   const handle = await open(file, 'wx', 0o600);
   const written = writeWithPeriodicSync(pieces, handle);
+
   try {
     const next = await written.next();
     const first = next.done === true ? new Uint8Array(0) : next.value;
@@ -136,6 +140,7 @@ async function inspectStream(first: Uint8Array, rest: AsyncIterable<Uint8Array>)
       throw error;
     }
   }
+
   try {
     return await inspectSnapshot(whole());
   } catch (error) {
@@ -189,6 +194,7 @@ export async function pipeAndVerify(
       yield piece;
     }
   }
+
   const summary = await withFileErrors(name, inspectSnapshot(written()));
   requireDigest(name, summary);
   check(summary);

@@ -32,12 +32,14 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
   const { timeoutMs, overwrite, json, stale } = options;
   // The received buffers would otherwise cause a full garbage collection every few megabytes.
   letSmallHeapGrow();
+
   const { address, client, connection, expectations: proofs } = await chooseSource(options);
   const check = (summary: SnapshotSummary): void => {
     const [problem] = proofs.flatMap((expectation) => describeMismatch(summary, expectation) ?? []);
     if (problem === undefined) return;
     throw new CliFailure(EXIT.unavailable, `${address}: ${problem}: try again, or name a member as the endpoint`);
   };
+
   try {
     const isOutput = isStandardOutput(file);
     const summary = await withProgress(io, { label: 'saving', unit: 'bytes' }, (progress) => {
@@ -46,6 +48,7 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
         ? pipeAndVerify(pieces, 'standard output', (piece) => requireBinaryOutput(io)(piece), check)
         : saveStream(pieces, file, { overwrite, check });
     });
+
     const text = json ? `${JSON.stringify({ path: file, ...summary })}\n` : `saved ${file}\n${summaryTable(summary)}`;
     // Print the summary to standard error if standard output carries the backup.
     if (isOutput) io.err(text);

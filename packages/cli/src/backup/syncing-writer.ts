@@ -30,6 +30,7 @@ export async function* writeWithPeriodicSync(
     // A failed sync stays in `syncing` until it is awaited, because the kernel reports a lost write only once.
     syncing = undefined;
   };
+
   try {
     for await (const buffer of coalesceChunks(pieces)) {
       await writing;
@@ -38,10 +39,12 @@ export async function* writeWithPeriodicSync(
         unsyncedBytes = 0;
         syncing = suppressUnhandledRejection(sync());
       }
+
       writing = suppressUnhandledRejection(file.writeFile(buffer));
       unsyncedBytes += buffer.length;
       yield buffer;
     }
+
     await writing;
     await syncing;
     await file.sync();
@@ -71,5 +74,6 @@ async function* coalesceChunks(pieces: AsyncIterable<Uint8Array>): AsyncGenerato
       [buffer, spare, usedBytes] = [spare, buffer, 0];
     }
   }
+
   if (usedBytes > 0) yield buffer.subarray(0, usedBytes);
 }

@@ -59,6 +59,7 @@ export function addCertificates(program: Command, io: CliIo): void {
         await revoke(io, { dir, names: flags.revoke, json });
         return;
       }
+
       const { certificates } = await import('./certificates.js');
       await certificates(io, {
         ...flags,

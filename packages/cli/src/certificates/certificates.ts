@@ -53,6 +53,7 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
   const { dir, json } = options;
   checkNames(options);
   const hosts = [...new Set([...LOOPBACK_HOSTS, ...[hostname(), ...options.hosts].map(checkedHost)])];
+
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
     const record = await readRecord(dir);
@@ -60,6 +61,7 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
     const names = namesToIssue(options, issued);
     checkKinds(names, issued);
     await checkCaseCollisions(dir, [...names.members, ...names.clients], issued);
+
     await addToRecord(dir, unrecordedCertificates(issued, record));
     const written = await issueAll(io, { ...options, ...names, hosts }, issued);
     io.out(
@@ -114,11 +116,13 @@ function namesToIssue(
   issued: ReadonlyMap<string, IssuedCertificate>,
 ): Names {
   if (members.length > 0) return { members, clients };
+
   const known = (kind: IssuedCertificate['kind']): string[] =>
     [...issued]
       .filter(([name, one]) => one.kind === kind && one.isRenewable && !RESERVED_NAME.test(name))
       .filter(([name, one]) => !one.isRevoked && issued.get(`${name}.member`)?.isRevoked !== true)
       .map(([name]) => name);
+
   if (known('member').length === 0) {
     const hasOthers =
       DEFAULT_MEMBERS.some((name) => issued.has(name)) || [...issued.keys()].some((name) => name.endsWith('.member'));
@@ -130,6 +134,7 @@ function namesToIssue(
       );
     }
   }
+
   if (clients.length === 0) return { members: known('member'), clients: known('client') };
   return { members: hosts.length > 0 ? known('member') : [], clients };
 }
@@ -170,8 +175,10 @@ async function issueAll(
   const { client, certificate, key, memberCertificate, memberKey } = TLS_DIR_FILES;
   const daysOf = (name: string): number => options.days ?? issued.get(name)?.days ?? DEFAULT_VALIDITY_DAYS;
   const daysMax = Math.max(...[...members, ...options.clients].map(daysOf));
+
   const ca = await loadOrCreateCa(io, dir, CLIENT_CA, daysMax);
   const memberCa = await loadOrCreateCa(io, dir, MEMBER_CA, Math.max(0, ...members.map(daysOf)));
+
   /** Returns the validity in days, which the CA's expiry may have cut short. */
   const issue = async (request: CertificateRequest, by: KeyPair, file: string, keyFile: string): Promise<number> => {
     const made = makeCertificate(request, by);
@@ -180,6 +187,7 @@ async function issueAll(
     await writeKeyPair(dir, made, file, keyFile);
     return Math.round(daysLeft(made));
   };
+
   const written: WrittenCertificate[] = [];
   for (const name of members) {
     const hosts = [...new Set([name, ...options.hosts, ...(issued.get(name)?.hosts ?? [])])];
@@ -188,6 +196,7 @@ async function issueAll(
     await issue(request, memberCa, memberCertificate(name), memberKey(name));
     written.push({ name, hosts, days });
   }
+
   for (const name of [...(shouldIssueRootUser(options, issued.get(client), ca) ? [client] : []), ...options.clients]) {
     const request: CertificateRequest = {
       commonName: name === client ? ROOT_USER : name,
@@ -214,6 +223,7 @@ async function loadOrCreateCa(io: CliIo, dir: string, files: AuthorityFiles, day
     await writeKeyPair(dir, made, certFile, keyFile);
     return made;
   }
+
   const date = new Date(new X509Certificate(existing.cert).validTo).toISOString();
   const file = path.join(dir, certFile);
   if (days > 0 && daysLeft(existing) <= 0) throw new Error(`${file} expired at ${date}: replace the CA first`);
@@ -237,6 +247,7 @@ function nextStepsText(dir: string, { members, clients }: Names, written: readon
   if (members.length === 0 || !names.includes(TLS_DIR_FILES.client)) {
     return `made certificates for ${names.join(', ')} in ${dir}\n`;
   }
+
   const file = (name: string): string => path.join(dir, name);
   const { ca, client, certificate, key } = TLS_DIR_FILES;
   return `made certificates for ${[...members, ...clients].join(', ')} and a client in ${dir}

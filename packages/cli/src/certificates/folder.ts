@@ -43,12 +43,14 @@ export async function readCa(dir: string, { certFile, keyFile }: AuthorityFiles)
     const [there, missing] = cert === undefined ? [keyFile, certFile] : [certFile, keyFile];
     throw new Error(`${dir} has ${there} without ${missing}: run this where the CA was made, or name another --dir`);
   }
+
   const [certPath, keyPath] = [path.join(dir, certFile), path.join(dir, keyFile)];
   const privateKey = parsePrivateKey({ name: keyPath, content: key });
   const { asymmetricKeyType = '' } = privateKey;
   if (!CA_KEY_TYPES.includes(asymmetricKeyType)) {
     throw new Error(`${keyPath} is a key of type ${asymmetricKeyType}; allowed: ${CA_KEY_TYPES.join(', ')}`);
   }
+
   // During CA rotation the file contains several CAs. Pick the one that matches the private key and lasts longest.
   const [own] = parseCertificates({ name: certPath, content: cert })
     .filter((one) => one.checkPrivateKey(privateKey))
@@ -58,6 +60,7 @@ export async function readCa(dir: string, { certFile, keyFile }: AuthorityFiles)
   if (!own.ca && own.raw.subarray(0, 16).includes(VERSION_3)) {
     throw new Error(`${certPath} is not a CA: it needs the constraint CA:TRUE and the key usage keyCertSign`);
   }
+
   return { cert: own.toString(), key: key.toString() };
 }
 

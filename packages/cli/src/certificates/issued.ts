@@ -47,11 +47,13 @@ export async function readIssuedCertificates(
   const lists = await Promise.all(
     [...files.filter((one) => one.endsWith('.crl')), ...otherLists].map((list) => readCrl(dir, list)),
   );
+
   const issued = new Map<string, IssuedCertificate>();
   for (const file of files.filter((one) => one.endsWith('.crt'))) {
     const name = path.basename(file, '.crt');
     const certificate = tryParseCertificate(await readFile(path.join(dir, file)));
     if (certificate === undefined) continue;
+
     const { ca, issuer, keyUsage, raw, subject, subjectAltName, validFrom, validTo } = certificate;
     const hosts =
       subjectAltName
@@ -60,15 +62,18 @@ export async function readIssuedCertificates(
         .map((one) => normalizeHost(one.slice(one.indexOf(':') + 1))) ?? [];
     const isOwn = subject.replaceAll('\\', '') === `CN=${name}` || name === TLS_DIR_FILES.client;
     const isMember = files.includes(TLS_DIR_FILES.memberCertificate(name));
+
     // A member is normally recognized by its peer certificate file. In case that file is missing, also check the key
     // usage, so that a member's server certificate is not mistaken for a client certificate.
     const kind = isMember || keyUsage?.includes(SERVER_AUTH) ? 'member' : 'client';
     const isRenewable = OWN_ISSUERS.has(issuer) && (isMember || kind === 'client');
+
     const [serial, id] = [serialOf(raw), revocationIdOf(raw)];
     // The record has the requested validity, which the CA's own expiry may have cut short.
     const days =
       record.find((one) => one.serial === serial)?.days ??
       Math.max(1, Math.round((Date.parse(validTo) - Date.parse(validFrom)) / DAY_MS));
+
     issued.set(name, {
       kind: ca ? 'authority' : isOwn ? kind : 'other',
       issuer,

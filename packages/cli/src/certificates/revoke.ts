@@ -49,9 +49,11 @@ async function withLockFile<T>(dir: string, work: () => Promise<T>): Promise<T> 
       }
       if (code !== 'EEXIST') throw new Error(`${dir} cannot be written: ${message}`, { cause });
     }
+
     if (waitedMs >= LOCK_WAIT_MS) throw new Error(`another revocation is running; if it was killed, delete ${lock}`);
     await delay(LOCK_RETRY_MS);
   }
+
   try {
     return await work();
   } finally {
@@ -64,16 +66,19 @@ async function writeRevocationLists(dir: string, names: readonly string[]): Prom
   const record = await readRecord(dir);
   const issued = await readIssuedCertificates(dir, record);
   const known = [...record, ...unrecordedCertificates(issued, record)];
+
   const chosen = names.flatMap((name) => {
     const own = known.filter(({ file }) => filesOf(name).includes(file));
     if (own.length > 0) return own;
     const others = [...new Set(known.map(({ file }) => file.replace(/(?:\.member)?\.crt$/u, '')))].toSorted();
     throw new CliFailure(EXIT.usage, `${dir} has no certificate for ${name}; it has: ${others.join(', ') || 'none'}`);
   });
+
   const lists = new Map<string, string>();
   for (const files of [CLIENT_CA, MEMBER_CA]) {
     const own = chosen.filter(({ file }) => file.endsWith('.member.crt') === (files === MEMBER_CA));
     if (own.length === 0) continue;
+
     const authority = await readCa(dir, files);
     if (authority === undefined) throw new Error(`${dir} has no ${files.keyFile}: run this where the CA was made`);
     for (const { file } of own) {
@@ -83,10 +88,12 @@ async function writeRevocationLists(dir: string, names: readonly string[]): Prom
         throw new Error(`${file} was not issued by ${files.certFile}: revoke it at its own CA`);
       }
     }
+
     const before = [...(await readCrl(dir, files.crlFile)).values()];
     const all = [...own.map(({ serial }) => ({ serial, atMs: Date.now() })), ...before];
     lists.set(files.crlFile, makeRevocationList([...new Map(all.map((one) => [one.serial, one])).values()], authority));
   }
+
   for (const [name, list] of lists) await replaceFile(dir, name, list);
   return [...lists.keys()];
 }

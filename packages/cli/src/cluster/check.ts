@@ -12,6 +12,7 @@ export async function check(context: CommandContext): Promise<void> {
   const call = { method: 'POST', path: '/cluster/check', isRepeatable: true } as const;
   const body = await withProgress(context.io, { label: 'comparing the members' }, () => requestOrThrow(context, call));
   const status = JSON.parse(body) as CheckStatus;
+
   const rows = status.members.map(({ id, name, result, hash }) => [
     memberIdText(id),
     name,
@@ -26,6 +27,7 @@ export async function check(context: CommandContext): Promise<void> {
     status,
     table([['ID', 'NAME', 'HASH', 'RESULT'], ...rows]) + summary + copiedStateNote(status),
   );
+
   if (!isEqual) {
     throw new CliFailure(status.result === 'different' ? EXIT.failed : EXIT.unavailable, failureMessage(status));
   }

@@ -48,6 +48,7 @@ export async function memberAdd(
     const message = `${JSON.stringify(name)} is not a valid member name; allowed: ${kind.allowed}`;
     throw new CliFailure(EXIT.usage, message);
   }
+
   const { clientAddress, promote: promoteWhenCaughtUp } = options;
   const body = { name, peerAddress, promoteWhenCaughtUp, ...(clientAddress === undefined ? {} : { clientAddress }) };
   const response = await requestOrThrow(context, { method: 'POST', path: '/cluster/members', body });

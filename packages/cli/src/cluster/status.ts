@@ -97,6 +97,7 @@ export async function status(
   const mayMissSurvivor = !quick.isAlive && quick.remarks.some((remark) => remark.endsWith('no response in time'));
   const { rows, remarks, hasResponse, survivor } = mayMissSurvivor ? await collectWithin(RETRY_TIMEOUT_MS) : quick;
   if (!hasResponse) throw new CliFailure(EXIT.unavailable, remarks.join('; '));
+
   const check = latestCheck(rows);
   const warnings = warningsOf(rows);
   const lines = [
@@ -105,11 +106,13 @@ export async function status(
     ...remarks,
     ...warnings,
   ].flat();
+
   if (context.json) {
     context.io.out(
       `${JSON.stringify({ members: rows.map(jsonRow), remarks, ...(warnings.length > 0 && { warnings }), survivor, check })}\n`,
     );
   } else context.io.out(statusTable(rows) + lines.map((remark) => `${printable(remark)}\n`).join(''));
+
   if (isStrict && remarks.length > 0) throw new CliFailure(EXIT.failed, `the cluster has a problem: ${remarks[0]}`);
 }
 
@@ -123,12 +126,14 @@ async function collectReport(
   const responses = asked.views.length > 0 ? asked : await fetchAllStatuses(fetchOne, fallbackEndpoints);
   const [first] = responses.views;
   if (first === undefined) return { rows: [], remarks: asked.problems, isAlive: false, hasResponse: false };
+
   const views = responses.views.filter(({ clusterId }) => clusterId === first.clusterId);
   // Use the member list from the member with the highest applied index, which is the most recent.
   const newest = views.toSorted((left, right) => right.appliedIndex - left.appliedIndex)[0] ?? first;
   const rows = (await Promise.all(newest.members.map((member) => fetchMemberRow(fetchOne, member, views)))).map(
     withSeenBy,
   );
+
   const otherClusterMembers = responses.views.filter(({ clusterId }) => clusterId !== first.clusterId);
   const responding = statusesOf(rows);
   const remarks = [
@@ -137,6 +142,7 @@ async function collectReport(
     ...splitBrainProblems([...responding, ...otherClusterMembers]).map(formatProblem),
     ...problemsOf(rows),
   ];
+
   const voters = newest.members.filter(({ voter }) => voter);
   // Trust a follower that reports a leader: the leader may be unreachable only from here, as behind a forwarded port.
   // Do not trust a learner: it never starts an election, so it keeps reporting a dead leader.
@@ -147,6 +153,7 @@ async function collectReport(
     voters.filter(({ id }) => responding.some((view) => view.id === id)).length >= quorumOf(voters.length);
   const isAlive = hasLeader || hasMajority;
   if (isAlive || responding.length === 0) return { rows, remarks, isAlive, hasResponse: true };
+
   const running = rows.find(({ isRefusing, seenBy }) => isRefusing === true || seenBy !== undefined);
   const best = running === undefined ? bestSurvivor(responding) : undefined;
   return {
@@ -185,10 +192,12 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   ].map(formatProblem);
   const check = latestCheck(rows);
   if (check !== undefined) remarks.push(...checkProblems(check).map(formatProblem));
+
   for (const { name, problem, seenBy } of rows) {
     const advice = `; it runs, because ${seenBy} is connected to it: add an address that works from here to --endpoint`;
     if (problem !== undefined) remarks.push(`${name}: ${problem}${seenBy === undefined ? '' : advice}`);
   }
+
   if (views.every(({ leaderId }) => leaderId === 0)) remarks.push(formatProblem(NO_LEADER));
   const leader = views.find(({ role }) => role === 'leader');
   for (const { name, leaderId, role, term } of views) {
@@ -235,6 +244,7 @@ async function fetchMemberRow(
   const known = views.find((view) => view.id === id);
   if (known !== undefined) return { id, name, address, status: known, problem: undefined };
   if (address === '') return { id, name, address, status: undefined, problem: 'its address is not known' };
+
   const response = await fetchOne(address);
   if ('problem' in response) return { id, name, address, status: undefined, ...response };
   if (response.id !== id) {
@@ -265,6 +275,7 @@ export async function fetchStatus(
   timeoutMs: number = RETRY_TIMEOUT_MS,
 ): Promise<MemberStatus | StatusFailure> {
   const limited = { ...connection, timeoutMs: Math.min(timeoutMs, connection.timeoutMs) };
+
   try {
     const response = await http.requestMember(limited, address, { method: 'GET', path: '/cluster/status' });
     const value = JSON.parse(response.body) as MemberStatus & { readonly message?: string };
@@ -282,6 +293,7 @@ export async function fetchStatus(
 function statusTable(rows: readonly MemberRow[]): string {
   const nameOf = (id: number): string =>
     id === 0 ? 'none' : (rows.find((one) => one.id === id)?.name ?? memberIdText(id));
+
   const lines = rows.map((one) => {
     const { status: view } = one;
     const head = [memberIdText(one.id), one.name, one.address === '' ? '-' : one.address];
@@ -293,6 +305,7 @@ function statusTable(rows: readonly MemberRow[]): string {
     );
     return [...head, view.role, ...numbers, nameOf(view.leaderId)];
   });
+
   const header = ['ID', 'NAME', 'ADDRESS', 'ROLE', 'TERM', 'COMMIT', 'APPLIED', 'LAG', 'LEADER'];
   return table([header, ...lines]);
 }
@@ -300,6 +313,7 @@ function statusTable(rows: readonly MemberRow[]): string {
 function jsonRow(one: MemberRow, _index: number, rows: readonly MemberRow[]): unknown {
   const { id, name, address, status: view, problem, seenBy } = one;
   if (view === undefined) return { id, name, address, reachable: false, problem, seenBy };
+
   const { role, term, commitIndex, appliedIndex, leaderId, storeBytes, quotaBytes, alarms, clusterVersion } = view;
   const shown = {
     role,

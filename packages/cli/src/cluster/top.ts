@@ -30,6 +30,7 @@ export async function top(context: CommandContext, options: TopOptions): Promise
     print(io, context, load, formatLoad(load));
     return;
   }
+
   io.out(`measuring for ${options.interval / 1000} s\n`);
   for (let isFirst = true; ; isFirst = false) {
     try {
@@ -84,12 +85,14 @@ function formatLoad({ seconds, total, members, callers, methods, prefixes }: Clu
     rate(milliseconds),
     requests === 0 || milliseconds === 0 ? '-' : formatCompact(milliseconds / requests),
   ];
+
   const shares = members.flatMap(({ name, requests }) => (requests === undefined ? [] : `${name} ${rate(requests)}`));
   const lines = [
     `${rate(total.requests)} requests and ${rate(total.bytes)} bytes a second, over ${seconds.toFixed(1)} s`,
     `requests a second by member: ${shares.join(', ')}`,
     ...members.flatMap(({ name, problem }) => (problem === undefined ? [] : `not counted: ${name} ${problem}`)),
   ];
+
   return (
     lines.map((line) => `${printable(line)}\n`).join('') +
     table([

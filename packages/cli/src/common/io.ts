@@ -63,6 +63,7 @@ export function table(cells: readonly (readonly string[])[]): string {
   for (const row of rows) {
     for (const [index, cell] of row.entries()) widths[index] = Math.max(widths[index] ?? 0, cell.length);
   }
+
   return rows
     .map(
       (row) =>
@@ -85,6 +86,7 @@ export async function* whileOutputIsOpen<Item>(
   const iterator = items[Symbol.asyncIterator]();
   let stop: (() => void) | undefined;
   outputClosed?.addEventListener('abort', () => stop?.(), { once: true });
+
   for (;;) {
     if (outputClosed?.aborted === true) return;
     const next = await new Promise<IteratorResult<Item>>((resolve, reject) => {

@@ -57,11 +57,13 @@ export class SettingsFiles {
       path,
       constants.O_RDONLY | (isEnvFile || isInherited ? (constants.O_NONBLOCK ?? 0) : 0),
     );
+
     try {
       const stats = fstatSync(descriptor);
       const mayGetWriter = isEnvFile && stats.isFIFO() && !isInherited;
       const text = decodeSettings(readAll(descriptor, stats.isFile(), mayGetWriter ? PIPE_WRITER_TIMEOUT_MS : 0));
       if (stats.isFile()) return text;
+
       // An empty device is no error: /dev/null is the usual way to name no file.
       const isPipe = isInherited || !stats.isCharacterDevice() || isatty(descriptor);
       if (isPipe && text.trim() === '') throw new Error(isEnvFile ? DRAINED_PIPE : EMPTY_PIPE);
@@ -90,6 +92,7 @@ function readAll(descriptor: number, isFile: boolean, timeoutMs: number): Buffer
   const piece = Buffer.alloc(PIECE_BYTES);
   const pieces: Buffer[] = [];
   let total = 0;
+
   for (;;) {
     // Read at an explicit offset: /dev/stdin may share its file offset with a descriptor that Node.js has already read.
     const bytes = readNonBlocking(descriptor, piece, isFile ? total : null);
@@ -98,6 +101,7 @@ function readAll(descriptor: number, isFile: boolean, timeoutMs: number): Buffer
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_INTERVAL_MS);
       continue;
     }
+
     pieces.push(Buffer.from(piece.subarray(0, bytes)));
     total += bytes;
     if (total > BYTES_MAX) throw new Error(`it has more than ${BYTES_MAX} bytes`);

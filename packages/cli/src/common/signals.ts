@@ -26,6 +26,7 @@ export function onStopSignals(signals: readonly StopSignal[], stop: (signal: Sto
     process.on(signal, handler);
     return () => process.off(signal, handler);
   });
+
   return () => {
     for (const remove of handlers) remove();
   };

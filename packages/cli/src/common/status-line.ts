@@ -24,12 +24,14 @@ export function withStatusLine(io: CliIo, terminal: Terminal): CliIo {
     // A line that reaches the last column wraps, and the carriage return would then miss its beginning.
     io.err(`\r${text.slice(0, (terminal.columns() || COLUMNS_DEFAULT) - 1)}${ERASE_REST}`);
   };
+
   const erasing =
     <Data, Result>(write: (data: Data) => Result) =>
     (data: Data): Result => {
       status('');
       return write(data);
     };
+
   // Erase before binary output only if that goes to the terminal too. An export to a file writes constantly, and would
   // keep the line hidden.
   const bytes = io.outBytes === undefined || !terminal.hasOutput ? {} : { outBytes: erasing(io.outBytes) };

@@ -65,6 +65,7 @@ const USER_NOT_ALLOWED = 'a shared directory takes no --user: whoever can reach 
 export function contextOf(io: CliIo, options: ClientFlags): CommandContext {
   const variable = io.env['QUORATE_ENDPOINTS'];
   const rest = { io, json: options.json === true, timeoutMs: options.timeout };
+
   const shared = sharedEndpoint(
     options.endpoint.length > 0 ? options.endpoint : [stripQuotesAndComment(variable ?? '')],
   );
@@ -73,6 +74,7 @@ export function contextOf(io: CliIo, options: ClientFlags): CommandContext {
     // The certificates and the password in the environment are meant for a server.
     return { ...rest, addresses: [shared], tls: undefined, credentials: undefined };
   }
+
   const addresses = endpointsFrom(options.endpoint, variable);
   const tls = commandTls(options, io, options.endpoint.length > 0 ? options.endpoint : [variable ?? '']);
   const credentials = credentialsOf(options, io);

@@ -34,6 +34,7 @@ export function endpointsFrom(flags: readonly string[], variable: string | undef
         .replace(/\/$/, ''),
     )
     .filter((text) => text !== '');
+
   for (const endpoint of endpoints) {
     const address = parseAddress(endpoint);
     if (address === undefined || address.host === '' || address.port === 0) {

@@ -49,6 +49,7 @@ export async function requestMember(
     security: await callSecurity(tls),
     headers: loginHeaders(credentials),
   };
+
   for (let leftMs = timeoutMs; ; ) {
     const response = await send({ ...sent, timeoutMs: leftMs });
     const { retryAfterMs = Infinity } = response;
@@ -75,6 +76,7 @@ async function firstResponsive(
     });
     return address;
   });
+
   const first = await Promise.any(responses).catch(() => undefined);
   for (const { ending } of probes) ending.abort();
   return first;
@@ -94,10 +96,12 @@ export async function failOver<Result>(
 ): Promise<Result> {
   const reasons = [...earlier];
   const untried = [...connection.addresses];
+
   while (untried.length > 0) {
     const address = untried.length > 1 || probesLast ? await firstResponsive(connection, untried) : untried[0];
     if (address === undefined) break;
     untried.splice(untried.indexOf(address), 1);
+
     try {
       return await attemptAt(address);
     } catch (error) {
@@ -105,6 +109,7 @@ export async function failOver<Result>(
       reasons.push(error.message);
     }
   }
+
   throw allEndpointsFailed([...untried.map((address) => `${address}: ${TIMEOUT_MESSAGE}`), ...reasons]);
 }
 

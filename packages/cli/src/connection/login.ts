@@ -39,10 +39,12 @@ async function firstAccepted(
   const { Client, ClientError } = await import('@quorate/client');
   const { SERVICES } = await import('@quorate/proto');
   const { settingsOf } = await import('./client.js');
+
   const timeoutMs = Math.min(options.timeout, LOGIN_TIMEOUT_MS);
   const context = contextOf(io, { ...options, login: possible[0] });
   // A shared directory has no login.
   if (context.credentials === undefined) return possible[0];
+
   const client = new Client(settingsOf({ ...context, credentials: undefined, timeoutMs }));
   try {
     for (const credentials of possible) {

@@ -33,10 +33,12 @@ function findSocket(given: string): string {
       throw new CliFailure(EXIT.failed, `${shown} belongs to another user: run the command as that user`, { cause });
     }
     if (code !== 'ENOENT') throw new CliFailure(EXIT.usage, printable(message), { cause });
+
     const dir = socket.endsWith(HOST_SOCKET) ? socket.slice(0, -HOST_SOCKET.length) : socket;
     if (!existsSync(dir)) throw new CliFailure(EXIT.usage, `${shown} does not exist`, { cause });
     throw new CliFailure(EXIT.unavailable, `no process has ${printable(dir)} open with \`shared: true\``, { cause });
   }
+
   throw new CliFailure(EXIT.usage, `${shown} is neither a shared data directory nor its socket`);
 }
 

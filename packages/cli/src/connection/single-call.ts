@@ -25,8 +25,10 @@ async function tryConnect(connection: ConnectionSettings, deadlineMs: number): P
       ...settingsOf({ ...connection, timeoutMs, credentials: undefined }),
       connectTimeoutMs,
     });
+
     const problem = await searchOnce(client).then(() => undefined, messageOf);
     if (problem === undefined) return client;
+
     await client.close();
     // A timer may fire a little early.
     const timedOut = performance.now() - begunMs > 0.95 * connectTimeoutMs;
@@ -49,6 +51,7 @@ export async function singleCall<Request, Response>(
   const client = await tryConnect(connection, deadlineMs);
   if (typeof client === 'string') {
     if (isSharedDirectory(connection)) throw allEndpointsFailed([`${addresses[0]}: ${client}`]);
+
     const { failOver } = await import('./http.js');
     const timeoutMs = addresses.length > 1 ? connection.timeoutMs : Math.max(1, deadlineMs - performance.now());
     const rest = { ...connection, timeoutMs };
@@ -56,6 +59,7 @@ export async function singleCall<Request, Response>(
     // would have an unknown outcome.
     return await failOver(rest, (address) => callAsJson(rest, address, method, request), { probesLast: true, reasons });
   }
+
   try {
     // Send the password with the call. Getting a token needs a leader, and a serializable read must work without one.
     return await client.call(method, request, { metadata: loginHeaders(credentials) });
@@ -64,6 +68,7 @@ export async function singleCall<Request, Response>(
     const address = error.endpoint?.replace(/^https?:\/\//, '') ?? addresses.join();
     const failure = attemptFailure(address, error);
     if (!(failure instanceof TryNext)) throw failure;
+
     // The client gives up on a timeout or a rate limit. Both apply per endpoint, so try the other endpoints.
     const others = addresses.filter((one) => one.toLowerCase() !== address.toLowerCase());
     const triesOthers = error.grpcName !== 'UNAVAILABLE' && others.length > 0 && others.length < addresses.length;
@@ -90,6 +95,7 @@ async function callAsJson<Request, Response>(
     isRepeatable,
   } as const;
   const { status, body, refusal } = await attempt(connection, address, call);
+
   let failure: { readonly code?: unknown; readonly message?: unknown } = {};
   try {
     if (status === 200) return method.response.fromJson(JSON.parse(body));
@@ -97,6 +103,7 @@ async function callAsJson<Request, Response>(
   } catch {
     // The response did not come from the JSON gateway.
   }
+
   const { code: grpcCode, message } = failure;
   if (typeof grpcCode !== 'number' || typeof message !== 'string') {
     // A member at its capacity limit refuses in plain text, before its gateway sees the request.
@@ -105,6 +112,7 @@ async function callAsJson<Request, Response>(
     const outcome = isRepeatable ? 'rejected' : 'unknown';
     throw attemptFailure(address, new ClientError(GRPC_CODES.UNAVAILABLE, outcome, `HTTP status ${status}`));
   }
+
   const outcome = outcomeOf({ grpcCode, message, refusal, stage: 'answered' }, isRepeatable);
   throw attemptFailure(address, new ClientError(grpcCode, outcome, message, { refusal }));
 }

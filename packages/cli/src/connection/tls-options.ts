@@ -47,12 +47,14 @@ export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endp
     const full = dir === undefined ? undefined : path.join(dir, file);
     return full !== undefined && existsSync(full) ? full : undefined;
   };
+
   const given = endpoints.join(',');
   const ca = flags.cacert ?? variable('QUORATE_CACERT') ?? inFolder(TLS_DIR_FILES.ca);
   const cert = flags.cert ?? variable('QUORATE_CERT') ?? inFolder(TLS_DIR_FILES.certificate(TLS_DIR_FILES.client));
   const key = flags.key ?? variable('QUORATE_KEY') ?? inFolder(TLS_DIR_FILES.key(TLS_DIR_FILES.client));
   const isInsecure = flags.insecureSkipTlsVerify === true;
   const hasFiles = ca !== undefined || cert !== undefined || isInsecure;
+
   if (flags.tlsDir !== undefined && !hasFiles) {
     throw new CliFailure(EXIT.usage, `--tls-dir: there is no ${TLS_DIR_FILES.ca} in ${dir}`);
   }
@@ -60,6 +62,7 @@ export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endp
   if ((cert === undefined) !== (key === undefined)) {
     throw new CliFailure(EXIT.usage, '--cert and --key need each other');
   }
+
   const list = inFolder(TLS_DIR_FILES.revoked);
   try {
     return {

@@ -56,6 +56,7 @@ function readFlags(argv: readonly string[], values: Map<string, string>): string
   for (;;) {
     const word = rest.shift();
     if (word === undefined) return undefined;
+
     const match = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(word);
     if (word === '--' || match === null) {
       const first = word === '--' ? rest[0] : word;
@@ -64,10 +65,12 @@ function readFlags(argv: readonly string[], values: Map<string, string>): string
         ? `bad flag syntax: ${first}`
         : `${JSON.stringify(first)} is not a valid flag`;
     }
+
     const [, name = '', attached] = match;
     if (name === 'h' || name === 'help') return 'help';
     const flag = flagsByName.get(name);
     if (flag === undefined) return `flag provided but not defined: -${name}${suggestion(name)}`;
+
     const value = attached ?? (flag.kind === 'boolean' ? 'true' : rest.shift());
     if (value === undefined) return `flag needs an argument: -${name}`;
     const problem = validateFlagValue(flag, value);
@@ -84,9 +87,11 @@ function readVariables(
 ): FlagLocations {
   const locations = new Map<string, string>();
   const byVariable = new Map(etcdFlags.map((flag) => [variableOf(flag.name), flag]));
+
   for (const variable of Object.keys(env).toSorted()) {
     const value = env[variable];
     if (!variable.startsWith('ETCD_') || value === undefined || value === '') continue;
+
     const flag = byVariable.get(variable);
     if (flag === undefined || flag.name === 'version') {
       const advice = variable.startsWith('ETCD_ROOT_PASSWORD') ? `: ${AUTH_IS_OFF_WARNING}` : '';
@@ -97,6 +102,7 @@ function readVariables(
       warnings.push(`${variable} is shadowed by the flag --${flag.name}`);
       continue;
     }
+
     locations.set(flag.name, variable);
     if (validateFlagValue(flag, value) === undefined) values.set(flag.name, value);
     else errors.push(`${variable} has an invalid value; allowed: ${ALLOWED_VALUES[flag.kind]}`);

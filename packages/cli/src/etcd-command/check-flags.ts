@@ -29,6 +29,7 @@ function readGates(reader: EtcdFlagReader): FeatureGates {
     const [name = '', text = ''] = pair.split('=').map((part) => part.trim());
     const gate = FEATURE_GATES.find((known) => known === name);
     const value = boolean.parse(text);
+
     if (gate === undefined) {
       const problem = `is ignored: only ${FEATURE_GATES.join(' and ')} count`;
       if (name !== '') reader.warn('feature-gates', `has a gate that ${problem}`, `--feature-gates=${pair} ${problem}`);

@@ -39,6 +39,7 @@ export async function runEtcdCommand(
     io.out(`etcd Version: ${ETCD_VERSION}\nQuorate Version: ${QUORATE_VERSION}\nNode Version: ${process.version}\n`);
     return EXIT.ok;
   }
+
   const file = read.values.get('config-file') ?? '';
   const files = new SettingsFiles();
   const chosen = file === '' ? read : (await import('./config-file.js')).readConfigFile(file, read.values, files);
@@ -46,6 +47,7 @@ export async function runEtcdCommand(
     for (const error of chosen.errors) io.err(`quorate-etcd: ${error}\n`);
     return EXIT.failed;
   }
+
   const plan = planServer(chosen.values, (dir) => existsSync(path.join(dir, IDENTITY_FILE)), io.env, {
     locations: chosen.locations,
     files,
@@ -55,18 +57,22 @@ export async function runEtcdCommand(
     io.err(advice);
     return EXIT.failed;
   }
+
   const warnings = [...chosen.warnings, ...plan.warnings];
   const refuse = (errors: readonly string[]): number => {
     for (const warning of warnings) io.err(`quorate-etcd: warning: ${warning}\n`);
     for (const error of errors) io.err(`quorate-etcd: ${error}\n`);
     return EXIT.failed;
   };
+
   const errors = plan.ok ? await checkUrlsByDns(plan.urlMismatch) : plan.errors;
   if (!plan.ok || errors.length > 0) return refuse(errors);
+
   const readSettings = (): ConfigResult => withSettingsFile(plan.config, files.read);
   const settings = readSettings();
   warnings.push(...settings.warnings);
   if (!settings.ok) return refuse(settings.errors);
+
   try {
     await runServer(settings.config, load, {
       read: readSettings,

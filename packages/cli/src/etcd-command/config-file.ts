@@ -78,23 +78,28 @@ export function readConfigFile(
   if (typeof text !== 'string') {
     return { kind: 'wrong', errors: [`--config-file ${file} cannot be read: ${text.problem}`] };
   }
+
   const content = parseYaml(text);
   if (typeof content === 'string') return { kind: 'wrong', errors: [`--config-file ${file} ${content}`] };
+
   const state: ParseState = { file, values: new Map(), locations: new Map(), errors: [], warnings: [] };
   readSection(content.entries, '', state);
   const { values, locations, errors, warnings } = state;
+
   if (content.restLine !== undefined) {
     warnings.push(
       `${file} line ${content.restLine}: the rest of the file is ignored: etcd reads only the first document`,
     );
   }
   warnings.push(...commentedKeys(text, state));
+
   // Only the command line requires this flag beside --listen-client-urls.
   if (!values.has('advertise-client-urls')) values.set('advertise-client-urls', '');
   const unused = [...given.keys()].filter((name) => name !== 'config-file').map((name) => `--${name}`);
   if (unused.length > 0) {
     warnings.push(`--config-file replaces all other flags and ETCD_* variables: ${unused.join(', ')}`);
   }
+
   return errors.length > 0 ? { kind: 'wrong', errors } : { kind: 'values', values, locations, warnings };
 }
 
@@ -138,11 +143,13 @@ function readEntry(key: string, { name, line, items }: YamlSetting, state: Parse
   const isKnown = key.split('.').every((word) => KEY_NAMES.has(word));
   const location = `${file} line ${line}: ${isKnown ? key : 'the key'}`;
   const flag = flagOf(key);
+
   const visible = name.replace(/[^!-~]/g, '').toLowerCase();
   if (visible !== name.toLowerCase() && KEY_NAMES.has(visible)) {
     errors.push(`${file} line ${line}: ${visible} has an invisible character, such as a no-break space: remove it`);
     return;
   }
+
   // Inside braces, `key:value` or `key=value` is an unknown key that has no value.
   const isJoined = /[:=\s]/.test(name) || key.includes('-transport-security.');
   if (items?.length === 0 && flag === undefined && !REFUSED_KEYS.has(key) && isJoined) {
@@ -155,6 +162,7 @@ function readEntry(key: string, { name, line, items }: YamlSetting, state: Parse
     warnings.push(`${location} is empty, and counts as not set`);
   }
   if (items?.length === 0) return;
+
   const swallowed = items?.flatMap(({ source }) => findKeyNames(source))[0];
   if (REFUSED_KEYS.has(key)) errors.push(`${location} is refused: ${REFUSED_KEYS.get(key)}`);
   else if (isSection(key)) errors.push(`${location} must be a section, with its keys indented below it`);

@@ -4,7 +4,8 @@
  *
  *     supported  works as in etcd, apart from any difference noted in its entry
  *     ignored    causes a warning if the value is not etcd's default: the flag has no meaning in Quorate
- *     refused    ends the program if the value is not etcd's default: ignoring it would be unsafe, or create a different cluster
+ *     refused    ends the program if the value is not etcd's default: ignoring it would be unsafe, or create a
+ *                different cluster
  *
  * Parsing, help, the ETCD_* variables and docs/operating/replacing-etcd.md are generated from these entries.
  */

@@ -42,6 +42,7 @@ export function moveAdvice({ dir: given, database, name, token, listed }: Migrat
   const members = stored.length > 1 || stored[0]?.name === name ? stored : listed;
   const isAlone = members.length === 1;
   const list = members.flatMap((member) => member.peerUrls.map((url) => `${member.name}=${url}`)).join(',');
+
   const dir = realpathSync(given);
   const [restored, kept] = [unusedPath(`${dir}.quorate`), unusedPath(`${dir}.before-quorate`)];
   const flags = [
@@ -50,6 +51,7 @@ export function moveAdvice({ dir: given, database, name, token, listed }: Migrat
     `--initial-cluster=${list}`,
     `--initial-cluster-token=${token}`,
   ];
+
   const commands = [
     // Guards against a second run, which would replace the member's newer data with the old snapshot.
     ['test', '-d', `${dir}/member`],
@@ -57,6 +59,7 @@ export function moveAdvice({ dir: given, database, name, token, listed }: Migrat
     ['mv', dir, kept],
     ['mv', restored, dir],
   ];
+
   const comments = [...REFUSAL, ...(isAlone ? SINGLE_MEMBER_STEPS : MULTI_MEMBER_STEPS)].map((line) => `# ${line}\n`);
   return `${comments.join('')}${commands.map((words) => words.map(shellQuote).join(' ')).join(' &&\n')}\n`;
 }

@@ -88,6 +88,7 @@ export function planServer(
   const reader = new EtcdFlagReader(values, sources);
   checkSupport(reader);
   refuseServeOnlyVariables(reader, env);
+
   const name = reader.text('name');
   const dir = reader.text('data-dir') === '' ? `${name}.etcd` : reader.text('data-dir');
   refuseStrayCharacters(reader, hasData(dir));
@@ -97,20 +98,24 @@ export function planServer(
   const tls = readTls(reader, urls);
   const member = { clientUrls: urls.advertisedClients.map(({ text }) => text), cluster, ...readMember(reader) };
   const limits = readLimits(reader);
+
   // No origin is allowed by default. etcd's default of `*` would let any web page in a user's browser write to the
   // store.
   const origins = readSetting(reader, settings.origins, 'refuse') ?? [];
   // A wrong list of hosts only causes a warning, so that an upgrade stops no member that runs with one. The default
   // applies.
   const hosts = readSetting(reader, settings.hosts, 'warn');
+
   const { authToken, bcryptCost } = readAuthFlags(reader);
   const variables = parseEtcdSettings({ env, readFile: reader.files.read }, reader);
   const checks = readChecks(reader, variables);
   const logging = readLogging(reader);
+
   const { errors, warnings } = reader;
   const [client, ...moreClients] = addressesOf(urls.clients);
   const [peer, ...morePeers] = addressesOf(urls.peers);
   if (errors.length > 0 || client === undefined || peer === undefined) return { ok: false, errors, warnings };
+
   const config: Config = {
     ...variables,
     ...checks,
@@ -135,6 +140,7 @@ export function planServer(
     authTokenTtlMs: 1000 * reader.number('auth-token-ttl'),
     ...logging,
   };
+
   const etcdOptions: EtcdOptions = {
     clientAddresses: moreClients,
     metricsAddresses: addressesOf(urls.metrics),
@@ -221,6 +227,7 @@ function refuseServeOnlyVariables(reader: EtcdFlagReader, env: Environment): voi
       `${name} is ignored: it needs \`quorate serve\`; here, only certificates protect the peer port`,
     );
   }
+
   const refused = Object.values(settings).flatMap(({ name, etcd, kind, secret }) => {
     if (etcd !== 'refused') return [];
     if (secret) return givenOf(name);
@@ -253,6 +260,7 @@ function checkSupport(reader: EtcdFlagReader): void {
     if (support === 'refused') reader.refuse(name, problem, commandLineMessage);
     else reader.warn(name, problem, commandLineMessage);
   }
+
   if (reader.rawValue('snapshot-count') !== undefined) {
     const entries = reader.number('snapshot-count');
     reader.warnings.push(
@@ -276,6 +284,7 @@ function equalsDefault(kind: string, value: string, defaultValue: string): boole
  */
 function refuseStrayCharacters(reader: EtcdFlagReader, hasData: boolean): void {
   if (hasData) return;
+
   const ownName = reader.text('name');
   if (stripQuotesAndComment(ownName) === ownName && printable(ownName) !== ownName) {
     reader.refuseInvalid(
@@ -284,6 +293,7 @@ function refuseStrayCharacters(reader: EtcdFlagReader, hasData: boolean): void {
       `--name is ${JSON.stringify(ownName)}: a member's name must not contain control characters`,
     );
   }
+
   for (const name of ['name', 'data-dir', 'initial-cluster-token']) {
     const text = reader.text(name);
     const meaning = stripQuotesAndComment(text);
@@ -334,6 +344,7 @@ function readCluster(
       `invalid value ${JSON.stringify(state)} for flag -initial-cluster-state: new or existing is allowed`,
     );
   }
+
   const own: InitialClusterEntry = { name, peerUrls: advertised.map(({ text }) => text) };
   const list = reader.text('initial-cluster');
   const members = list === '' ? [own] : parseInitialCluster(list);
@@ -341,6 +352,7 @@ function readCluster(
     reader.refuseInvalid('initial-cluster', 'name=http://host:port, separated by commas', members);
     return { token, members: [own], state: 'new' };
   }
+
   if (!hasData) {
     const problem = membershipProblem(members, own, reader);
     if (problem !== undefined) reader.errors.push(problem);
@@ -362,6 +374,7 @@ function membershipProblem(
       `couldn't find local name "${own.name}" in the initial cluster configuration`,
     );
   }
+
   const [listed, advertised] = [self.peerUrls.join(','), own.peerUrls.join(',')];
   if (listed !== advertised) {
     const problem = reader.message(
@@ -372,6 +385,7 @@ function membershipProblem(
     if (!haveSamePorts(self.peerUrls, own.peerUrls)) return problem;
     reader.urlMismatch = { listed: self.peerUrls, advertised: own.peerUrls, problem };
   }
+
   const all = members.flatMap(({ peerUrls }) => peerUrls);
   return new Set(all).size === all.length
     ? undefined
@@ -384,6 +398,7 @@ function readTimeouts(
   const heartbeatIntervalMs = reader.number('heartbeat-interval');
   const electionTimeoutMs = reader.number('election-timeout');
   const [heartbeat, election] = [formatDurationMs(heartbeatIntervalMs), formatDurationMs(electionTimeoutMs)];
+
   if (heartbeatIntervalMs < HEARTBEAT_MIN_MS) {
     reader.errors.push(`--heartbeat-interval must be >=${HEARTBEAT_MIN_MS}ms (set to ${heartbeat})`);
   }
@@ -395,6 +410,7 @@ function readTimeouts(
   if (electionTimeoutMs > ELECTION_MAX_MS) {
     reader.errors.push(`--election-timeout[${election}] is too long, and should be set less than ${ELECTION_MAX_MS}ms`);
   }
+
   // Compute the request timeout with etcd's formula [E15].
   return { heartbeatIntervalMs, electionTimeoutMs, raftTimeoutMs: BASE_REQUEST_TIMEOUT_MS + 2 * electionTimeoutMs };
 }
@@ -418,6 +434,7 @@ function readRetention(reader: EtcdFlagReader): Retention {
     );
     return {};
   }
+
   // If no retention is given, Quorate still compacts automatically, unlike etcd. Only an explicit retention of 0
   // disables compaction.
   if (retention === '') return { historyMode: mode };
@@ -431,6 +448,7 @@ function readRetention(reader: EtcdFlagReader): Retention {
     );
     return {};
   }
+
   if (amount === 0) return { historyMode: 'off', ...NO_HISTORY_SIZE_LIMIT };
   return mode === 'revision'
     ? { historyMode: mode, historyRetentionRevisions: amount, ...NO_HISTORY_SIZE_LIMIT }
@@ -443,10 +461,12 @@ function readLimits(reader: EtcdFlagReader): EtcdOptions['settings'] {
   if (wanted > requestBytesMax) {
     reader.warnings.push(`--max-request-bytes=${wanted}: a request has at most ${requestBytesMax} bytes`);
   }
+
   const txnOperationsMax = reader.number('max-txn-ops');
   if (txnOperationsMax > TXN_OPERATIONS_CEILING) {
     reader.errors.push(`--max-txn-ops=${txnOperationsMax} is too large: at most ${TXN_OPERATIONS_CEILING} is allowed`);
   }
+
   const progressIntervalMs = reader.durationMs('watch-progress-notify-interval');
   return {
     txnOperationsMax,

@@ -32,11 +32,13 @@ export function readTls(reader: EtcdFlagReader, { clients, metrics, peers }: Lis
     'peer-crl-file',
     'peer-client-cert-auth',
   ]);
+
   const names = listOf(reader, 'peer-cert-allowed-cn');
   const hosts = listOf(reader, 'peer-cert-allowed-hostname');
   if (names.length > 0 && hosts.length > 0) {
     reader.errors.push('--peer-cert-allowed-cn and --peer-cert-allowed-hostname exclude each other');
   }
+
   const skipsSource =
     reader.boolean('peer-skip-client-san-verification') ||
     reader.boolean('experimental-peer-skip-client-san-verification');
@@ -110,10 +112,12 @@ function readFiles(
   const [cert, key, clientCert, clientKey, , , auth] = flags;
   const hasFiles = certFile !== '' && keyFile !== '';
   const secure = urls.find(({ isSecure }) => isSecure);
+
   if (plain !== undefined && (certFile !== '' || keyFile !== '' || reader.boolean(auth))) {
     reader.warnings.push(`${plain.text} is http: connections to it are neither encrypted nor checked`);
   }
   if (secure === undefined) return undefined;
+
   const isAutomatic = reader.boolean(auto);
   if (isAutomatic && hasFiles) reader.warnings.push(`--${auto} is ignored: there are files`);
   if (!hasFiles && !isAutomatic) {
@@ -122,6 +126,7 @@ function readFiles(
   if ((clientCertFile === '') !== (clientKeyFile === '')) {
     reader.errors.push(`--${clientCert} and --${clientKey} need each other`);
   }
+
   const files = {
     certFile: certFile ?? '',
     keyFile: keyFile ?? '',
@@ -148,9 +153,11 @@ function readVersionsAndCiphers(
     );
     return undefined;
   };
+
   const minVersion = versionOf('tls-min-version') ?? 'TLSv1.2';
   const maxVersion = versionOf('tls-max-version');
   const cipherSuites = listOf(reader, 'cipher-suites');
+
   if (maxVersion !== undefined && minVersion > maxVersion) {
     reader.errors.push('--tls-min-version is greater than --tls-max-version');
   }

@@ -53,6 +53,7 @@ function parse(text: string): YamlFile | string {
   const options = { merge: true, uniqueKeys: false, intAsBigInt: true, logLevel: 'silent', lineCounter } as const;
   const [document, ...others] = parseAllDocuments(text, options);
   if (document === undefined) return { entries: [], restLine: undefined };
+
   // etcd needs no space between a closing quote and a comment.
   const error = document.errors.find(
     ({ code, pos }) => code !== 'MISSING_CHAR' || !/^["'\]}]#/.test(text.slice(pos[0] - 1)),
@@ -61,12 +62,14 @@ function parse(text: string): YamlFile | string {
     const { line, col } = lineCounter.linePos(error.pos[0]);
     return `is not YAML: ${ERROR_DESCRIPTIONS[error.code] ?? 'unexpected text'} at line ${line}, column ${col}`;
   }
+
   try {
     // The conversion refuses aliases that have no anchor or multiply without end, so entriesOf() meets neither.
     document.toJS();
   } catch {
     return 'is not YAML: an alias (*) or a merge (<<) cannot be resolved; put quotes around a value that begins with *';
   }
+
   const rest = others.find(({ contents }) => !isEmpty(contents));
   const restLine = rest && lineOf(rest.range[0]);
   const root = document.contents;
@@ -94,6 +97,7 @@ function entriesOf(map: YAMLMap, document: Document, lineOf: (offset: number) =>
   const resolve = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
   const own: YamlSetting[] = [];
   const merged: YamlSetting[] = [];
+
   for (const pair of map.items) {
     const [key, node] = [resolve(pair.key), resolve(pair.value)];
     const nodes = isSeq(node) ? node.items.map(resolve) : [node].filter((one) => !isEmpty(one));
@@ -101,6 +105,7 @@ function entriesOf(map: YAMLMap, document: Document, lineOf: (offset: number) =>
       merged.push(...nodes.flatMap((one) => (isMap(one) ? entriesOf(one, document, lineOf) : [])));
       continue;
     }
+
     const scalars = nodes.filter(isScalar).filter(({ value }) => typeof value !== 'object');
     own.push({
       name: isScalar(key) ? String(key.value) : '',
@@ -109,6 +114,7 @@ function entriesOf(map: YAMLMap, document: Document, lineOf: (offset: number) =>
       section: isMap(node) ? () => entriesOf(node, document, lineOf) : undefined,
     });
   }
+
   // A mapping's own keys override merged ones, and an earlier merge overrides a later one.
   const names = new Set(own.map(({ name }) => name));
   return [...merged.filter(({ name }) => !names.has(name) && names.add(name)), ...own];

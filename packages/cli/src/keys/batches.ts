@@ -104,6 +104,7 @@ export class BatchWriter {
       if (lease !== undefined) return op.put(key, value, { lease });
       return op.put(key, value, ttlMs === undefined ? {} : { ttlMs });
     });
+
     for (let attempt = 1; ; attempt += 1) {
       await this.#grantLeases(entries);
       try {

@@ -23,9 +23,11 @@ export function etcdctlCondition(text: string): Condition {
       `is not a condition of etcdctl, such as 'value("key") = "text"': the shell must keep its quotes`,
     );
   }
+
   const [key, operand] = [unquote(quotedKey), unquote(quoted)];
   if (target.startsWith('val')) return when.value(key, comparison, operand);
   if (target === 'lease') throw usageError(text, 'compares a lease; allowed: value, version, create and mod');
+
   if (!/^\d{1,15}$/.test(operand.toString())) throw usageError(text, 'does not compare with a whole number');
   const number = Number(operand.toString());
   if (target.startsWith('ver')) return when.version(key, comparison, number);

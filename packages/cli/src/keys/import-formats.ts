@@ -77,6 +77,7 @@ class JsonStreamParser {
         if (this.#depth === 0) values.push({ value: this.#parse(text.slice(from, at + 1)), line: this.#firstLine });
       }
     }
+
     if (this.#depth > 0) this.#append(`${text.slice(from)}\n`);
     return values;
   }
@@ -133,6 +134,7 @@ function splitEntries(value: unknown, location: string): readonly (readonly [Fie
   const isEtcdResponse = !('key' in whole || 'keyBase64' in whole) && ('header' in whole || 'kvs' in whole);
   const list = isEtcdResponse ? (whole['kvs'] ?? []) : value;
   if (!Array.isArray(list)) return [[whole, location]];
+
   const parts = list.map((one, index) => [fieldsOf(one), `entry ${index + 1} of the JSON in ${location}`] as const);
   if (isEtcdResponse && (whole['more'] === true || (parts.length === 0 && Number(whole['count']) > 0))) {
     throw importError(location, 'lacks keys: export without --limit and --count-only');
@@ -140,11 +142,13 @@ function splitEntries(value: unknown, location: string): readonly (readonly [Fie
   if (isEtcdResponse && parts.length > 0 && parts.every(([fields]) => !('value' in fields))) {
     throw importError(location, 'has no values: export without --keys-only');
   }
+
   const unmarked = parts.filter(([fields]) => !isEtcdEntry(fields) && !isConsulEntry(fields));
   const [first] = unmarked;
   if (first === undefined || (unmarked.length === parts.length && parts.some(([fields]) => isQuorateEntry(fields)))) {
     return parts;
   }
+
   const advice = `give it Consul's "flags":0 if it is base64, or write one object a line if it is text (jq -c '.[]')`;
   throw importError(first[1], `does not show how its value is encoded: ${advice}`);
 }
@@ -153,6 +157,7 @@ function splitEntries(value: unknown, location: string): readonly (readonly [Fie
 function entryOf(fields: Fields, location: string, omissions: SkippedCounts): KeyToWrite | undefined {
   const read = (name: string, isBase64: boolean, absent?: string): Buffer =>
     bytesOf(fields[name] ?? absent, name, isBase64, location);
+
   // etcd and Consul always write canonical base64. Any other text was decoded by a script, or belongs to an entry with
   // similar fields.
   const readBase64Field = (name: string, absent?: string): Buffer => {
@@ -162,8 +167,10 @@ function entryOf(fields: Fields, location: string, omissions: SkippedCounts): Ke
     const advice = `if the entries are text, drop their other fields (jq -c '{key, value}')`;
     throw importError(location, `needs base64 as "${name}", because it has the fields of etcd or Consul: ${advice}`);
   };
+
   const readQuorateField = (name: string): Buffer =>
     typeof fields[name] !== 'string' && `${name}Base64` in fields ? read(`${name}Base64`, true) : read(name, false);
+
   let entry: KeyToWrite;
   let holder: unknown;
   if (isEtcdEntry(fields)) {
@@ -178,6 +185,7 @@ function entryOf(fields: Fields, location: string, omissions: SkippedCounts): Ke
   } else {
     entry = { key: readQuorateField('key'), value: readQuorateField('value'), ...expiryOf(fields, location) };
   }
+
   if (entry.key.length === 0) throw importError(location, 'has an empty key');
   const modRevision = Number(fields['order'] ?? fields['mod_revision']);
   if (holder === undefined) return modRevision > 0 ? { ...entry, modRevision } : entry;

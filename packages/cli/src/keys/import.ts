@@ -13,11 +13,13 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
   const isPiped = file === undefined || file === '-';
   const input = isPiped ? io.input?.() : streamOfFile(file);
   if (input === undefined) throw new CliFailure(EXIT.usage, 'give a file, or lines on standard input');
+
   await withStore(io, options, async (store) => {
     const batches = new BatchWriter(store);
     const omissions: SkippedCounts = { leased: 0, flagged: 0 };
     let isBegun = false;
     const step = { label: 'importing', unit: 'bytes', total: isPiped ? undefined : sizeOfFile(file) };
+
     try {
       await withProgress(io, step, async (progress) => {
         let keys = 0;
@@ -34,6 +36,7 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
       const message = `${isPiped ? 'standard input' : file} ${cause.message}; ${outcome}`;
       throw new CliFailure(EXIT.failed, printable(message), { cause });
     }
+
     const count = await batches.end();
     io.out(options.json === true ? `${JSON.stringify({ imported: count })}\n` : `imported ${count} keys\n`);
     warnAboutSkipped(io, omissions);

@@ -27,6 +27,7 @@ export async function put(
 ): Promise<void> {
   const keyBytes = keyOf(key);
   const bytes = typeof value === 'string' ? bytesOfArgument(value) : value;
+
   // One transaction writes the key and tells whether the key existed.
   const change = { requestPut: { key: keyBytes, value: bytes } };
   const { succeeded, responses } = await singleCall(
@@ -36,6 +37,7 @@ export async function put(
       ? { compare: [{ key: keyBytes, target: 'CREATE', result: 'EQUAL', createRevision: 0 }], success: [change] }
       : { success: [{ requestRange: { key: keyBytes, countOnly: true } }, change] },
   );
+
   const created = createOnly ? succeeded : responses[0]?.responseRange?.count === 0;
   if (createOnly && !created) throw new CliFailure(EXIT.failed, 'key already exists');
   print(context.io, context, { ...jsonField('key', keyBytes), created }, created ? 'created\n' : 'updated\n');
@@ -53,11 +55,13 @@ export async function get(context: CommandContext, key: string, options: GetFlag
   const revision = await resolveRevision(context, options);
   const [found] = (await singleCall(context, Range, { key: keyBytes, serializable, revision })).kvs;
   if (found === undefined) throw notFound();
+
   const value = Buffer.from(found.value);
   if (context.json) {
     context.io.out(`${JSON.stringify({ ...jsonField('key', keyBytes), ...jsonField('value', value) })}\n`);
     return;
   }
+
   const shown = options.raw ? value : Buffer.concat([value, Buffer.from('\n')]);
   if (context.io.outBytes === undefined) context.io.out(shown.toString());
   // Ignore write errors here: run-program.ts reports them at exit.

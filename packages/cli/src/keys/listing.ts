@@ -74,6 +74,7 @@ export async function watch(io: CliIo, name: string, options: WatchCommandOption
 export async function exportKeys(io: CliIo, prefix: string, options: ListOptions): Promise<void> {
   const selection = await selectionOf(io, prefix, options);
   const omitted = { count: 0 };
+
   await withStore(io, options, async (store) => {
     const found = store.kv.scan(selection);
     const count = await withProgress(io, { label: 'exporting', unit: 'keys' }, async (progress) => {
@@ -83,6 +84,7 @@ export async function exportKeys(io: CliIo, prefix: string, options: ListOptions
         return JSON.stringify({ ...keyValueJson(key, value), ttlMs, lease: lease?.toString(), order: modRevision });
       });
     });
+
     if (io.outputClosed?.aborted !== true) io.err(`exported ${count} keys\n`);
     if (selection.revision > 0 && omitted.count > 0) {
       io.err(
@@ -110,6 +112,7 @@ async function* withExpiry(
         ids.map(async (id) => [id, await store.client.call(LeaseTimeToLive, { ID: id, ofKey: true })] as const),
       ),
     );
+
     return keyValues.flatMap(({ key, value, lease, modRevision }): KeyToWrite | [] => {
       const time = times.get(lease);
       if (time === undefined) return { key, value, ...(sequenceOf({ key, value }) !== 0 && { modRevision }) };
@@ -122,6 +125,7 @@ async function* withExpiry(
       return [];
     });
   };
+
   const group: KeyValue[] = [];
   for await (const keyValue of found) {
     if (group.push(keyValue) === LOOKUPS_MAX) yield* await lookUp(group.splice(0));
@@ -140,12 +144,14 @@ export async function printLines<Item>(
 ): Promise<number> {
   let text = '';
   let count = 0;
+
   const write = async (): Promise<void> => {
     const bytes = Buffer.from(text);
     text = '';
     if (io.outBytes === undefined) io.out(bytes.toString());
     else await io.outBytes(bytes);
   };
+
   try {
     for await (const keyValue of found) {
       text += `${lineOf(keyValue)}\n`;

@@ -51,6 +51,7 @@ export async function lock(io: CliIo, name: string, command: readonly string[], 
   return await withStore(io, options, async (store) => {
     const stopping = new AbortController();
     const remove = onStopSignals(STOP_SIGNALS, () => stopping.abort());
+
     try {
       const waiting = { ttlMs: options.ttl, ...(options.wait === undefined ? {} : { waitMs: options.wait }) };
       const held = await store.lock(name, { ...waiting, signal: stopping.signal });
@@ -88,9 +89,11 @@ export async function elect(
       }
       return EXIT.ok;
     }
+
     const stopping = new AbortController();
     const remove = onStopSignals(STOP_SIGNALS, () => stopping.abort());
     let code: number = EXIT.ok;
+
     try {
       const settings = {
         ttlMs: options.ttl,
@@ -126,12 +129,14 @@ async function runWhileLocked(
   const interrupted = Promise.race(
     [signal, stopping].map((end) => (end.aborted ? Promise.resolve() : once(end, 'abort'))),
   );
+
   if (program === undefined) {
     io.out(json === true ? `${JSON.stringify({ key, revision })}\n` : `${printable(key)}\n`);
     await Promise.race([interrupted, new Promise<void>((resolve) => void onAbort(io.outputClosed, resolve))]);
     if (signal.aborted && !stopping.aborted) throw new CliFailure(EXIT.failed, 'the lock was lost');
     return EXIT.ok;
   }
+
   // This environment variable identifies the command's processes. Its name is random, so that a nested `quorate lock`
   // cannot overwrite it.
   const marker = `_QUORATE_COMMAND_${randomBytes(12).toString('hex')}`;
@@ -142,10 +147,12 @@ async function runWhileLocked(
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
   });
   const processes = processesOf(child, marker);
+
   // Kill the command in an exit handler, so that it cannot outlive this process. A second signal, such as another
   // Ctrl-C, makes this process exit immediately.
   const kill = (): void => processes.kill();
   process.once('exit', kill);
+
   let mayStillRun = false;
   try {
     await Promise.race([exited, interrupted]);
@@ -155,6 +162,7 @@ async function runWhileLocked(
   } finally {
     process.off('exit', kill);
   }
+
   const [code, name] = await exited;
   if (signal.aborted && !stopping.aborted) {
     throw new CliFailure(

@@ -30,6 +30,7 @@ export async function resolveRevision(
   { revision, at }: PointInTimeOptions,
 ): Promise<number | undefined> {
   if (at === undefined) return revision;
+
   const moment = formatLocalTime(floorToSecond(at));
   const { errorTextOf, request } = await import('../connection/http.js');
   const response = await request(context, { method: 'GET', path: `/cluster/revision?at=${at}` });
@@ -38,6 +39,7 @@ export async function resolveRevision(
     context.io.err(`at ${moment}: revision ${found}\n`);
     return found;
   }
+
   if (typeof earliestMs === 'number') {
     throw new BeforeHistoryFailure(
       EXIT.failed,
@@ -45,6 +47,7 @@ export async function resolveRevision(
     );
   }
   if (error === 'forced') throw new BeforeHistoryFailure(EXIT.failed, errorTextOf(response));
+
   // Status 403 may also mean an older release, which requires root for every unknown route.
   const reason = [200, 403, 404].includes(response.status)
     ? `--at needs Quorate 0.6.0 or later, and this server does not report the times of revisions (${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`

@@ -72,6 +72,7 @@ class SignalledProcesses implements CommandProcesses {
     // Send SIGTERM only once. A process may react by starting cleanup commands, and a second SIGTERM would interrupt
     // those.
     sendSignal(found, 'SIGTERM');
+
     const killAtMs = performance.now() + GRACE_MS;
     // Wait until two consecutive scans find no process. A single scan can miss a process that is in the middle of fork
     // or exec.
@@ -97,9 +98,11 @@ class SignalledProcesses implements CommandProcesses {
     const all = psEnvironmentOption === undefined ? listFromProc() : listFromPs(psEnvironmentOption);
     const self = all.find(({ pid }) => pid === process.pid);
     this.#couldListProcesses = self !== undefined;
+
     const candidates = all
       .filter(({ started }) => self && started >= self.started)
       .toSorted((one, other) => one.started - other.started || one.pid - other.pid);
+
     const { pid: root, exitCode, signalCode } = this.#child;
     const found = new Set(root !== undefined && exitCode === null && signalCode === null ? [root] : []);
     for (let before = -1; before !== found.size; ) {
@@ -130,6 +133,7 @@ function listFromProc(): readonly ListedProcess[] {
   return names.flatMap((name) => {
     const read = (file: string): string => tryOrUndefined(() => readFileSync(`/proc/${name}/${file}`, 'latin1')) ?? '';
     const stat = /^\d+$/.test(name) ? read('stat') : '';
+
     // Skip past the program's name in /proc/PID/stat. The name is in parentheses and may contain any character, so
     // search for the last `)`.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');

@@ -29,6 +29,7 @@ function addListing(program: Command, io: CliIo): void {
     });
   addPointInTimeOptions(list, 'read the state');
   addExamples(list, 'quorate ls', 'quorate ls users/', 'quorate ls users/ --at "10m ago"');
+
   const watch = clientCommand(program, 'watch', 'Print the changes of a key, until Ctrl-C.')
     .argument('<key>')
     .option('--prefix', 'all keys that begin with it')
@@ -38,6 +39,7 @@ function addListing(program: Command, io: CliIo): void {
       await listing.watch(io, key, options);
     });
   addExamples(watch, 'quorate watch colour', 'quorate watch --prefix users/ --json');
+
   const exported = clientCommand(program, 'export', 'Print keys and values as lines of JSON, all of one revision.')
     .argument('[prefix]', 'beginning of the keys', '')
     .action(async (prefix: string, options: ListOptions) => {
@@ -50,6 +52,7 @@ function addListing(program: Command, io: CliIo): void {
     'after',
     '\nA key that expires has "ttlMs": its remaining time, rounded up to seconds and counted from the import.\nA key of a granted or shared lease also has "lease".',
   );
+
   const imported = clientCommand(program, 'import', 'Write the keys that quorate, etcdctl or Consul has exported.')
     .argument('[file]', 'default, and for -: standard input')
     .action(async (file: string | undefined, options: ClientFlags) => {
@@ -78,6 +81,7 @@ function addCompact(program: Command, io: CliIo): void {
     const { compact } = await import('./removal.js');
     await compact(io, options);
   });
+
   addPointInTimeOptions(command, 'keep the history from the state');
   addExamples(command, 'quorate compact', 'quorate compact --at "10m ago"');
   command.addHelpText(
@@ -121,6 +125,7 @@ function addLockCommands(program: Command, io: CliIo, exit: SetExitCode): void {
     'after',
     "\nThe exit code is that of the command. etcdctl and programs with etcd's package `concurrency` share the lock.",
   );
+
   const elect = clientCommand(
     program,
     'elect',
@@ -136,6 +141,7 @@ function addLockCommands(program: Command, io: CliIo, exit: SetExitCode): void {
       exit(await lockCommands.elect(io, name, command, options));
     });
   addExamples(elect, 'quorate elect scheduler -- ./scheduler.sh', 'quorate elect --listen scheduler');
+
   for (const command of [lock, elect]) command.addHelpText('after', PROCESSES_HELP);
 }
 
@@ -155,6 +161,7 @@ function addTxn(program: Command, io: CliIo, exit: SetExitCode): void {
       const transaction = await import('./transaction.js');
       exit(await transaction.txn(io, options));
     });
+
   addExamples(
     txn,
     'quorate txn --if "colour = blue" --then "put colour green" --else "get colour"',

@@ -18,12 +18,14 @@ const CONDITION = /^(?:(exists|absent) ([^]+)|(?:(version|created|changed) )?([^
 /** Reads `key = value`, `version key > 3`, `exists key` and the like. */
 export function conditionOf(text: string): Condition {
   if (isEtcdctlSyntax(text)) return etcdctlCondition(text);
+
   const [, presence, only = '', target, key = '', comparison, operand = ''] = CONDITION.exec(text) ?? [];
   if (presence !== undefined) return presence === 'exists' ? when.exists(only) : when.absent(only);
   if (comparison !== '=' && comparison !== '!=' && comparison !== '<' && comparison !== '>') {
     throw new CliFailure(EXIT.usage, `"${printable(text)}" is not a condition, such as "key = value" or "absent key"`);
   }
   if (target === undefined) return when.value(key, comparison, operand);
+
   if (!/^\d+$/.test(operand)) {
     throw new CliFailure(EXIT.usage, `"${printable(text)}" does not compare with a whole number`);
   }
@@ -57,6 +59,7 @@ export async function txn(io: CliIo, options: TxnOptions): Promise<number> {
   const read = (text: string): Operation => (isQuoted ? etcdctlOperation(text) : undefined) ?? operationOf(text);
   const [success, failure] = [options.then.map(read), options.else.map(read)];
   if (success.length + failure.length === 0) throw new CliFailure(EXIT.usage, 'a transaction needs --then or --else');
+
   return await withStore(io, options, async (store) => {
     const { succeeded, revision, results } = await store
       .txn()
@@ -64,6 +67,7 @@ export async function txn(io: CliIo, options: TxnOptions): Promise<number> {
       .do(...success)
       .otherwise(...failure)
       .commit();
+
     if (options.json === true) io.out(`${JSON.stringify({ succeeded, revision, results: results.map(fieldsOf) })}\n`);
     else io.out([succeeded ? 'then' : 'else', ...results.map(lineOf)].map((line) => `${line}\n`).join(''));
     return succeeded ? EXIT.ok : EXIT.failed;

@@ -71,12 +71,14 @@ export class CopyBatch {
     if (!this.isEmpty && (needsOwnRequest || !this.#packer.fits(change) || needsOwnRevision || this.#keys.has(name))) {
       await this.flush();
     }
+
     if (needsOwnRequest && operation.requestPut !== undefined) {
       await this.#target.applyLargePut(operation.requestPut).catch((error: unknown) => {
         throw isTooLarge(error) ? tooLargeError(key, bytes, error) : error;
       });
       return;
     }
+
     this.#keys.add(name);
     this.#packer.add(change);
     this.#lastRevision = revision;

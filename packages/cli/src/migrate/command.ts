@@ -55,6 +55,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
   const { from, to, usersFile, json, allowLowerRevisions, ...settings } = options;
   const source = new Client(settingsOf(from));
   const target = new Client(settingsOf(to));
+
   const cutOver = new AbortController();
   const removeHandler = onStopSignals(['SIGINT'], () => {
     io.err(
@@ -62,11 +63,13 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
     );
     cutOver.abort();
   });
+
   if (!settings.untilSynced) io.err('copying, then following changes; an interrupt (Ctrl-C) cuts over\n');
   try {
     const users = usersFile === undefined ? {} : userCopyHooks(io, source, target, usersFile);
     const onReplace = ({ deleted, targetKeys }: TargetReplacement): void =>
       io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
+
     const raise = createRevisionRaiser(target, { ...to, timeoutMs: DEFAULT_TIMEOUT_MS });
     const raiseRevision = async (above: number): Promise<boolean> => {
       const obstacle = await raise(above);
@@ -78,11 +81,13 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
       io.err(`${problem}: ${RESTART_CLIENTS_ADVICE}\n`);
       return false;
     };
+
     const result = await withProgress(io, { label: 'listing the keys' }, (display) => {
       const onProgress = display.isShown ? terminalProgress(display) : logProgress(io);
       const callbacks = { ...users, onProgress, onReplace, raiseRevision };
       return Migration.run({ source, target, cutOver: cutOver.signal, ...callbacks, ...settings });
     });
+
     const { keys, leases, sourceRevision, targetRevision, hash, writtenSince } = result;
     const text = `migrated: ${keys} keys, ${leases} leases, equal on both sides (SHA-256 ${hash}); source revision ${sourceRevision}, target revision ${targetRevision}\n`;
     io.out(json ? `${JSON.stringify(result)}\n` : text);
@@ -136,9 +141,11 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
       throw new CliFailure(EXIT.failed, message, { cause });
     }
   };
+
   // Check that the password file is writable before adding any user, so that no generated password is lost.
   appendToFile('');
   const copied = await copyUsers(source, target, (user, password) => appendToFile(`${user}:${password}\n`));
+
   const { added, withoutPassword, roles, isEnabled } = copied;
   const where = added.length === withoutPassword.length ? '' : `; the new passwords are in ${file}`;
   io.err(`copied ${roles} roles and ${added.length} new users${where}\n`);
@@ -165,6 +172,7 @@ function createRevisionRaiser(
     hasHttp = true;
     return status >= 500 || status === 429;
   };
+
   const requestRaise = async (above: number): Promise<ClientResponse | undefined> => {
     try {
       return await request(connection, {
@@ -180,6 +188,7 @@ function createRevisionRaiser(
       return undefined;
     }
   };
+
   return async (above) => {
     const response = await withRetries(
       () => requestRaise(above),
@@ -188,12 +197,14 @@ function createRevisionRaiser(
       if (error instanceof CliFailure) return error;
       throw error;
     });
+
     if (response === undefined) return 'it has no HTTP API';
     if (response instanceof CliFailure) return response.message;
     if (DENIED_STATUSES.has(response.status)) {
       return `${errorTextOf(response)}; it needs a --to-user who has the role root`;
     }
     if (response.status !== 200) return errorTextOf(response);
+
     // A proxy may send HTTP and gRPC to different servers.
     const { revision } = await withRetries(() => target.kv.range({ key: PROGRESS_MARKER_KEY, countOnly: true }));
     return revision > above ? undefined : 'its HTTP API accepted the request without effect';
@@ -210,6 +221,7 @@ function terminalProgress(display: ProgressLine): (progress: MigrationProgress) 
       shown = phase;
       changesBefore = changesSoFar;
     }
+
     changesSoFar = changes;
     const done = changes - changesBefore;
     if (phase === 'follow') display.rename(`following, lag ${Math.max(0, sourceRevision - revision)} revisions`);

@@ -60,6 +60,7 @@ export class TargetDifference {
     const leased: SourceKey[] = [];
     let last = { source: 0, target: 0 };
     let isInOrder = true;
+
     for (const key of this.#leasedKeys.toSorted((a, b) => a.createRevision - b.createRevision)) {
       const found = this.#target.get(key.name);
       isInOrder &&= found !== undefined && isCreatedInOrder(key, found, last);
@@ -69,10 +70,12 @@ export class TargetDifference {
         leased.push(key);
         continue;
       }
+
       last = { source: key.createRevision, target: found.createRevision };
       this.#target.delete(key.name);
       if (!this.#isCopied(key, found)) leased.push(key);
     }
+
     const others = this.#unleasedKeys.toSorted((a, b) => a.modRevision - b.modRevision);
     return { deleted: this.#target.keys(), leased, others };
   }

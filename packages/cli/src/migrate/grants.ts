@@ -14,6 +14,7 @@ export type Grants = ReadonlyMap<string, () => Promise<unknown>>;
 export async function grantsOf(client: Client): Promise<Grants> {
   const { auth } = client;
   const grants = new Map<string, () => Promise<unknown>>();
+
   for (const role of await auth.roles()) {
     grants.set(`role ${quoted(role)}`, () => auth.deleteRole(role));
     // The role root allows everything, whichever permissions a server lists for it.
@@ -24,6 +25,7 @@ export async function grantsOf(client: Client): Promise<Grants> {
       );
     }
   }
+
   for (const user of await auth.users()) {
     grants.set(`user ${quoted(user)}`, () => auth.deleteUser(user));
     for (const role of await auth.rolesOf(user)) {

@@ -150,14 +150,17 @@ export class LeaseMirror {
       this.#leases.delete(id);
       return;
     }
+
     // Add one second, because the source rounds the remaining TTL down.
     const sourceEndsMs = performance.now() + (remainingSeconds + 1) * 1000;
     if (sourceEndsMs <= lease.expiresAtMs) return;
+
     const ttlSeconds = await withRetries(() => this.#target.leases.keepAliveOnce(id));
     if (ttlSeconds > 0) {
       lease.expiresAtMs = askedMs + ttlSeconds * 1000;
       return;
     }
+
     this.#leases.delete(id);
     this.#hasLostLease = true;
   }

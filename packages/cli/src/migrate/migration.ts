@@ -129,6 +129,7 @@ export class Migration {
   static async run(options: MigrationOptions): Promise<MigrationResult> {
     const [from, to] = await Promise.all([options.source.maintenance.status(), options.target.maintenance.status()]);
     if (from.clusterId === to.clusterId) throw new MigrationFailure('source and target are the same cluster');
+
     const mayReplace = async (keys: number): Promise<void> => {
       const { replaceTarget, source, onReplace } = options;
       if (replaceTarget === false) {
@@ -140,12 +141,14 @@ export class Migration {
       const replacement = await checkReplacement(source, options.target, deletedMax);
       onReplace?.(replacement);
     };
+
     let raisedAbove = 0;
     const onAccepted = async (): Promise<void> => {
       // Raise the revision first, so that a target that refuses it gets no users and no progress marker.
       raisedAbove = await raiseTargetRevision(options, from.revision);
       await options.onAccepted?.();
     };
+
     const target = await MigrationTarget.open(options.target, from.clusterId, mayReplace, onAccepted);
     return await new Migration(options, target, raisedAbove).#run();
   }
@@ -162,6 +165,7 @@ export class Migration {
       } catch (error) {
         if (!(error instanceof ClientError) || !needsResync(error)) throw error;
       }
+
       // This point is reached if the source compacted revisions that were not copied yet, or if the target lost a
       // lease. Start over by comparing the two clusters.
       restarts = this.#target.revision > before ? 0 : restarts + 1;
@@ -170,6 +174,7 @@ export class Migration {
           'the source compacts its history faster than it can be copied: copy faster, or let it keep more',
         );
       }
+
       this.#mustCompare = true;
       this.#leases.reset();
     }
@@ -181,6 +186,7 @@ export class Migration {
     const { revision } = await withRetries(() => source.kv.range({ countOnly: true }));
     this.#sourceRevision = revision;
     await this.#ensureRevisionAbove(revision);
+
     const batch = new CopyBatch(this.#target);
     const { leased, others } = await this.#listKeysToCopy(revision, batch);
     const progress = {
@@ -189,10 +195,12 @@ export class Migration {
       copied: 0,
       left: leased.length + others.length,
     };
+
     for (const part of chunkKeys(leased)) {
       await this.#copyPart(batch, await this.#fetchValues(part, revision));
       await this.#reportAndThrottle(progress, part.length);
     }
+
     for (const part of chunkKeys(others)) {
       await this.#copyPart(batch, (await this.#fetchValues(part, revision)).toSorted(byRevisionAndJobOrder));
       // Mark the copy as complete only up to the revision before this group's last one. The next group (`part`) may
@@ -201,6 +209,7 @@ export class Migration {
       await batch.flush();
       await this.#reportAndThrottle(progress, part.length);
     }
+
     batch.complete(revision);
     await batch.flush();
     this.#mustCompare = false;
@@ -237,6 +246,7 @@ export class Migration {
         }
       }
     }
+
     const leases = await this.#leases.leasesByKey();
     const difference = new TargetDifference(there, this.#target.revision, this.#raisedAbove !== Infinity);
     for await (const keyValue of source.kv.scan({ keysOnly: true, revision })) {
@@ -245,6 +255,7 @@ export class Migration {
       const name = keyValue.key.toString('latin1');
       difference.add({ name, createRevision, modRevision, lease: leases.get(name) ?? keyValue.lease });
     }
+
     const { deleted, leased, others } = difference.finish();
     for (const name of deleted) {
       const key = Buffer.from(name, 'latin1');
@@ -257,6 +268,7 @@ export class Migration {
   async #fetchValues(part: readonly SourceKey[], revision: number): Promise<KeyValue[]> {
     const { source } = this.#options;
     const gets = part.map(({ name }) => op.range({ key: Buffer.from(name, 'latin1'), revision }));
+
     const keyValues: KeyValue[] = [];
     while (gets.length > 0) {
       const some = gets.splice(0, VALUES_PER_REQUEST);
@@ -294,10 +306,12 @@ export class Migration {
     const watch = source.watch({ startRevision: this.#target.revision + 1, signal: stop.signal });
     const batches = watch.batches();
     const batch = new CopyBatch(this.#target);
+
     let next = batches.next();
     // Avoid an unhandled rejection. If this method returns early, the pending read rejects later, when the watch is
     // aborted.
     next.catch(() => undefined);
+
     try {
       for (;;) {
         const arrived = await Promise.race([next, delay(POLL_INTERVAL_MS)]);
@@ -307,6 +321,7 @@ export class Migration {
           await this.#apply(batch, arrived.value);
           if (this.#target.revision < this.#sourceRevision) continue;
         }
+
         const { revision } = await withRetries(() => source.kv.range({ countOnly: true }));
         this.#sourceRevision = revision;
         this.#report('follow', 0);
@@ -369,17 +384,21 @@ export class Migration {
       Promise.all([computeDigest(source, end), computeDigest(target)]),
     );
     if (this.#leases.takeLostLeaseFlag()) return undefined;
+
     if (there.keys !== here.keys || there.hash !== here.hash) {
       throw new MigrationFailure(
         `the target is not a copy: ${here.keys} keys (${here.hash.slice(0, 16)}), the source has ${there.keys} (${there.hash.slice(0, 16)}) at revision ${end}; did another client write to the target?`,
       );
     }
+
     if (onVerified !== undefined) await this.#leases.pollDuring(onVerified());
     if (this.#leases.takeLostLeaseFlag()) return undefined;
+
     const { revision } = await withRetries(() => source.kv.range({ countOnly: true }));
     // Delete the progress marker last, so that the same command can resume if raising the revision fails.
     if (this.#raisedAbove !== Infinity) await this.#options.raiseRevision?.(revision + REVISION_MARGIN);
     await this.#target.finish();
+
     const { revision: targetRevision } = await withRetries(() => target.kv.range({ countOnly: true }));
     const leases = this.#leases.size;
     return { ...here, sourceRevision: end, targetRevision, leases, writtenSince: revision > end };

@@ -47,11 +47,13 @@ async function compare(source: Client, target: Client): Promise<TargetReplacemen
     sourceKeys += 1;
     next = await there.next();
   };
+
   for await (const { key } of target.kv.scan({ keysOnly: true })) {
     while (next.value !== undefined && Buffer.compare(next.value.key, key) < 0) await pass();
     targetKeys += 1;
     if (next.value === undefined || !next.value.key.equals(key)) deleted += 1;
   }
+
   while (next.value !== undefined) await pass();
   return { deleted, targetKeys, sourceKeys };
 }

@@ -66,9 +66,11 @@ export class MigrationTarget {
       await onAccepted?.();
       return new MigrationTarget(client, marker, found.modRevision, true);
     }
+
     const { count } = await withRetries(() => client.kv.range({ countOnly: true }));
     if (count > 0) await mayReplace(count);
     await onAccepted?.();
+
     const marker = { sourceClusterId, revision: 0 };
     const { created, revision } = await client.kv.create(PROGRESS_MARKER_KEY, JSON.stringify(marker));
     if (!created) throw new MigrationFailure('another migration has begun to fill the target');
@@ -94,6 +96,7 @@ export class MigrationTarget {
       run: this.#runId,
       step: this.#txnCount,
     });
+
     await withRetries(async () => {
       const result = await this.client.kv
         .txn()
@@ -105,6 +108,7 @@ export class MigrationTarget {
         this.#markerRevision = result.revision;
         return;
       }
+
       const [response] = result.results;
       const found = response?.kind === 'range' ? response.keyValues[0] : undefined;
       if (found?.value.toString() !== text) {

@@ -34,11 +34,13 @@ export async function copyUsers(
   // On etcd, a trial login shows whether a user has a password. If the source is Quorate, skip these logins: they would
   // reveal nothing and would trigger login throttling.
   const mayProbe = isEnabled && !(await isQuorate(source));
+
   const roles = await source.auth.roles();
   for (const role of roles) {
     await ignoreError('RoleAlreadyExists', target.auth.addRole(role));
     for (const permission of await source.auth.permissionsOf(role)) await grant(target, role, permission);
   }
+
   const known = new Set(await target.auth.users());
   const added: string[] = [];
   const withoutPassword: string[] = [];
@@ -53,6 +55,7 @@ export async function copyUsers(
     }
     for (const role of await source.auth.rolesOf(user)) await target.auth.grantRole(user, role);
   }
+
   return { roles: roles.length, added, withoutPassword, isEnabled };
 }
 

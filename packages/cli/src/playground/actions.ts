@@ -160,14 +160,17 @@ export class Actions {
       this.#announce(`You removed ${name}.`, 'It had not joined the cluster yet.');
       return await this.#cluster.discard(member);
     }
+
     if (listed.filter((one) => one.voter && one.name !== name).length < MEMBERS_MIN) {
       throw new ActionRefused(`The playground keeps at least ${MEMBERS_MIN} voters.`);
     }
+
     // Send the request to another member: the removed one stops, and could not respond.
     const asked = running.find((one) => one !== member);
     if (asked === undefined || state.leader === undefined) {
       throw new ActionRefused(`${name} cannot be removed without a leader: a removal is an entry in the log.`);
     }
+
     this.#announce(`You asked the cluster to remove ${name}.`);
     return () => askToRemove(name, asked.address, 5 * state.electionMs);
   }

@@ -15,6 +15,7 @@ export function callsOf(playground: Playground): PageCallTable<PlaygroundCalls, 
     });
     return {};
   };
+
   return {
     playground: stream<object, PlaygroundUpdate, BaseCallContext>({}, async (_, { signal }, send) => {
       for (const next = playground.follow(); !signal.aborted; await sleep(UPDATE_MS)) await send(next());

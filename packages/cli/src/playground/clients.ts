@@ -98,16 +98,20 @@ export class Clients {
   async #write(): Promise<void> {
     const member = this.#nextWriter();
     if (member === undefined) return;
+
     const write: Write = { value: (this.#value += 1), via: member.name, outcome: 'pending' };
     this.#pendingWrites.add(write);
     if (this.#latestWrites.push(write) > LATEST_WRITES) this.#latestWrites.shift();
+
     const operation = this.#checker.begin(member.name, String(write.value));
     const body = { value: operation.value };
     const outcome = outcomeOf(await this.#send(member, { method: 'PUT', path: pathOf(operation.key), body }));
     this.#checker.end(operation, OUTCOMES[outcome]);
+
     write.outcome = outcome;
     this.#writes[outcome] += 1;
     this.#pendingWrites.delete(write);
+
     const used = outcome === 'acknowledged' ? this.#usedKeys.shift() : undefined;
     if (used !== undefined) await this.#send(member, { method: 'DELETE', path: pathOf(used) });
   }

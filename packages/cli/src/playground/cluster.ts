@@ -52,12 +52,14 @@ export class PlaygroundCluster {
     const { electionMs, announce } = options;
     this.#options = options;
     this.#narrator = new Narrator(announce, electionMs);
+
     this.delaysMs = { normal: Math.round(electionMs / 15), slow: Math.round(Math.min(electionMs / 3, SLOW_MS_MAX)) };
     this.network = new PlaygroundNetwork({
       delaysMs: this.delaysMs,
       onSent: (sent) => this.#onSent(sent),
       onDelivered: (sent) => this.#onDelivered(sent),
     });
+
     this.clients = new Clients({
       members: () => this.#members,
       electionMs,
@@ -93,6 +95,7 @@ export class PlaygroundCluster {
     };
     const loss = this.#isStarted ? describeDataLoss(view, this.#lastCommitted, this.#narrator.terms) : undefined;
     const leader = leaderOf(members);
+
     return {
       phase: this.#isStarted ? (loss === undefined ? 'running' : 'lost') : 'starting',
       summary: this.#isStarted ? (loss ?? summaryOf(view)) : STARTING,
@@ -113,15 +116,18 @@ export class PlaygroundCluster {
     const { size } = this.#options;
     while (this.#members.length < size) await this.create();
     await MemberProcess.choosePorts(this.#members);
+
     const settings = { ...this.#settings(this.#members), QUORATE_BOOTSTRAP_EXPECT: String(size) };
     for (const member of this.#members) member.start(settings);
     this.#poller = setInterval(() => {
       for (const member of this.#members) void member.poll();
     }, POLL_MS);
+
     while (!this.#members.every(({ status }) => status !== undefined && status.leaderId !== 0)) {
       if (this.#lastExit !== '') throw new Error(this.#lastExit);
       await sleep(POLL_MS / 3, undefined, { signal });
     }
+
     this.#isStarted = true;
     this.clients.start();
   }
@@ -225,6 +231,7 @@ export class PlaygroundCluster {
     const leader = status?.members.find(({ id }) => id === status.leaderId)?.name;
     const commitIndex = status?.commitIndex ?? 0;
     const tail = status === undefined ? [] : this.#narrator.terms.tail(lastLogPosition(status), TAIL_ENTRIES);
+
     return {
       name,
       process,

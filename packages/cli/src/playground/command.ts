@@ -17,9 +17,11 @@ export interface CommandOptions {
 export async function runPlayground(io: CliIo, { members, port, electionTimeout }: CommandOptions): Promise<void> {
   const problem = serverProblem(process.versions);
   if (problem !== undefined) throw new CliFailure(EXIT.failed, problem);
+
   const stopped = new Promise<'stopped'>((resolve) => {
     onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], () => resolve('stopped'));
   });
+
   // Members run in another working directory, and npm starts this program through a link.
   const program = realpathSync(process.argv[1] ?? '');
   let playground: Playground;
@@ -28,6 +30,7 @@ export async function runPlayground(io: CliIo, { members, port, electionTimeout 
   } catch (cause) {
     fail('the playground has no temporary directory', cause);
   }
+
   let page: PageServer | undefined;
   try {
     page = await startPageServer({
@@ -39,9 +42,11 @@ export async function runPlayground(io: CliIo, { members, port, electionTimeout 
       timeoutMs: 30_000 + 5 * electionTimeout,
       onFault: (error) => io.err(`quorate: internal error: ${(error as Error).stack}\n`),
     }).catch((cause: unknown) => fail(`--port ${port} cannot be used`, cause));
+
     io.out(`Starting ${members} members in ${playground.dir}\n`);
     const started = playground.start().catch((cause: unknown) => fail('the cluster did not start', cause));
     if ((await Promise.race([started, stopped])) === 'stopped') return;
+
     io.out(
       `\nOpen the playground in a browser:\n\n  ${page.url}#/playground\n\nCtrl-C ends the members and deletes their data.\n`,
     );

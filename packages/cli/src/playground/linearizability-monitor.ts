@@ -64,6 +64,7 @@ export class LinearizabilityMonitor {
       revision: 0,
       via,
     };
+
     this.#histories.set(this.#key, (this.#histories.get(this.#key) ?? new Set<Operation>()).add(operation));
     return operation;
   }
@@ -91,11 +92,13 @@ export class LinearizabilityMonitor {
         kept += successes;
         continue;
       }
+
       this.#droppedCount += successes;
       this.#histories.delete(key);
       if (key === this.#key) this.#key = this.#options.nextKey();
       this.#options.onDone(key);
     }
+
     this.#verdict = { ...this.#verdict, operations: this.#droppedCount + kept };
   }
 
@@ -112,9 +115,11 @@ export class LinearizabilityMonitor {
         if (this.#verdict.kind === 'linearizable') this.#verdict = { ...this.#verdict, kind: 'undecided' };
         return false;
       }
+
       const [evidence, violations] = [describeViolation(result.at, history), this.#verdict.violations + 1];
       this.#verdict = { ...this.#verdict, kind: 'violation', violations, evidence };
       if (violations === 1) this.#options.onFirstViolation(evidence);
+
       if (result.at.kind !== 'get') return false;
       operations.delete(result.at);
       this.#droppedCount += 1;
@@ -131,6 +136,7 @@ function valueOf({ kind, value, found }: Operation): string | null | undefined {
  */
 function describeViolation(at: Operation, history: readonly Operation[]): string {
   if (at.kind !== 'get') return `No order of the operations explains the write of ${at.value} through ${at.via}.`;
+
   const earlier = history.filter((one) => one.outcome === 'ok' && one.endedMs < at.invokedMs);
   // Written values are unique. So if another value was seen after the read's value took effect, the read's value was
   // permanently overwritten.
@@ -139,6 +145,7 @@ function describeViolation(at: Operation, history: readonly Operation[]): string
   const proof = earlier.findLast(
     (one) => one.invokedMs > inEffectMs && valueOf(one) !== at.found && valueOf(one) !== null,
   );
+
   const read = `A read from ${at.via} ${at.found === null ? 'found no value' : `returned ${at.found}`}`;
   if (proof === undefined) return `${read}, and no order of the operations explains that.`;
   const fact =

@@ -80,6 +80,7 @@ export class MemberProcess {
       held.push(() => new Promise((resolve) => server.close(resolve)));
       return (server.address() as AddressInfo).port;
     };
+
     try {
       for (const member of members) {
         member.#clientPort = await hold(member.#clientPort);
@@ -101,9 +102,11 @@ export class MemberProcess {
       QUORATE_PEER_ADVERTISE: this.peerAddress,
       QUORATE_LOG_FORMAT: 'json',
     });
+
     this.#child = child;
     this.leaderContactAtMs = performance.now();
     this.#isPaused = this.#isWiped = this.#hasReported = false;
+
     let reason = 'its process ended';
     const { stderr } = child.process;
     if (stderr !== null) {
@@ -113,6 +116,7 @@ export class MemberProcess {
         if (text.startsWith('quorate: ')) reason = text.slice('quorate: '.length);
       });
     }
+
     void child.ended.then(() => {
       if (this.#child !== child) return;
       this.#child = undefined;

@@ -100,10 +100,12 @@ export class Narrator {
         'Those entries were never committed, so no client was told that they were stored. The leader’s log wins.';
       this.#announce('warn', `${name} drops the last ${pluralize(replaced, 'entry', 'entries')} of its log.`, why);
     }
+
     const tracked = this.#trackedMember(name);
     if (tracked.isStuck === true || performance.now() - (tracked.preVoteStartedAtMs ?? Infinity) < this.#electionMs) {
       return;
     }
+
     tracked.isStuck = tracked.shouldAnnounceLeader = true;
     const why =
       'Without pre-vote, each attempt would raise its term, and the higher term would depose a working leader later.';
@@ -115,6 +117,7 @@ export class Narrator {
     const before = this.#members;
     this.#members = members;
     if (before.length === 0) return;
+
     const voters = members.filter(({ voter }) => voter).length;
     const size = `A majority is now ${majorityOf(voters)} of ${voters} voters.`;
     for (const { id, name, voter } of members) {
@@ -122,6 +125,7 @@ export class Narrator {
       if (was === undefined) this.#onJoined(name, before);
       if (voter && was?.voter !== true) this.#announce('ok', `${name} has caught up, and becomes a voter.`, size);
     }
+
     for (const { name } of before.filter((was) => !members.some((one) => one.name === was.name))) {
       this.#announce(
         'plain',
@@ -158,10 +162,12 @@ export class Narrator {
     tracked.role = role;
     tracked.term = term;
     const leader = this.#members.find(({ id }) => memberIdText(id) === leaderId)?.name;
+
     if (before.role === 'leader' && role !== 'leader') {
       this.#onSteppedDown(name, before.term, term);
       tracked.shouldAnnounceLeader = true;
     }
+
     if (role === 'pre-candidate' && tracked.preVoteStartedAtMs === undefined) {
       tracked.preVoteStartedAtMs = performance.now();
       const isExplained = this.#explainedTerm === term;
@@ -171,6 +177,7 @@ export class Narrator {
         : `This pre-vote changes nothing yet: ${name} stays in term ${term} unless a majority says yes.`;
       this.#announce('plain', `${name} hears from no leader, and asks whether it could win an election.`, why);
     }
+
     if (role === 'candidate') tracked.preVoteStartedAtMs = undefined;
     if (role === 'leader') this.#onElected(name, term, tracked.campaign);
     else if (leader === undefined) return;
@@ -183,6 +190,7 @@ export class Narrator {
         `${why}The leader sends it any entries that it lacks.`,
       );
     }
+
     tracked.preVoteStartedAtMs = undefined;
     tracked.isStuck = tracked.shouldAnnounceLeader = false;
   }

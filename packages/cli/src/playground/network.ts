@@ -82,6 +82,7 @@ export class PlaygroundNetwork {
       return this.#options.delaysMs[from !== undefined && this.stateOf(from, to) === 'slow' ? 'slow' : 'normal'];
     };
     const delay = (): Promise<void> => sleep(delayMs(), undefined, { ref: false });
+
     const connection: Connection = {
       fromMember: () => ({ due: delay() }),
       toMember: (chunk) => {
@@ -90,6 +91,7 @@ export class PlaygroundNetwork {
         if (from === undefined) return { due: delay() };
         connection.from = from;
         if (this.stateOf(from, to) === 'cut') cut();
+
         const sent = messages.map((message) => ({ from, to, message, delayMs: delayMs() }));
         for (const one of sent) this.#options.onSent(one);
         const onWritten = (): void => {
@@ -128,8 +130,10 @@ class TrafficDecoder {
       if (hello !== undefined && 'from' in hello) this.hello = hello as Hello;
       ({ rest } = first);
     }
+
     const { hello } = this;
     if (hello === undefined) return [];
+
     const messages: WireMessage[] = [];
     this.#frames.push(rest, (frame) => {
       // Other frames pass unread, so that a kind which this decoder does not know cannot break a link.

@@ -63,16 +63,19 @@ export class TcpRelay<Rules extends RelayRules = RelayRules> {
       socket.destroy();
       return;
     }
+
     const member = connect({ host: HOST, port, noDelay: true });
     const cut = (): void => {
       socket.destroy();
       member.destroy();
     };
+
     const route = routeOf(cut);
     this.#disconnectors.set(route, cut);
     const forget = (): void => void (socket.closed && member.closed && this.#disconnectors.delete(route));
     socket.on('close', forget);
     member.on('error', () => {}).on('close', forget);
+
     forward(member, socket, route, () => route.fromMember());
     forward(socket, member, route, (chunk) => route.toMember(chunk));
   }
@@ -82,6 +85,7 @@ export class TcpRelay<Rules extends RelayRules = RelayRules> {
 function forward(source: Socket, target: Socket, route: RelayRules, plan: (chunk: Buffer) => ForwardingPlan): void {
   let bufferedBytes = 0;
   let previous: Promise<unknown> = Promise.resolve();
+
   source.on('data', (chunk: Buffer) => {
     let planned: ForwardingPlan;
     try {
@@ -91,6 +95,7 @@ function forward(source: Socket, target: Socket, route: RelayRules, plan: (chunk
       source.destroy();
       return;
     }
+
     bufferedBytes += chunk.length;
     if (bufferedBytes > BUFFERED_BYTES_MAX) source.pause();
     previous = Promise.all([previous, planned.due]).then(() => {
@@ -102,5 +107,6 @@ function forward(source: Socket, target: Socket, route: RelayRules, plan: (chunk
       });
     });
   });
+
   source.on('close', () => void Promise.all([previous, route.closing?.()]).then(() => target.destroySoon()));
 }

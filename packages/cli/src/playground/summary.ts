@@ -29,20 +29,24 @@ export function summaryOf(view: PlaygroundView): Summary {
     running.filter((other) => !isCut(name, other.name)).length;
   const leader = leaderOf(members);
   const needed = `A write needs ${majority} of the ${voters.length} voters`;
+
   if (leader !== undefined && reachableCount(leader) >= majority) {
     const spare = reachableCount(leader) - majority;
     const why = `${needed}, and ${reachableCount(leader)} take part: ${spare === 0 ? 'no other' : `${spare} more`} may fail.`;
     const tone = reachableCount(leader) === voters.length ? 'ok' : 'warn';
     return { tone, text: `${leader.name} leads in term ${leader.status?.term}.`, why };
   }
+
   if (leader !== undefined) {
     const why = `${needed}, so ${leader.name} can commit nothing.`;
     return { tone: 'warn', text: `${leader.name} still takes itself for the leader, but has no majority.`, why };
   }
+
   if (running.some((one) => reachableCount(one) >= majority)) {
     const why = 'A majority can still talk. Writes wait until a member’s timeout runs out and it wins an election.';
     return { tone: 'warn', text: 'There is no leader at the moment.', why };
   }
+
   const largest = Math.max(0, ...running.map(reachableCount));
   const why = `${needed}, and no member reaches more than ${largest}, itself included. The cluster stops rather than risk two histories.`;
   const text = 'There is no majority: nothing can be written.';
@@ -54,8 +58,10 @@ export function describeDataLoss(view: PlaygroundView, committed: Position, term
   const survivors = votersWithData(view);
   const { length: voters } = view.voters;
   if (survivors.length >= majorityOf(voters)) return undefined;
+
   const text = `This cluster cannot recover: ${voters - survivors.length} of its ${voters} voters lost their data.`;
   if (survivors.length === 0) return { tone: 'bad', text, why: 'All writes are gone, the acknowledged ones too.' };
+
   const whole = survivors.filter(
     ({ status }) => status && terms.termAt(lastLogPosition(status), committed.index) === committed.term,
   );

@@ -46,12 +46,14 @@ export class Workspace {
   /** Starts `quorate serve` with only these settings. */
   serve(settings: Readonly<Record<string, string>>): Child {
     if (this.#isClosed) throw new Error('the playground is stopping');
+
     const inherited = Object.entries(process.env).filter(([name]) => !SETTING_VARIABLE.test(name));
     const env = { ...Object.fromEntries(inherited), ...settings };
     const options = { ...DETACHED, cwd: this.dir, env };
     const child = childOf(
       spawn(process.execPath, [this.#program, 'serve'], { ...options, stdio: ['ignore', 'ignore', 'pipe'] }),
     );
+
     this.#children.add(child);
     this.#informGuard();
     void child.ended.then(() => {

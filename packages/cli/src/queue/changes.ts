@@ -43,11 +43,13 @@ export async function add(io: CliIo, name: string, json: string, options: JobAdd
   } catch {
     throw new CliFailure(EXIT.usage, `the value is not JSON; write a text in double quotes, such as '"hello"'`);
   }
+
   const changed = findLossyNumber(json);
   if (changed !== undefined) {
     const problem = `the number ${changed} would become ${JSON.stringify(Number(changed))}, because JavaScript cannot hold it`;
     throw new CliFailure(EXIT.usage, `${problem}; put double quotes around it`);
   }
+
   const settings = {
     priority,
     delayMs: delay ?? 0,
@@ -75,12 +77,14 @@ export async function changeJobs(
   if (group !== undefined && all === undefined) {
     throw new CliFailure(EXIT.usage, '--group goes with --all, not with ids');
   }
+
   await withStore(io, options, async (store) => {
     await requireQueue(store, name);
     const queue = store.queue(name);
     const chosen = all === true ? state : all;
     const missing: string[] = [];
     let count = 0;
+
     // The listing skips jobs that have left the state meanwhile. Explicit ids may share a group, so treat them as one
     // group to keep their order.
     const jobs =
@@ -88,11 +92,13 @@ export async function changeJobs(
         ? [...new Set(given)].map((id) => ({ id, group: '' }))
         : queue.jobs({ state: chosen, ...(group !== undefined && { group }) });
     const apply = ({ id }: SelectedJob): Promise<boolean> => queue[change](id);
+
     for await (const batch of batchesOf(jobs)) {
       const results = await (change === 'retry' ? changeInOrder(batch, apply) : Promise.all(batch.map(apply)));
       count += results.filter(Boolean).length;
       missing.push(...batch.filter((_, index) => results[index] === false).map(({ id }) => id));
     }
+
     print(io, options, { [done]: count }, `${done} ${count} ${count === 1 ? 'job' : 'jobs'}\n`);
     if (all !== undefined || missing.length === 0) return;
     const what = state === undefined ? 'job' : `${state} job`;

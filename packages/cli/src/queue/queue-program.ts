@@ -30,9 +30,11 @@ function addReports(queue: Command, io: CliIo): void {
     .argument('[prefix]', 'beginning of the names; a user must be allowed to read all keys that begin with it', '')
     .action(async (prefix: string, options: ClientFlags) => (await import('./reports.js')).list(io, prefix, options));
   addExamples(list, 'quorate queue list', 'quorate queue list app/ --json');
+
   clientCommand(queue, 'show', 'Show the numbers of jobs in a queue, and its workers with their settings.')
     .argument('<queue>')
     .action(async (name: string, options: ClientFlags) => (await import('./reports.js')).show(io, name, options));
+
   const jobs = clientCommand(queue, 'jobs', 'List the jobs of a queue. With --json: one line for each job.')
     .argument('<queue>')
     .addOption(
@@ -44,6 +46,7 @@ function addReports(queue: Command, io: CliIo): void {
     .option('--limit <number>', 'maximum number of jobs; 0 for all', integerParser(0), 100)
     .action(async (name: string, options: JobsFlags) => (await import('./reports.js')).jobs(io, name, options));
   addExamples(jobs, 'quorate queue jobs mail --state failed', 'quorate queue jobs mail --limit 0 --json > mail.jsonl');
+
   clientCommand(queue, 'get', 'Show one job in full.')
     .argument('<queue>')
     .argument('<id>')
@@ -65,6 +68,7 @@ function addJobChanges(queue: Command, io: CliIo): void {
       (await import('./changes.js')).add(io, name, value, options),
     );
   addExamples(add, `quorate queue add mail '{"to":"ada@example.com"}' --delay 5m`);
+
   const jobCommand = (name: 'retry' | 'promote' | 'remove', description: string, all: Option): Command =>
     clientCommand(queue, name, description)
       .argument('<queue>')
@@ -74,6 +78,7 @@ function addJobChanges(queue: Command, io: CliIo): void {
       .action(async (queueName: string, ids: readonly string[], options: JobSelectionFlags) =>
         (await import('./changes.js')).changeJobs(io, name, queueName, ids, options),
       );
+
   const retry = jobCommand('retry', 'Queue failed jobs again.', new Option('--all', 'every failed job, oldest first'));
   addExamples(
     retry,
@@ -81,7 +86,9 @@ function addJobChanges(queue: Command, io: CliIo): void {
     'quorate queue retry mail --all',
     'quorate queue retry webhooks --all --group shop-7',
   );
+
   jobCommand('promote', 'Let delayed jobs start now.', new Option('--all', 'every delayed job'));
+
   const remove = jobCommand(
     'remove',
     'Delete jobs.',

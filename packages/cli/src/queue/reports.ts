@@ -64,6 +64,7 @@ export async function jobs(io: CliIo, name: string, options: JobsFlags): Promise
   const filter = { ...(state && { state }), ...(group !== undefined && { group }) };
   await withStore(io, options, async (store) => {
     await requireQueue(store, name);
+
     const head = ['ID', 'STATE', 'ADDED', 'PRIORITY', 'FAILURES', 'VALUE', 'ERROR'];
     const rows: Row[] = [];
     let count = 0;
@@ -76,6 +77,7 @@ export async function jobs(io: CliIo, name: string, options: JobsFlags): Promise
       if (json === true) io.out(`${JSON.stringify(printableJob(job))}\n`);
       else rows.push(jobRow(printableJob(job)));
     }
+
     if (json !== true) io.out(count === 0 ? 'no jobs\n' : tableWithOptionalColumns(head, ['GROUP', 'RESULT'], rows));
   });
 }
@@ -84,6 +86,7 @@ export async function get(io: CliIo, name: string, id: string, options: ClientFl
   const found = await withStore(io, options, (store) => store.queue(name).get(id));
   const job = found && printableJob(found);
   if (job === undefined) throw new CliFailure(EXIT.notFound, `${printable(name)} has no job ${printable(id)}`);
+
   const fields = {
     id: job.id,
     state: job.state,
@@ -99,6 +102,7 @@ export async function get(io: CliIo, name: string, id: string, options: ClientFl
     value: JSON.stringify(job.value),
     result: JSON.stringify(job.result),
   };
+
   const rows = Object.entries(fields).flatMap(([field, value]) =>
     value === undefined ? [] : [[field, String(value)]],
   );
@@ -175,6 +179,7 @@ function workerRow(worker: QueueWorker): Row {
     rateLimit && `${rateLimit.count} per ${formatDuration(rateLimit.perMs)}`,
     keepDoneMs === undefined ? undefined : formatDuration(keepDoneMs),
   ];
+
   return [
     process,
     formatUtcTime(startedAt),

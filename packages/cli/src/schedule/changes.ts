@@ -23,5 +23,6 @@ export async function changeSchedule(
       io.err('no process runs this schedule; the run waits for one\n');
     }
   });
+
   print(io, options, { [CHANGES[change]]: name }, `${CHANGES[change]} ${printable(name)}\n`);
 }

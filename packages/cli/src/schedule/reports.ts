@@ -26,6 +26,7 @@ export async function list(io: CliIo, prefix: string, options: ClientFlags): Pro
 
 export async function show(io: CliIo, name: string, options: ClientFlags): Promise<void> {
   const status = await withStore(io, options, (store) => requireSchedule(store, name));
+
   const { triggeredAt, running, interrupted } = status;
   const runs = [
     ...(triggeredAt === undefined ? [] : [runRow({ plannedAt: triggeredAt, triggered: true }, 'waiting')]),
@@ -33,6 +34,7 @@ export async function show(io: CliIo, name: string, options: ClientFlags): Promi
     ...(interrupted === undefined ? [] : [runRow(interrupted, 'interrupted')]),
     ...status.runs.map((run) => runRow(run, run.error === undefined ? 'done' : `${resultOf(run)}: ${run.error}`)),
   ];
+
   const tables = [
     [HEAD, summaryRow(status)],
     [RUNS_HEAD, ...runs],

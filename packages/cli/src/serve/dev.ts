@@ -27,6 +27,7 @@ export async function dev(io: CliIo, port: string | undefined, load: () => Promi
   const canBeDefaultEndpoint = await isDefaultPortFree();
   const dir = mkdtempSync(path.join(tmpdir(), DEV_DIRECTORY_PREFIX));
   const lock = await acquireKernelLock(dir, DEV_LOCK);
+
   try {
     const result = parseConfig({
       flags: {
@@ -42,6 +43,7 @@ export async function dev(io: CliIo, port: string | undefined, load: () => Promi
       readFile: () => undefined,
     });
     if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.join('\nquorate: '));
+
     const onServing = (address: string): void => {
       if (canBeDefaultEndpoint) writeDevAddress(dir, address);
       io.out(welcomeText(address));

@@ -34,6 +34,7 @@ export function startMonitors(config: Config, live: LiveSettings, log: Log): () 
     };
     createLog({ level, format, bindings: log.bindings(), write }).error(fields, 'disk-hangs');
   }
+
   if (settingsFile === undefined) return () => {};
   const watched = new WatchedFiles([settingsFile], () => {
     if (!isBeingWritten(settingsFile)) live.reload(false);

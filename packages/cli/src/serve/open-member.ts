@@ -8,6 +8,7 @@ export async function loadMemberModules(): Promise<ServeModules> {
   const { MEMBER_MODULES } = await import('@quorate/server/startup/defaults');
   const { optimizeEarly } = await import('@quorate/server/runtime/early-optimization');
   const { letSmallHeapGrow } = await import('@quorate/server/runtime/heap-growth');
+
   let isTuned = false;
   // V8's flags wait until the member opens, when the server has loaded its modules. After a change of flags, Node.js
   // has to recompile every built-in module that it loads, and V8 would optimize loading code that never runs again.
@@ -19,6 +20,7 @@ export async function loadMemberModules(): Promise<ServeModules> {
     }
     return open();
   };
+
   return {
     openMember: (options) => openTuned(() => MEMBER_MODULES.openMember(options)),
     openStandalone: (options) => openTuned(() => MEMBER_MODULES.openStandalone(options)),

@@ -36,6 +36,7 @@ export async function runProgram(
   // Errors on stdout are reported at exit, and errors on stderr cannot be reported anywhere.
   stdout.on('error', (error) => output.abort(error));
   process.stderr.on('error', () => {});
+
   const plain: CliIo = {
     env: process.env,
     outputClosed: output.signal,
@@ -49,10 +50,12 @@ export async function runProgram(
     input: () => (isatty(0) ? undefined : process.stdin),
     ...(isatty(0) && { ask }),
   };
+
   const isTerminal = isatty(2) && process.env['TERM'] !== 'dumb';
   const io = isTerminal
     ? withStatusLine(plain, { columns: () => process.stderr.columns, hasOutput: isatty(1) })
     : plain;
+
   const exitCode = await command(programArguments(), io, loadMemberModules);
   // Exit after all output is written, even if a stopped server left handles open.
   stdout.write('', () => {

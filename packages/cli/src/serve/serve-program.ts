@@ -30,6 +30,7 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
     const keys = isCommon ? [...COMMON_SETTINGS.keys()] : settingKeys.filter((key) => !COMMON_SETTINGS.has(key));
     for (const option of keys.flatMap((key) => options.get(key) ?? [])) command.addOption(option);
   };
+
   command.optionsGroup('Common options:');
   addSettings(true);
   command
@@ -43,6 +44,7 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
     );
   addSettings(false);
   command.helpOption('-h, --help', 'print this help');
+
   addExamples(
     command,
     'quorate serve --name a --data-dir ./a --listen localhost:8888',
@@ -55,6 +57,7 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
       '\nFlags have priority, then come QUORATE_SETTINGS_FILE, the environment, the env file and the defaults.' +
       '\nA flag that takes a list may be repeated. Older names, such as SERVER_ADDRESS and --server-address, work too.',
   );
+
   command.action(async (given: Readonly<Record<string, unknown>>) => {
     const { serve } = await import('./serve.js');
     const flags: Partial<Record<SettingKey, string>> = {};
@@ -62,6 +65,7 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
       const value = given[option.attributeName()];
       if (value !== undefined) flags[key] = typeof value === 'string' ? value : 'true';
     }
+
     const { envFile, printConfig, json, forceNewCluster } = given;
     await serve(
       io,
@@ -85,9 +89,11 @@ function settingOption(key: SettingKey): Option {
   const unset = setting.default === undefined ? '' : kind.format(setting.default);
   const remark = unset === '' ? '' : ` (default: ${unset})`;
   const option = new Option(`--${flag} ${value}`, `${doc}${remark} [${variable}]`);
+
   // Commander accepts `short` as a second spelling, and leaves it out of the help, which prints `flags`.
   if (flag !== flagName(name)) option.short = `--${flagName(name)}`;
   if (key === 'settingsFile') return refuseRepeated(option);
+
   // A repeated list flag accumulates its values, except that a later value replaces `*`. Any other flag keeps its last
   // value.
   return option.argParser((text: string, earlier: unknown) => {

@@ -66,14 +66,17 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
     (names.has(dir) ? names : names.set(dir, readMemberName(dir))).get(dir);
   const { read: readFile, paths: files } = new SettingsFiles(envFile);
   const read = (): ConfigResult => parseConfig({ flags, env: io.env, envFile, readFile, memberIn: nameIn, isTerminal });
+
   const result = read();
   const warnings = result.warnings.map(withFlagNames);
   if (!result.ok || options.printConfig) for (const warning of warnings) io.err(`quorate: warning: ${warning}\n`);
   if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.map(withFlagNames).join('\nquorate: '));
+
   if (options.printConfig) {
     io.out(options.json ? configJson(result.entries) : configTable(result.entries));
     return;
   }
+
   if (options.forceNewCluster) {
     warnings.push('--force-new-cluster: all other members are removed for good; start without it next time');
   }
@@ -130,11 +133,13 @@ export async function runServer(
 ): Promise<void> {
   const problem = serverProblem(process.versions);
   if (problem !== undefined) throw new CliFailure(EXIT.failed, problem);
+
   const log = serverLog(config);
   log.info({ files: [...(options.files ?? [])], ...summarizeSecurity(config, options.etcdOptions) }, 'settings read');
   // Every log level shows these warnings, because a misspelt setting may have left TLS or users off.
   const always = log.child({ source: 'settings' }, { level: 'warn' });
   for (const warning of options.warnings ?? []) always.warn(warning);
+
   const stop = new AbortController();
   const live = new LiveSettings(config, options.read ?? (() => ({ ok: true, config, entries: [], warnings: [] })), log);
   const endWatch = startMonitors(config, live, log);
@@ -142,12 +147,14 @@ export async function runServer(
     log.info({ signal }, 'stopping; repeat the signal after a second to exit at once');
     stop.abort(new Error(`stopped by ${signal}`));
   });
+
   try {
     const modules = { ...(await load()), log, live, signal: stop.signal, offersSample: options.offersSample === true };
     const limited = { ...config, connectionsMax: effectiveConnectionLimit(config, log) };
     const run = (): Promise<RunOutcome> => runMember(live.applyTo(limited), modules, options);
     const { rejoin, raftStoreDir } = config;
     if (raftStoreDir !== undefined) completeSettingAside(raftStoreDir, log);
+
     let ending = await run().catch((error: Error): RunOutcome => {
       // A member with damaged files learns of its removal before it is open.
       const refused = { error, wasReady: false };
@@ -158,6 +165,7 @@ export async function runServer(
       setAside(raftStoreDir, log);
       ending = await run();
     }
+
     // Restart a member whose data differs from the others': the start repairs it, or fails if the last repair was less
     // than a day ago.
     while (config.repair !== false && haltedAsCorrupt(ending) && !stop.signal.aborted) ending = await run();
@@ -167,6 +175,7 @@ export async function runServer(
     if (error instanceof CliFailure) throw error;
     // Being stopped during startup is not a failure.
     if (stop.signal.aborted) return;
+
     log.fatal(errorFields(error), 'could not start');
     throw new CliFailure(EXIT.failed, messageOf(error), { cause: error });
   } finally {
@@ -185,12 +194,14 @@ async function runMember(
 ): Promise<RunOutcome> {
   const { log, signal } = modules;
   const server = await startServer(config, modules, etcdOptions);
+
   const { electionTimeoutMs: electionMs, raftAdvertiseAddress: peerAddress } = config;
   if (peerAddress !== undefined) {
     startHealthMonitor(server.member, log, { electionMs, peerAddress, access: memberCredentialsOf(server) });
   }
   const { removeAbsentAfterMs: afterMs, expect: keep } = config;
   if (afterMs !== undefined) removeAbsentMembers(server.member, log, { afterMs, keep });
+
   let wasReady = false;
   void server.member.ready().then(
     () => {
@@ -200,6 +211,7 @@ async function runMember(
     },
     () => {},
   );
+
   const onAbort = (): void => void server.close();
   signal.addEventListener('abort', onAbort, { once: true });
   if (signal.aborted) onAbort();
@@ -224,6 +236,7 @@ function effectiveConnectionLimit({ connectionsMax: wanted }: Config, log: Log):
  */
 function onStopRequest(log: Log, live: LiveSettings, stop: (signal: StopSignal) => void): () => void {
   if ([0, 1, 2].some(isatty)) return onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], stop);
+
   const reload = (): void => {
     log.info(
       { signal: 'SIGHUP' },
@@ -233,6 +246,7 @@ function onStopRequest(log: Log, live: LiveSettings, stop: (signal: StopSignal) 
     void import('@quorate/io/tls').then(({ TlsCredentials }) => TlsCredentials.reloadAll());
   };
   process.on('SIGHUP', reload);
+
   const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM'], stop);
   return () => {
     process.off('SIGHUP', reload);

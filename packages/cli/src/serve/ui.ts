@@ -16,12 +16,14 @@ export async function serveUi(
   const server = await startPageServer({ ...options, ...relay, timeoutMs, onFault }).catch((cause: Error) => {
     throw new CliFailure(EXIT.failed, `--port ${options.port} cannot be used: ${cause.message}`, { cause });
   });
+
   try {
     const { user, endpoint } = await server.relay.session(AbortSignal.timeout(timeoutMs)).catch((cause: unknown) => {
       if (!(cause instanceof CallError)) throw cause;
       const exitCode = cause.status === 503 ? EXIT.unavailable : EXIT.failed;
       throw new CliFailure(exitCode, withAdvice(printable(cause.message)), { cause });
     });
+
     const stopped = new Promise((resolve) => onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], resolve));
     const actor = endpoint === undefined ? "the directory's owner" : user;
     const who = actor === undefined ? '' : ` Anybody on this machine who has this address acts as ${printable(actor)}.`;

@@ -73,6 +73,7 @@ export async function findAnomalies(context: CommandContext, flags: BucketFlags)
   const signal = AbortSignal.timeout(LISTING_TIMEOUT_MS);
   let status = await statusOf(context).catch(() => undefined);
   const { forces } = status ?? {};
+
   try {
     const options = backupOptions(bucketSettings(io, flags));
     if (options === undefined) {
@@ -82,6 +83,7 @@ export async function findAnomalies(context: CommandContext, flags: BucketFlags)
       }
       return { forcedRestarts: forces };
     }
+
     const archive = await openArchive(options, { mustExist: true, env: io.env });
     for (
       let polls = 0;
@@ -91,6 +93,7 @@ export async function findAnomalies(context: CommandContext, flags: BucketFlags)
       await sleep(STATUS_POLL_MS);
       status = await statusOf(context);
     }
+
     const { timeline, writer, uploadedIndex = 0 } = status?.backup ?? {};
     if (timeline === undefined) throw new Error('the member names no timeline of a backup');
     const own = await archive.readTimeline(timeline, signal);
@@ -100,6 +103,7 @@ export async function findAnomalies(context: CommandContext, flags: BucketFlags)
         caveat: `${archive.bucket.url} lacks timeline ${timeline}, which this cluster writes, so nothing shows whether the history has lost writes`,
       };
     }
+
     // The leader may be writing to another location, such as the mount point of an unmounted volume. A leader of
     // release 0.6.0 reports no writer id.
     const upload = { timeline, index: uploadedIndex, writer };
@@ -124,9 +128,11 @@ async function readAnomalies(archive: Archive, own: TimelineRecord, signal: Abor
   const lineage = new Set([own]);
   for (const one of lineage) lineage.add(records.find(({ id }) => id === one.parent?.timeline) ?? one);
   const ids = new Set([...lineage].flatMap(({ id, parent }) => [id, parent?.timeline ?? id]));
+
   const notes = await Promise.all([...ids].map((id) => readNotes(archive, id, signal)));
   const clocks = notes[0]?.clocks.filter((note) => isPlausibleClockSkew(note, own.timeMs)) ?? [];
   if (own.parent === undefined && records.length <= 1 && notes[0]?.unprovenIndex === 0) return { clockFaults: clocks };
+
   const unchosen = notes.flatMap((one) => one.autoBranches);
   try {
     const catalog = await readCatalog(archive, AbortSignal.timeout(CATALOG_TIMEOUT_MS), {});
@@ -161,6 +167,7 @@ function branchesOf(
   const competingTimelines = others.flatMap((other) =>
     other.record === undefined ? [] : [toCompetingTimeline(other, other.record)],
   );
+
   for (const record of lineage) {
     const { id, timeMs, revision, clusterId, parent: branch } = record;
     if (branch === undefined) continue;
@@ -168,6 +175,7 @@ function branchesOf(
     if (parent !== undefined && parent.lastIndex > branch.lastIndex) {
       competingTimelines.push(toCompetingTimeline(parent, record));
     }
+
     // A cluster on copied disks may branch only after writes of its own, so the indexes hide its loss. Only a note in
     // the backup shows it.
     if (branch.index >= branch.lastIndex && !unchosen.includes(id)) continue;
@@ -175,6 +183,7 @@ function branchesOf(
     const isRaised = isRestored && revision - (parent?.highestRevision ?? 0) > REVISION_GAP / 2;
     losses.push({ timeMs, highestReusedRevision: isRaised ? 0 : parent?.latest && parent.highestRevision });
   }
+
   return { losses, competingTimelines };
 }
 

@@ -39,9 +39,11 @@ export async function checkTime(
       if (error instanceof WrongClockFailure || error instanceof BeforeHistoryFailure) return undefined;
       throw error;
     });
+
   const { clockFaults: clocks = [], losses = [], unverifiedUntil } = anomalies;
   const caveat =
     anomalies.caveat ?? (timeMs < (unverifiedUntil?.timeMs ?? 0) ? UNVERIFIABLE_BACKUP_WARNING : undefined);
+
   const lossMs = losses[0]?.timeMs ?? 0;
   if (timeMs < lossMs) {
     throw new BeforeHistoryFailure(
@@ -49,6 +51,7 @@ export async function checkTime(
       `the history lacks writes from before ${formatLocalTime(lossMs)}, when the cluster was forced or rolled back`,
     );
   }
+
   for (const { fromMs, untilMs } of clocks) {
     if (timeMs > untilMs) continue;
     // A time before the clock fault is unreliable too, unless a correctly timestamped change lies between the two.
@@ -59,6 +62,7 @@ export async function checkTime(
       `a member's clock is or was wrong: ${note}, so that time names no certain revision; use --revision`,
     );
   }
+
   if (caveat !== undefined) warn(context.io, [caveat]);
   const hasCompetitor = await checkCompetingTimelines(
     context,
@@ -102,6 +106,7 @@ export function checkRevision(context: CommandContext, anomalies: HistoryAnomali
   const { forcedRestarts: forces = [], losses = [], competingTimelines = [], unverifiedUntil } = anomalies;
   const caveat =
     anomalies.caveat ?? (revision < (unverifiedUntil?.revision ?? 0) ? UNVERIFIABLE_BACKUP_WARNING : undefined);
+
   const loss = losses.find(({ timeMs, highestReusedRevision: reusedMax }) => {
     const force = forces.findLast((one) => one.timeMs <= timeMs);
     return (force?.revision ?? 0) < revision && revision <= (reusedMax ?? (isRecent(timeMs) ? revision : 0));
@@ -114,6 +119,7 @@ export function checkRevision(context: CommandContext, anomalies: HistoryAnomali
       `${cause}, so revision ${revision} may have named another state before then; --at tells them apart`,
     ]);
   }
+
   const caveats = competingTimelines
     .filter((rival) => rival.revision < revision && revision <= rival.highestRevision)
     .map(

@@ -48,6 +48,7 @@ export async function readBackup(
   if (live === undefined || timeline === undefined) {
     throw new CliFailure(EXIT.failed, `${historyProblem}, and this member has no continuous backup`);
   }
+
   const config = bucketSettings(io, flags);
   if (config.backupUrl === undefined) {
     throw new CliFailure(
@@ -55,6 +56,7 @@ export async function readBackup(
       `${historyProblem}; to read the backup, give a member's --env-file, or set QUORATE_BACKUP_URL`,
     );
   }
+
   io.err(`${historyProblem}; reading the backup\n`);
   progress.begin({ label: 'reading the backup', unit: 'bytes' });
   const {
@@ -75,11 +77,13 @@ export async function readBackup(
       );
     }
     await requireOwnBackup(context, archive, catalog, config.backupUrl ?? '', live);
+
     const options = { catalog, timeline, progress: (done: number, total: number) => progress.set(done, total) };
     const rebuilt = await rebuild(archive, target, { ...options, uploaded: live.backup });
     if (target.kind === 'time') refuseFutureTimestamps(catalog, rebuilt);
     return rebuilt;
   });
+
   const isUncompared = (live.backup?.uploadedIndex ?? 0) === 0;
   warn(io, isUncompared ? [UNVERIFIED_BACKUP_WARNING, ...warnings] : warnings);
   if (isPastEnd) {
@@ -93,6 +97,7 @@ export async function readBackup(
         : 'give an earlier --at, or restore that end elsewhere and export the keys';
     throw new CliFailure(EXIT.failed, `the backup ends before that time, at ${end}; ${advice}`);
   }
+
   if (target.kind === 'time') io.err(`at ${formatLocalTime(target.timeMs)}: revision ${moment.revision}\n`);
   return {
     timeMs: moment.timeMs,
@@ -124,6 +129,7 @@ async function requireOwnBackup(
   const hasLastFile =
     writer === undefined || (await containsUpload(archive, { timeline, index: uploadedIndex, writer }));
   const isInStep = lastIndex >= uploadedIndex && lastIndex <= ((await statusOf(context))?.appliedIndex ?? 0);
+
   // The status has no URL for a user without the permission `monitor`.
   const writes =
     own.includes('://') && own.replace(/\/+$/, '') !== url.replace(/\/+$/, '')

@@ -80,16 +80,19 @@ export class UndoPlan {
     const jobGroupKeys: { readonly difference: UndoWrite; readonly modRevision: number }[] = [];
     const [pastKeys, presentKeys] = [past[Symbol.asyncIterator](), present[Symbol.asyncIterator]()];
     let [then, now] = [await next(pastKeys), await next(presentKeys)];
+
     while (then !== undefined || now !== undefined) {
       const order = then === undefined ? 1 : now === undefined ? -1 : then.key.compare(now.key);
       const difference = differenceOf(order <= 0 ? then : undefined, order >= 0 ? now : undefined, scope);
       if (difference?.kind === 'create' && groupPrefixOf(difference.key) !== undefined) {
         jobGroupKeys.push({ difference, modRevision: (then as StoredKey).modRevision });
       } else if (difference !== undefined) plan.#add(difference);
+
       compared();
       if (order <= 0) then = await next(pastKeys);
       if (order >= 0) now = await next(presentKeys);
     }
+
     const ordered = inGroupOrder(jobGroupKeys, ({ difference, modRevision }) => ({ ...difference, modRevision }));
     for (const { difference } of ordered) plan.#add(difference);
     plan.isOrdered ||= jobGroupKeys.length > 0;
@@ -163,6 +166,7 @@ function unpack(packed: Buffer): UndoWrite[] {
     at = start + packed.readUInt32LE(at);
     return packed.subarray(start, at);
   };
+
   while (at < packed.length) {
     const [kind, modRevision] = [KINDS[packed.readUInt8(at)] as UndoKind, packed.readDoubleLE(at + 1)];
     const dueMs = packed.readDoubleLE(at + 9);
@@ -179,18 +183,21 @@ function differenceOf(
 ): UndoWrite | undefined {
   const isSame = then !== undefined && now?.lease === then.lease && now.value.equals(then.value);
   if (isSame || (scope.isOnlyMissing && now !== undefined)) return undefined;
+
   const { key } = (then ?? now) as StoredKey;
   const skipped = { key, value: EMPTY, present: EMPTY, modRevision: now?.modRevision ?? 0, dueMs: 0 };
   const dueMs = (then && dueMsOf(then)) ?? 0;
   if (now === undefined && then !== undefined && dueMs > Date.now()) {
     return { ...skipped, kind: 'create', value: then.value, dueMs };
   }
+
   const reason = reasonToSkip({
     isRecord: hasRecipePrefix(key) && !hasRecipePrefix(scope.prefix),
     hadLease: (then?.lease ?? 0n) !== 0n,
     hasLease: (now?.lease ?? 0n) !== 0n,
   });
   if (reason !== undefined) return { ...skipped, kind: reason };
+
   const kind = now === undefined ? 'create' : then === undefined ? 'delete' : 'change';
   return { ...skipped, kind, value: then?.value ?? EMPTY, present: now?.value.subarray(0, SHOWN_BYTES) ?? EMPTY };
 }

@@ -31,6 +31,7 @@ export async function missingWrites(
   const keys = store.kv.scan({ prefix })[Symbol.asyncIterator]();
   const missing: UndoWrite[] = [];
   let now = await keys.next();
+
   for (const one of plan.inKeyOrder()) {
     while (now.done !== true && now.value.key.compare(one.key) < 0) now = await keys.next();
     const found = now.done !== true && now.value.key.equals(one.key) ? now.value : undefined;

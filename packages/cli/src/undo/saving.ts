@@ -19,12 +19,14 @@ export function saveUnwritten(io: CliIo, revision: number, what: string, differe
   const [values, deletions]: [UndoWrite[], UndoWrite[]] = [[], []];
   // Skip the keys that delay jobs: once imported, they would never expire, and the job would never start.
   for (const one of differences) if (one.dueMs === 0) (one.kind === 'delete' ? deletions : values).push(one);
+
   const name = `quorate-undo-${revision}-${randomBytes(4).toString('hex')}`;
   if (values.length > 0) {
     const location = writeToFileOrStdout(io, `${name}.jsonl`, values);
     const use = '`quorate import` writes them, also over later changes';
     io.err(`quorate: the old values of ${values.length} keys that ${what} are in ${location}; ${use}\n`);
   }
+
   if (deletions.length > 0) {
     const location = writeToFileOrStdout(io, `${name}-to-delete.jsonl`, deletions);
     io.err(

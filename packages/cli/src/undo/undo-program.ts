@@ -23,6 +23,7 @@ export function addUndo(program: Command, io: CliIo): void {
       const { undo } = await import('./undo.js');
       await undo(io, options);
     });
+
   addPointInTimeOptions(command, 'go back to the state');
   addExamples(
     command,

@@ -63,21 +63,25 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
   await withStore(io, options, async (store) => {
     const run = { context, options, store, prefix, identity: await store.client.maintenance.status() };
     await checkPermissions(run);
+
     const comparison = await withProgress(io, { label: 'comparing', unit: 'keys' }, (progress) =>
       compare(run, progress),
     );
     const { plan, source, revision, presentRevision, isSuspect = false } = comparison;
     await show(run, comparison);
+
     if (options.dryRun === true || plan.writes === 0) {
       const text = plan.writes === 0 ? 'nothing to undo\n' : 'nothing was changed (--dry-run)\n';
       print(io, options, { source, revision, presentRevision, ...plan.counts, written: 0, conflicts: 0 }, text);
       return;
     }
+
     await warnOfQueues(run, plan);
     if (isSuspect && (options.yes === true || io.ask === undefined)) {
       throw new CliFailure(EXIT.failed, SUSPECT_STATE_MESSAGE);
     }
     if (options.yes !== true) await confirm(io, plan);
+
     await requireSameCluster(run, comparison);
     await applyPlan(run, comparison);
   });
@@ -97,11 +101,13 @@ async function requireSameCluster(
   const { clusterId, raftTerm } = await fetchClusterIdentity(store, identity);
   const isReplaced = clusterId !== identity.clusterId;
   if (!isReplaced && skippedWrites === undefined) return;
+
   const all = (): UndoWrite[] => [...plan].filter(isWrite);
   const skipped = new Set(skippedWrites?.map(({ key }) => key.toString('latin1')));
   const found = isReplaced ? all() : await missingWrites(store, prefix, plan, presentRevision).catch(all);
   const missing = found.filter(({ key }) => !skipped.has(key.toString('latin1')));
   if (missing.length === 0) return;
+
   if (source === 'history') saveUnwritten(context.io, revision, 'may be missing', missing);
   const problem = `${missing.length} keys may not be as they were at revision ${revision}`;
   if (isReplaced) throw new CliFailure(EXIT.failed, `the cluster has been restored or replaced, so ${problem}`);
@@ -147,11 +153,13 @@ async function compare({ context, options, store, prefix }: UndoContext, progres
       presentRevision,
     };
   };
+
   const { checkRevision, checkCompetingTimelines: checkRivals, checkTime } = await import('./check-target.js');
   const flags = { envFile: options.envFile };
   const anomalies = await (await import('./anomalies.js')).findAnomalies(context, flags);
   const timeMs = options.at === undefined ? undefined : floorToSecond(options.at);
   let isSuspect = options.revision !== undefined && checkRevision(context, anomalies, options.revision);
+
   let revision: number | undefined;
   let historyProblem: string;
   try {
@@ -164,6 +172,7 @@ async function compare({ context, options, store, prefix }: UndoContext, progres
       historyProblem = `revision ${revision} has been compacted`;
     } else throw error;
   }
+
   const { readBackup } = await import('./from-backup.js');
   const target =
     revision === undefined
@@ -173,6 +182,7 @@ async function compare({ context, options, store, prefix }: UndoContext, progres
   if (timeMs !== undefined) {
     isSuspect ||= await checkRivals(context, anomalies, timeMs, (sinceMs) => past.timeMs < sinceMs);
   }
+
   // The cluster's own timeline may have other writes under an earlier timeline's revision.
   const byTime =
     past.isEarlierTimeline && target.kind === 'time' ? `--at ${new Date(target.timeMs).toISOString()}` : undefined;
@@ -256,11 +266,13 @@ function createRetryPolicy(run: UndoContext, comparison: Comparison, hasWritten:
     if (isFull ? comparison.source === 'backup' : error.kind !== 'unavailable' && error.kind !== 'outcome-unknown') {
       return false;
     }
+
     const hasBegun = lastReported !== undefined || hasWritten() || error.kind === 'outcome-unknown';
     if (!hasBegun) {
       const past = await probeTargetRevision(run, comparison);
       if (past === 'readable' || (past === 'unknown' && !isFull)) return false;
     }
+
     const awaited = isFull ? 'room' : 'the cluster';
     if (lastReported !== awaited) {
       lastReported = awaited;
@@ -268,6 +280,7 @@ function createRetryPolicy(run: UndoContext, comparison: Comparison, hasWritten:
         comparison.source === 'history' ? ', because this command may have the last copy of the old values' : '';
       run.context.io.err(`quorate: ${isFull ? QUOTA_MESSAGE : error.message}; waiting for ${awaited}${reason}\n`);
     }
+
     await sleep(RETRY_MS);
     return true;
   };
@@ -298,6 +311,7 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
   const unwritten = new PendingWrites(plan);
   const [conflicts, tooLarge]: [UndoWrite[], UndoWrite[]] = [[], []];
   let [written, isStopped] = [0, false];
+
   const saveRest = (): void => {
     saveUnwritten(io, revision, 'were not put back', unwritten.drain());
     saveUnwritten(io, revision, 'are too large', tooLarge);
@@ -308,6 +322,7 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
   });
   // Also save at exit, because a second signal ends the process at once.
   if (source === 'history') process.once('exit', saveRest);
+
   let failure: { readonly cause: unknown } | undefined;
   await withProgress(io, { label: 'writing', unit: 'keys', total: plan.writes }, (progress) =>
     write(store, unwritten, {
@@ -327,12 +342,14 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
   ).catch((cause: unknown) => {
     failure = { cause };
   });
+
   const isUnfinished = written + conflicts.length + tooLarge.length < plan.writes;
   const past = written < plan.writes ? await probeTargetRevision(run, comparison) : 'readable';
   // Save even if the target revision is still readable: the undo's own writes may trigger its compaction a moment
   // later.
   const isAtRisk = source === 'history' && (written > 0 || isStopped || conflicts.length > 0);
   const isSaved = past !== 'readable' || (isAtRisk && (isUnfinished || tooLarge.length + conflicts.length > 0));
+
   process.off('exit', saveRest);
   try {
     if (isSaved) saveRest();
@@ -340,11 +357,14 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
   } finally {
     removeHandlers();
   }
+
   const rest = `${written} of ${plan.writes} keys were put back; ${adviceOf(past, isSaved, comparison)}`;
   if (failure !== undefined) throw failure.cause instanceof StoreError ? failureOf(failure.cause, rest) : failure.cause;
   if (isUnfinished) throw new CliFailure(EXIT.failed, `interrupted. ${rest}`);
+
   const text = `put back ${written} keys; the state before this undo is revision ${presentRevision}\n`;
   print(io, options, { source, revision, presentRevision, ...plan.counts, written, conflicts: conflicts.length }, text);
+
   if (tooLarge.length > 0) {
     const values = isSaved
       ? `their values of --revision ${revision} were saved above`

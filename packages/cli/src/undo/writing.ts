@@ -71,6 +71,7 @@ export async function write(store: ClientStore, unwritten: PendingWrites, listen
     unwritten.settle(changes);
     listener.onWritten(changes.length - conflicts.length, conflicts);
   };
+
   const failed = (changes: readonly UndoWrite[], error: unknown): void => {
     const half = changes.length >> 1;
     if (!exceedsLimit(error)) {
@@ -82,6 +83,7 @@ export async function write(store: ClientStore, unwritten: PendingWrites, listen
       for (const one of changes) listener.onTooLarge(one);
     }
   };
+
   const work = async (): Promise<void> => {
     while (errors.length === 0 && !listener.isStopped()) {
       const changes = unwritten.take();
@@ -89,6 +91,7 @@ export async function write(store: ClientStore, unwritten: PendingWrites, listen
       await writeBatch(changes).catch((error: unknown) => failed(changes, error));
     }
   };
+
   for (;;) {
     await Promise.all(Array.from({ length: unwritten.concurrency }, work));
     if (errors.length === 0) return;
@@ -112,6 +115,7 @@ async function commitConditionally(
   transactionOf: (difference: UndoWrite) => Operation,
 ): Promise<readonly UndoWrite[]> {
   if (differences.length === 0) return [];
+
   const transaction = store.txn().do(...differences.map(transactionOf));
   for (let attempt = 1; ; attempt += 1) {
     try {

@@ -50,7 +50,9 @@ export async function revokeLeases(io: CliIo, name: string, options: ClientFlags
         }
       }
     };
+
     await Promise.all(Array.from({ length: REVOCATIONS_MAX }, revokeNext));
   });
+
   print(io, options, { user: name, revoked }, `revoked ${revoked} leases of ${printable(name)}\n`);
 }

@@ -36,20 +36,25 @@ function addUser(user: Command, io: CliIo): void {
       (await import('./users.js')).addUser(io, name, options),
     );
   addExamples(add, 'quorate user add anna < password.txt', 'quorate user add --no-password backup');
+
   clientCommand(user, 'passwd', "Change a user's password, and invalidate the user's tokens.")
     .argument('<name[:password]>', 'default: the password is read from standard input')
     .action(async (name: string, options: ClientFlags) =>
       (await import('./users.js')).changePassword(io, name, options),
     );
+
   clientCommand(user, 'delete', 'Delete a user.')
     .argument('<name>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).deleteUser(io, name, options));
+
   clientCommand(user, 'list', 'List the users.').action(async (options: ClientFlags) =>
     (await import('./users.js')).listUsers(io, options),
   );
+
   clientCommand(user, 'get', 'Show the roles of a user.')
     .argument('<name>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).showUser(io, name, options));
+
   const grant = clientCommand(user, 'grant-role', 'Grant a role to a user.')
     .argument('<name>')
     .argument('<role>')
@@ -57,17 +62,20 @@ function addUser(user: Command, io: CliIo): void {
       (await import('./users.js')).grantRole(io, name, role, options),
     );
   addExamples(grant, 'quorate user grant-role anna writer');
+
   clientCommand(user, 'revoke-role', 'Revoke a role from a user.')
     .argument('<name>')
     .argument('<role>')
     .action(async (name: string, role: string, options: ClientFlags) =>
       (await import('./users.js')).revokeRole(io, name, role, options),
     );
+
   clientCommand(user, 'leases', 'Count the leases of each user, or list those of one user.')
     .argument('[name]', 'may be a deleted user')
     .action(async (name: string | undefined, options: ClientFlags) =>
       (await import('./user-leases.js')).showLeases(io, name, options),
     );
+
   const revoke = clientCommand(user, 'revoke-leases', 'Revoke all leases of a user, which deletes their keys.')
     .argument('<name>', 'may be a deleted user')
     .action(async (name: string, options: ClientFlags) =>
@@ -100,15 +108,19 @@ function addRole(role: Command, io: CliIo): void {
   clientCommand(role, 'add', 'Add a role.')
     .argument('<role>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).addRole(io, name, options));
+
   clientCommand(role, 'delete', 'Delete a role, and revoke it from all users.')
     .argument('<role>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).deleteRole(io, name, options));
+
   clientCommand(role, 'list', 'List the roles.').action(async (options: ClientFlags) =>
     (await import('./users.js')).listRoles(io, options),
   );
+
   clientCommand(role, 'get', 'Show the permissions of a role.')
     .argument('<role>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).showRole(io, name, options));
+
   const grant = addKeyRangeArguments(
     clientCommand(role, 'grant-permission', 'Grant a role a permission on keys, or on the cluster.')
       .argument('<role>')
@@ -130,6 +142,7 @@ function addRole(role: Command, io: CliIo): void {
     "quorate role grant-permission auditor read --prefix ''",
     'quorate role grant-permission operator monitor',
   );
+
   addKeyRangeArguments(
     clientCommand(role, 'revoke-permission', 'Revoke a permission from a role, with the same keys as in the grant.')
       .argument('<role>')

@@ -37,10 +37,12 @@ export async function enable(io: CliIo, options: ClientFlags): Promise<void> {
         throw new CliFailure(EXIT.failed, 'there is no user root yet: quorate user add root');
       }
       if (name !== 'RootRoleNotExist') throw error;
+
       await auth.grantRole('root', 'root');
       await auth.enable();
     }
   });
+
   // Print both ways to log in as root (password and certificate), because the API does not reveal whether root has a
   // password.
   const text =
@@ -189,6 +191,7 @@ export async function grantPermission(
     const allowed = `${ACCESSES.join(', ')}; without a key: ${CLUSTER_PERMISSIONS.join(', ')}`;
     throw new CliFailure(EXIT.usage, `${access} is not a type of permission; allowed: ${allowed}`);
   }
+
   const selection = name === undefined ? selectionOf(keys) : clusterSelection(name, keys);
   await withClient(io, options, ({ auth }) => auth.grantPermission(role, kind, selection));
   const granted = name === undefined ? `may ${access} ${scopeText(keys)}` : `has the permission ${access}`;
@@ -215,6 +218,7 @@ export async function revokePermission(
       `${keys.key} is not a permission on the cluster; allowed: ${CLUSTER_PERMISSIONS.join(', ')}`,
     );
   }
+
   const selection = name === undefined ? selectionOf(keys) : clusterSelection(name, { ...keys, key: undefined });
   await withClient(io, options, ({ auth }) => auth.revokePermission(role, selection));
   print(io, options, { role }, `revoked the permission from ${printable(role)}\n`);
