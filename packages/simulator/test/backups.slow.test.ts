@@ -56,7 +56,7 @@ const BUGS: Readonly<Record<string, readonly [(archive: Archive) => void, RegExp
       // The uploader would otherwise notice the loss by itself.
       archive.bucket.has = () => Promise.resolve(true);
     },
-    /^backup: (index \d+ is uploaded, but a restore reaches|from )/,
+    /^backup: (index \d+ was uploaded, but the restore reached|failed to restore from )/,
   ],
   'changes a byte of a command': [
     (archive) => {
@@ -66,7 +66,7 @@ const BUGS: Readonly<Record<string, readonly [(archive: Archive) => void, RegExp
         return sealLog(timeline, writer, { ...log, entries });
       };
     },
-    /^(backup: revision \d+ is restored as|model: member 0)/,
+    /^(backup: revision \d+ was restored as|model: member 0)/,
   ],
 };
 

@@ -107,14 +107,17 @@ test('a history in a file is judged; exit code 0, 1 if it is not linearizable, 2
     writeFileSync(file, written + line({ kind: 'get', found: null, invokedMs: 3, endedMs: 4 }));
     const { code, out } = await simulate('--check-history', file);
     assert.equal(code, 1);
-    assert.match(out, /^no order explains .*: get k: found null.*\n2 operations on 1 keys: NOT linearizable\n$/);
+    assert.match(
+      out,
+      /^no linearizable order explains .*: get k: found null.*\n2 operations on 1 keys: NOT linearizable\n$/,
+    );
     const json = await simulate('--check-history', file, '--json');
     assert.equal((JSON.parse(json.out) as { violations: unknown[] }).violations.length, 1);
     writeFileSync(file, `${written}nothing\n`);
     assert.deepEqual(await simulate('--check-history', file), {
       code: 2,
       out: '',
-      err: `${file}: line 2: is not JSON\n`,
+      err: `${file}: line 2: invalid JSON\n`,
     });
     assert.equal((await simulate('--check-history', path.join(folder, 'missing'))).code, 2);
   } finally {
@@ -133,27 +136,33 @@ test('any scenario that a seed draws, or that was printed, may be given with --s
 
 test('wrong arguments are refused with exit code 2, the reason and the usage; help is none', async () => {
   for (const [args, reason] of [
-    [['--recipe', 'soup'], '--recipe: there is no recipe "soup"; allowed: lock,'],
-    [['--runs', 'many'], '--runs: "many" is not a whole number'],
-    [['--minutes', '0'], '--minutes: "0" is not a positive number'],
-    [['--without', 'rain'], '--without: there is no fault "rain"'],
+    [['--recipe', 'soup'], '--recipe: unknown recipe "soup"; allowed: lock,'],
+    [['--runs', 'many'], '--runs: invalid value "many": expected an integer'],
+    [['--minutes', '0'], '--minutes: invalid value "0": expected a positive number'],
+    [['--without', 'rain'], '--without: unknown fault "rain"'],
     [['--set', '{'], '--set: '],
-    [['--set', '5'], '--set: 5 is not an object'],
-    [['--set', '[]'], '--set: [] is not an object'],
-    [['--runs', '0'], '--runs: "0" is not a whole number from 1'],
-    [['--seed', ''], '--seed: "" is not a whole number from 0'],
-    [['--set', '{"mebmers":3}'], '--set: a scenario has no "mebmers"; allowed: members, founding, stormMs, '],
-    [['--set', '{"toString":3}'], '--set: a scenario has no "toString"'],
-    [['--set', '{"members":0}'], '--set: members is 0; allowed: a whole number from 1 to 15'],
-    [['--set', '{"members":"x"}'], '--set: members is "x"; allowed: a whole number'],
-    [['--set', '{"faults":{"bogus":3}}'], '--set: faults is {"bogus":3}; allowed: an object with any of crash, '],
-    [['--set', '{"faults":{"crash":0.5}}'], '--set: faults is {"crash":0.5}; allowed: '],
-    [['--set', '{"faults":["crash"]}'], '--set: faults is ["crash"]; allowed: '],
-    [['--set', '{"limits":{"appendBytesMax":0}}'], '--set: limits is {"appendBytesMax":0}; allowed: '],
-    [['--set', '{"storeMix":{"put":1}}'], '--set: storeMix is {"put":1}; allowed: an object with put, delete, '],
-    [['--set', '{"plan":"luck"}'], '--set: plan is "luck"; allowed: lonely-leader, '],
-    [['--set', '{"dropChance":2}'], '--set: dropChance is 2; allowed: a number from 0 to 1'],
-    [['--set', '{"tickMs":null}'], '--set: tickMs is null; allowed: a number from 1 to '],
+    [['--set', '5'], '--set: expected an object of scenario settings, got 5'],
+    [['--set', '[]'], '--set: expected an object of scenario settings, got []'],
+    [['--runs', '0'], '--runs: invalid value "0": expected an integer of at least 1'],
+    [['--seed', ''], '--seed: invalid value "": expected an integer of at least 0'],
+    [['--set', '{"mebmers":3}'], '--set: unknown scenario setting "mebmers"; allowed: members, founding, stormMs, '],
+    [['--set', '{"toString":3}'], '--set: unknown scenario setting "toString"'],
+    [['--set', '{"members":0}'], '--set: invalid value 0 for members; allowed: an integer from 1 to 15'],
+    [['--set', '{"members":"x"}'], '--set: invalid value "x" for members; allowed: an integer'],
+    [
+      ['--set', '{"faults":{"bogus":3}}'],
+      '--set: invalid value {"bogus":3} for faults; allowed: an object with any of crash, ',
+    ],
+    [['--set', '{"faults":{"crash":0.5}}'], '--set: invalid value {"crash":0.5} for faults; allowed: '],
+    [['--set', '{"faults":["crash"]}'], '--set: invalid value ["crash"] for faults; allowed: '],
+    [['--set', '{"limits":{"appendBytesMax":0}}'], '--set: invalid value {"appendBytesMax":0} for limits; allowed: '],
+    [
+      ['--set', '{"storeMix":{"put":1}}'],
+      '--set: invalid value {"put":1} for storeMix; allowed: an object with put, delete, ',
+    ],
+    [['--set', '{"plan":"luck"}'], '--set: invalid value "luck" for plan; allowed: lonely-leader, '],
+    [['--set', '{"dropChance":2}'], '--set: invalid value 2 for dropChance; allowed: a number from 0 to 1'],
+    [['--set', '{"tickMs":null}'], '--set: invalid value null for tickMs; allowed: a number from 1 to '],
     [['--runs', '2', '--minutes', '1'], '--runs and --minutes'],
     [['--nothing'], "Unknown option '--nothing'"],
     [['seed'], 'Unexpected argument'],
@@ -165,11 +174,11 @@ test('wrong arguments are refused with exit code 2, the reason and the usage; he
   }
   for (const [parts, reason] of [
     ['{"gets":0,"puts":0,"deletes":0,"swaps":0}', 'clients have nothing to do'],
-    ['{"storeClients":1,"storeKeys":0}', 'storeClients without storeKeys'],
+    ['{"storeClients":1,"storeKeys":0}', 'storeClients requires storeKeys'],
   ] as const) {
     const { code, out, err } = await simulate('--seed', '5', '--set', parts);
     assert.deepEqual([code, out], [2, '']);
-    assert.match(err, new RegExp(`^--set: with what seed 5 draws: .*${reason}`));
+    assert.match(err, new RegExp(`^--set: invalid scenario for seed 5: .*${reason}`));
   }
   const { code, out, err } = await simulate('-h');
   assert.deepEqual([code, err], [0, '']);

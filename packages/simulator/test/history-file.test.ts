@@ -29,7 +29,7 @@ test('a stale read, a lost write, a value from nowhere and a swap that cannot ha
   const at = { invokedMs: 5, endedMs: 6 };
   assert.match(
     violations(WRITTEN, later, line({ kind: 'get', found: 'a', ...at })).join(),
-    /^no order explains .*get k: found a/,
+    /^no linearizable order explains .*get k: found a/,
   );
   assert.equal(violations(WRITTEN, line({ kind: 'get', found: null, ...at })).length, 1);
   assert.equal(violations(WRITTEN, line({ kind: 'get', found: 'c', ...at })).length, 1);
@@ -54,23 +54,29 @@ test('revisions are judged where responses have them', () => {
   const read = { kind: 'get', key: 'other', found: null, invokedMs: 3, endedMs: 4 };
   assert.deepEqual(violations(write, line(read)), []);
   assert.deepEqual(violations(write, line({ ...read, revision: 7 })), []);
-  assert.match(violations(write, line({ ...read, revision: 6 })).join(), /began after the end of/);
+  assert.match(
+    violations(write, line({ ...read, revision: 6 })).join(),
+    /has a stale revision: it started after the end of/,
+  );
 });
 
 test('a file that is no history is refused with the line and the reason', () => {
   const cases: readonly (readonly [string, RegExp])[] = [
-    ['{', /^line 2: is not JSON/],
-    ['5', /^line 2: is not an object/],
-    [line({ kind: 'watch', invokedMs: 1, endedMs: 2 }), /^line 2: kind is none of get, put, delete, swap/],
-    [line({ kind: 'get', found: 'a', endedMs: 2 }), /^line 2: invokedMs is not a number/],
-    [line({ kind: 'get', found: 'a', invokedMs: 1 }), /^line 2: endedMs is not a number/],
-    [line({ kind: 'get', found: 'a', invokedMs: 2, endedMs: 1 }), /^line 2: it ends before it begins/],
-    [line({ kind: 'get', invokedMs: 1, endedMs: 2 }), /^line 2: an answered get without found/],
-    [line({ kind: 'put', invokedMs: 1, endedMs: 2 }), /^line 2: a put without a value/],
-    [line({ kind: 'swap', value: 'a', invokedMs: 1, endedMs: 2 }), /^line 2: an answered swap without swapped/],
-    [line({ kind: 'put', value: 'a', outcome: 'fine', invokedMs: 1, endedMs: 2 }), /^line 2: outcome is none of/],
-    [line({ kind: 'delete', existed: 'no', invokedMs: 1, endedMs: 2 }), /^line 2: existed is not true or false/],
-    [JSON.stringify({ kind: 'delete', outcome: 'ok', invokedMs: 1, endedMs: 2 }), /^line 2: there is no key/],
+    ['{', /^line 2: invalid JSON/],
+    ['5', /^line 2: expected a JSON object/],
+    [line({ kind: 'watch', invokedMs: 1, endedMs: 2 }), /^line 2: kind must be one of get, put, delete, swap/],
+    [line({ kind: 'get', found: 'a', endedMs: 2 }), /^line 2: invokedMs must be a number/],
+    [line({ kind: 'get', found: 'a', invokedMs: 1 }), /^line 2: endedMs must be a number/],
+    [line({ kind: 'get', found: 'a', invokedMs: 2, endedMs: 1 }), /^line 2: endedMs must not be less than invokedMs/],
+    [line({ kind: 'get', invokedMs: 1, endedMs: 2 }), /^line 2: a get with outcome "ok" requires the "found" field/],
+    [line({ kind: 'put', invokedMs: 1, endedMs: 2 }), /^line 2: a put requires a value/],
+    [
+      line({ kind: 'swap', value: 'a', invokedMs: 1, endedMs: 2 }),
+      /^line 2: a swap with outcome "ok" requires the "swapped" field/,
+    ],
+    [line({ kind: 'put', value: 'a', outcome: 'fine', invokedMs: 1, endedMs: 2 }), /^line 2: outcome must be one of/],
+    [line({ kind: 'delete', existed: 'no', invokedMs: 1, endedMs: 2 }), /^line 2: existed must be true or false/],
+    [JSON.stringify({ kind: 'delete', outcome: 'ok', invokedMs: 1, endedMs: 2 }), /^line 2: key is required/],
   ];
   for (const [text, message] of cases) {
     assert.throws(

@@ -157,7 +157,7 @@ test('a machine that throws, a workload with nothing to ask and one that is not 
   const throwing = simulate({ ...COUNTER, machine: () => new Throwing() });
   assert.deepEqual([throwing.failed?.rule, throwing.failed?.message], ['exception', 'no such thing']);
   const silent = simulate({ ...COUNTER, workload: () => bytes('') });
-  assert.equal(silent.failed?.message, 'the workload gives an empty command');
+  assert.equal(silent.failed?.message, 'the workload returned an empty command');
   let checks = 0;
   const moody = simulate({
     ...COUNTER,

@@ -34,22 +34,25 @@ test('members that are at different revisions agree about the past', () => {
 test('another value at the same revision, in the past or the present, is found', () => {
   const past = new PastReads(new ValueGenerator());
   look(past, storeWith('a', 'b', 'c'), 3);
-  assert.throws(() => look(past, storeWith('a', 'z', 'c'), 3), /past read: n1 shows z of revision 3 for k at 3; b of/);
+  assert.throws(
+    () => look(past, storeWith('a', 'z', 'c'), 3),
+    /past read: n1 returned z \(revision 3\) for k at revision 3, but an earlier read returned b \(/,
+  );
   assert.throws(() => past.recordCurrentRead('n2', 'k', storeWith('a', 'z'), 0), /past read/);
 });
 
 test('a state that goes back, a value that nobody wrote, and a response that should be a refusal are found', () => {
   const past = new PastReads(new ValueGenerator());
-  assert.throws(() => past.recordCurrentRead('n1', 'k', storeWith('a'), 3), /shows revision 2 after 3/);
+  assert.throws(() => past.recordCurrentRead('n1', 'k', storeWith('a'), 3), /went back to revision 2 from revision 3/);
   past.recordCurrentRead('n1', 'k', storeWith('a'), 2);
-  assert.throws(
-    () => past.verify([operation({ kind: 'put', value: 'a', outcome: 'rejected' })]),
-    /nobody has written a/,
-  );
+  assert.throws(() => past.verify([operation({ kind: 'put', value: 'a', outcome: 'rejected' })]), /never written: a/);
   const store = storeWith('a', 'b');
   const answer = store.range(rangeOf('k', undefined));
   assert.ok(answer.kind === 'range');
-  assert.throws(() => past.recordHistoricalRead('n1', 'k', 4, store, answer), /is asked for k at 4, and answers/);
+  assert.throws(
+    () => past.recordHistoricalRead('n1', 'k', 4, store, answer),
+    /read k at revision 4: expected an error/,
+  );
   const refusal = { kind: 'error', code: 'compacted' } as const;
-  assert.throws(() => past.recordHistoricalRead('n1', 'k', 2, store, refusal), /at 2: compacted/);
+  assert.throws(() => past.recordHistoricalRead('n1', 'k', 2, store, refusal), /at revision 2: compacted/);
 });

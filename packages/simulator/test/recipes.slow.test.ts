@@ -23,7 +23,10 @@ test('a lock without a fence is found', async () => {
     const { failure } = await runWorkload(lockWithoutFence, { seed });
     if (failure === undefined) continue;
     assert.equal(failure.rule, 'lock');
-    assert.match(failure.message, /of the holder from revision \d+ follows one of the holder from \d+/);
+    assert.match(
+      failure.message,
+      /by the lock holder with revision \d+ followed a write by the holder with revision \d+/,
+    );
     return;
   }
   assert.fail('no seed shows it');

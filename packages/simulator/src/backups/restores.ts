@@ -29,7 +29,8 @@ export interface RestoreExpectation {
 /** Restores every revision that the bucket has. Returns their number. */
 export async function checkRestores(archive: Archive, oracle: Oracle, expected: RestoreExpectation): Promise<number> {
   const catalog = await readCatalog(archive);
-  require(catalog.timelines.length <= 1, RULE, () => `one cluster has ${catalog.timelines.length} timelines`);
+  require(catalog.timelines.length <= 1, RULE, () =>
+    `expected one backup timeline for the cluster, found ${catalog.timelines.length}`);
   const fulls = catalog.timelines[0]?.fulls.filter(({ record }) => record !== undefined) ?? [];
   const model = new ModelKeys(oracle);
   let reached = 0;
@@ -40,12 +41,13 @@ export async function checkRestores(archive: Archive, oracle: Oracle, expected: 
     // A full backup may reach the bucket before the log files that precede it.
     const isLogLate = catalog.timelines.every(({ runs }) => runs.every(({ last }) => last <= reached));
     const isGap = problem?.kind === 'missing' && (expected.hasGaps || isLogLate);
-    require(problem === undefined || isGap, RULE, () => `from ${full.name}: ${problem?.message}`);
+    require(problem === undefined || isGap, RULE, () => `failed to restore from ${full.name}: ${problem?.message}`);
     if (reached !== next?.index) continue;
-    require(hashOf(state) === next.record?.stateHash, RULE, () => `${full.name} does not lead to ${next.name}`);
+    require(hashOf(state) === next.record?.stateHash, RULE, () =>
+      `replaying the log from ${full.name} does not produce the state in ${next.name}`);
   }
   require(reached >= expected.index, RULE, () =>
-    `index ${expected.index} is uploaded, but a restore reaches ${reached}`);
+    `index ${expected.index} was uploaded, but the restore reached index ${reached}`);
   return model.comparedRevisions;
 }
 
@@ -125,6 +127,6 @@ class ModelKeys {
       .toSorted()
       .join('\n');
     require(found === expected, RULE, () =>
-      `revision ${store.revision} is restored as\n${found}\nthe model has\n${expected}`);
+      `revision ${store.revision} was restored as\n${found}\nbut the model has\n${expected}`);
   }
 }

@@ -88,7 +88,7 @@ class BackupWorkload implements AsyncWorkload {
     this.#limits = drawLimits(this.#random, world.scenario);
     this.#keys = this.#random.pick([[], [KEY]]);
     this.#bucket = new FaultyBucket(world, this.#limits.intervalMs, (name) => {
-      this.#fail(new Violation(RULE, `${name} is written again with other bytes`));
+      this.#fail(new Violation(RULE, `${name} was written again with different contents`));
     });
     this.counts = this.#bucket.counts;
     world.startBackup = (process) => this.#start(process);
@@ -118,7 +118,7 @@ class BackupWorkload implements AsyncWorkload {
       this.#phase = 'restoring';
       void this.#restore(index).then(() => (this.#phase = 'over'));
     }
-    return 'the last restore has not ended';
+    return 'the last restore has not finished';
   }
 
   verify(): void {

@@ -101,7 +101,10 @@ export class AppliedOnceChecker {
     else if (!REFUSALS.has(code)) {
       const actual = stringify(comparable(withoutFinalFlag(response as Response)));
       require(actual === stringify(request.expected), RULE, () => {
-        return `entry ${index} repeats ${describe(request)}; it gets ${actual}, the first got ${stringify(request.expected)}`;
+        return (
+          `entry ${index} is a duplicate of ${describe(request)}; ` +
+          `it returned ${actual}, but the original returned ${stringify(request.expected)}`
+        );
       });
       this.count(code === '' ? 'repetitions recognised' : 'errors repeated');
     }

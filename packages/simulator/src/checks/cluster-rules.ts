@@ -125,7 +125,8 @@ export class ClusterRules {
     const rule = 'kept promises';
     if (durable !== undefined) {
       const text = (): string =>
-        `member ${id} had promised ${JSON.stringify(durable)}, its disk holds ${JSON.stringify({ hardState, applied, compacted, entries: entries.length })}`;
+        `member ${id} acknowledged ${JSON.stringify(durable)} as durable, ` +
+        `but its disk holds ${JSON.stringify({ hardState, applied, compacted, entries: entries.length })}`;
       require(hardState.term >= durable.term, rule, text);
       const sameTerm = hardState.term === durable.term;
       require(!sameTerm || durable.vote === 0 || hardState.vote === durable.vote, rule, text);
@@ -218,7 +219,7 @@ export class ClusterRules {
     if (messages.length === 0) return;
     for (const message of messages) {
       if (!isDurable(message, core)) {
-        violated('early promise', `member ${id} may send ${JSON.stringify(message)} before it is durable`);
+        violated('early promise', `member ${id} could send ${JSON.stringify(message)} before its state is durable`);
       }
     }
   }
@@ -230,7 +231,8 @@ export class ClusterRules {
   }
 
   #checkNewLeader(id: MemberId, raft: Raft, tracked: TrackedMember, known: MemberId | undefined): void {
-    require(known === undefined, 'election safety', () => `${known} and ${id} both lead term ${raft.term}`);
+    require(known === undefined, 'election safety', () =>
+      `members ${known} and ${id} are both leaders in term ${raft.term}`);
     this.#leaders.set(raft.term, id);
     tracked.commitSeen = raft.commit;
     for (let index = this.#lastAppliedIndex; index > 0; index -= 1) {
@@ -239,7 +241,10 @@ export class ClusterRules {
       const term = raft.entryTerm(index);
       const hasEntry = term === undefined ? index < raft.core.log.compactedIndex : term === committed.term;
       require(hasEntry, 'leader completeness', () => {
-        return `${id} leads term ${raft.term} and has term ${term} at ${index}, where term ${committed.term} was committed`;
+        return (
+          `leader ${id} of term ${raft.term} has term ${term} at index ${index}, ` +
+          `but the committed entry has term ${committed.term}`
+        );
       });
       break;
     }
@@ -249,7 +254,8 @@ export class ClusterRules {
     const { state, raft } = tracked.replica;
     const now = state.appliedIndex;
     if (now === tracked.applied) return;
-    if (now < tracked.applied) violated('monotonic', `member ${id} applied ${tracked.applied}, then ${now}`);
+    if (now < tracked.applied)
+      violated('monotonic', `member ${id}: applied index went from ${tracked.applied} to ${now}`);
     const { log } = raft.core;
     for (let index = Math.max(tracked.applied, log.compactedIndex) + 1; index <= now; index += 1) {
       const entry = log.entry(index);
@@ -258,7 +264,7 @@ export class ClusterRules {
     }
     const { revision } = state.store;
     if (revision < tracked.revision) {
-      violated('monotonic', `member ${id}: revision ${tracked.revision}, then ${revision}`);
+      violated('monotonic', `member ${id}: revision went from ${tracked.revision} to ${revision}`);
     }
     this.#checkPosition(id, tracked.replica);
     tracked.applied = now;
@@ -297,7 +303,7 @@ export class ClusterRules {
       violated('equal hashes', JSON.stringify(directory.check));
     }
     if (snapshots.hasFormerState && !this.statesMayDiffer) {
-      violated('equal hashes', `a snapshot contradicts member ${id}`);
+      violated('equal hashes', `the state of member ${id} does not match a snapshot`);
     }
     const { index, term } = position;
     const committed = this.#committed[index];
@@ -306,7 +312,8 @@ export class ClusterRules {
     if (known === store.revision && (committed === undefined || committed.term === term)) return;
     violated(
       'state machine safety',
-      `member ${id} is at revision ${store.revision} after entry ${index} of term ${term}; another was at ${known}, term ${committed?.term}`,
+      `member ${id} is at revision ${store.revision} after entry ${index} of term ${term}, ` +
+        `but another member had revision ${known} and term ${committed?.term}`,
     );
   }
 
@@ -316,7 +323,8 @@ export class ClusterRules {
     if (committed.term === entry.term && committed.checksum === this.#platform.crc32(entry.data, 0)) return;
     violated(
       'state machine safety',
-      `member ${id} applied another entry at ${entry.index}: term ${entry.term}, decided was term ${committed.term}`,
+      `member ${id} applied an entry (term ${entry.term}) at index ${entry.index} ` +
+        `that differs from the committed entry (term ${committed.term})`,
     );
   }
 
@@ -332,7 +340,7 @@ export class ClusterRules {
     if (term !== raft.term) {
       violated(
         'commit of own term',
-        `${id} leads term ${raft.term} and committed ${index} of term ${term} by counting`,
+        `leader ${id} of term ${raft.term} committed entry ${index} from term ${term} by counting replicas`,
       );
     }
     const { config } = raft.core;
@@ -341,7 +349,8 @@ export class ClusterRules {
     const durableAt = [...voters, ...votersOutgoing].filter((member) => this.#hasEntry(member, index, term));
     violated(
       'durable quorum',
-      `${id} committed ${index} of term ${term} in [${voters.join()}|${votersOutgoing.join()}]; it is durable at ${durableAt.join()} only`,
+      `member ${id} committed entry ${index} of term ${term} with voters [${voters.join()}|${votersOutgoing.join()}], ` +
+        `but the entry is durable only on ${durableAt.join()}`,
     );
   }
 

@@ -57,14 +57,17 @@ export function judgeHistory(operations: readonly Operation[]): JudgedHistory {
   for (const [key, history] of byKey) {
     const verdict = checkKey(history);
     if (verdict.kind === 'undecided') {
-      violations.push(`the history of ${key} has too many possible orders to be judged`);
+      violations.push(`cannot check the history of ${key}: too many possible orderings`);
     }
-    if (verdict.kind === 'violation') violations.push(`no order explains ${describeOperation(verdict.at)}`);
+    if (verdict.kind === 'violation')
+      violations.push(`no linearizable order explains ${describeOperation(verdict.at)}`);
   }
   const answered = operations.filter(({ outcome, revision }) => outcome === 'ok' && revision > 0);
   const stale = checkRevisions(answered);
   if (stale !== undefined) {
-    violations.push(`${describeOperation(stale.later)} began after the end of ${describeOperation(stale.earlier)}`);
+    violations.push(
+      `${describeOperation(stale.later)} has a stale revision: it started after the end of ${describeOperation(stale.earlier)}`,
+    );
   }
   return { operations: operations.length, keys: byKey.size, violations };
 }
@@ -77,33 +80,35 @@ function readOperation(line: string, number: number): Operation {
   try {
     read = JSON.parse(line);
   } catch {
-    return refuse('is not JSON');
+    return refuse('invalid JSON');
   }
-  if (typeof read !== 'object' || read === null) return refuse('is not an object');
+  if (typeof read !== 'object' || read === null) return refuse('expected a JSON object');
   const fields = read as Readonly<Record<string, unknown>>;
   const numberOf = (name: string, missing?: number): number => {
     const value = fields[name] ?? missing;
-    return typeof value === 'number' && Number.isFinite(value) ? value : refuse(`${name} is not a number`);
+    return typeof value === 'number' && Number.isFinite(value) ? value : refuse(`${name} must be a number`);
   };
   const textOf = (name: string): string | null => {
     const value = fields[name] ?? null;
-    return value === null || typeof value === 'string' ? value : refuse(`${name} is not a string or null`);
+    return value === null || typeof value === 'string' ? value : refuse(`${name} must be a string or null`);
   };
   const flagOf = (name: string): boolean | undefined => {
     const value = fields[name];
-    return value === undefined || typeof value === 'boolean' ? value : refuse(`${name} is not true or false`);
+    return value === undefined || typeof value === 'boolean' ? value : refuse(`${name} must be true or false`);
   };
-  const kind = KINDS.find((one) => one === fields['kind']) ?? refuse(`kind is none of ${KINDS.join(', ')}`);
+  const kind = KINDS.find((one) => one === fields['kind']) ?? refuse(`kind must be one of ${KINDS.join(', ')}`);
   const outcome =
-    OUTCOMES.find((one) => one === fields['outcome']) ?? refuse(`outcome is none of ${OUTCOMES.join(', ')}`);
+    OUTCOMES.find((one) => one === fields['outcome']) ?? refuse(`outcome must be one of ${OUTCOMES.join(', ')}`);
   const isAnswered = outcome === 'ok';
   const [key, value, swapped, invokedMs] = [textOf('key'), textOf('value'), flagOf('swapped'), numberOf('invokedMs')];
-  if (key === null) return refuse('there is no key');
-  if ((kind === 'put' || kind === 'swap') && value === null) return refuse(`a ${kind} without a value`);
-  if (kind === 'get' && isAnswered && fields['found'] === undefined) return refuse('an answered get without found');
-  if (kind === 'swap' && isAnswered && swapped === undefined) return refuse('an answered swap without swapped');
+  if (key === null) return refuse('key is required');
+  if ((kind === 'put' || kind === 'swap') && value === null) return refuse(`a ${kind} requires a value`);
+  if (kind === 'get' && isAnswered && fields['found'] === undefined)
+    return refuse('a get with outcome "ok" requires the "found" field');
+  if (kind === 'swap' && isAnswered && swapped === undefined)
+    return refuse('a swap with outcome "ok" requires the "swapped" field');
   const endedMs = isAnswered ? numberOf('endedMs') : numberOf('endedMs', invokedMs);
-  if (endedMs < invokedMs) return refuse('it ends before it begins');
+  if (endedMs < invokedMs) return refuse('endedMs must not be less than invokedMs');
   return {
     client: numberOf('client', 0),
     kind,

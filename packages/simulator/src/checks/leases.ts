@@ -97,7 +97,7 @@ export class LeaseRules {
     const excessMs =
       operation.timeMs + this.#skippedMs - nowMs - (this.#options.wallClockJumpMs?.() ?? 0) - this.#minKeyLeadMs;
     require(excessMs <= ROUNDING_MS, 'key time', () => {
-      return `an outage that is reported at ${nowMs.toFixed(3)} ends keys ${excessMs.toFixed(3)} ms early`;
+      return `the outage reported at ${nowMs.toFixed(3)} makes keys expire ${excessMs.toFixed(3)} ms too early`;
     });
   }
 
@@ -117,7 +117,10 @@ export class LeaseRules {
       this.#expired.set(lease, renewal);
       const { requestedMs: askedMs, ttlSeconds } = renewal;
       require(nowMs >= this.#deadlineMs(renewal) - ROUNDING_MS, 'lease too early', () => {
-        return `lease ${lease} of ${ttlSeconds} s, last asked for at ${askedMs.toFixed(3)}, ends at ${nowMs.toFixed(3)}`;
+        return (
+          `lease ${lease} (TTL ${ttlSeconds} s) expired at ${nowMs.toFixed(3)}, ` +
+          `but its last grant or renewal was requested at ${askedMs.toFixed(3)}`
+        );
       });
     }
   }
@@ -134,7 +137,10 @@ export class LeaseRules {
   #checkTimestamp({ request, nowMs, command }: ModelledCommand, stampMs: number): void {
     const leadMs = stampMs - nowMs * this.#rateMax;
     require(leadMs <= this.#minLeadMs + ROUNDING_MS, 'cluster time', () => {
-      return `${command.operation.kind} is stamped ${stampMs} and applied at ${nowMs.toFixed(3)}: ${(leadMs - this.#minLeadMs).toFixed(3)} ms more have passed than can have`;
+      return (
+        `${command.operation.kind} has timestamp ${stampMs} and was applied at ${nowMs.toFixed(3)}: ` +
+        `cluster time is ${(leadMs - this.#minLeadMs).toFixed(3)} ms ahead of the fastest possible clock`
+      );
     });
     if (request !== undefined) {
       this.#minLeadMs = Math.min(this.#minLeadMs, stampMs - request.invokedMs * this.#rateMax);
@@ -152,7 +158,10 @@ export class LeaseRules {
     const isItsOwn = arrival.term === term && code === 'lease-not-found';
     if (!wasPaused || !isItsOwn || arrival.arrivedMs >= this.#deadlineMs(expired)) return;
     require(false, 'lease standstill', () => {
-      return `lease ${lease} has ended at ${nowMs.toFixed(3)}, though its leader had this, in time, while it stood still: ${describe(request)}`;
+      return (
+        `lease ${lease} had expired by ${nowMs.toFixed(3)}, ` +
+        `although this renewal reached the paused leader in time: ${describe(request)}`
+      );
     });
   }
 }

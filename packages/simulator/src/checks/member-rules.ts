@@ -91,7 +91,7 @@ export class MemberRules {
     this.#commitsAtStart.set(id, this.#highestCommit);
     const confirmedIndex = this.#confirmedLeaderRemovals.get(id) ?? 0;
     require(raft.commit >= confirmedIndex, 'farewell', () =>
-      `member ${id} has said that it knows ${confirmedIndex} to be committed, and starts with ${raft.commit}`);
+      `member ${id} confirmed commit index ${confirmedIndex}, but restarted with commit index ${raft.commit}`);
     // Accept the first commit index without checking for a quorum. The member that creates the cluster is its only
     // member, so the first entry needs no acknowledgements.
     if (this.#highestCommit === 0) this.#recordCommits(raft, 0);
@@ -141,7 +141,8 @@ export class MemberRules {
     if (raft.persistedIndex > observed.persisted && lastPersistedId <= observed.persistedId) {
       violated(
         'early durability',
-        `member ${id} takes ${raft.persistedIndex} for durable, no write has ended since it was ${observed.persisted}`,
+        `member ${id} advanced its durable index from ${observed.persisted} to ${raft.persistedIndex} ` +
+          'without completing a write',
       );
     }
     observed.persisted = raft.persistedIndex;
@@ -154,7 +155,7 @@ export class MemberRules {
     observed.lastIndex = raft.lastIndex;
     this.#checkCommittedEntriesKept(id, observed, raft);
     if (snapshots.index < observed.snapshot) {
-      violated('newest snapshot', `member ${id} had a snapshot of ${observed.snapshot}, now of ${snapshots.index}`);
+      violated('newest snapshot', `member ${id}: snapshot index went from ${observed.snapshot} to ${snapshots.index}`);
     }
     observed.snapshot = snapshots.index;
     if (raft.leader !== observed.leader) {
@@ -168,14 +169,14 @@ export class MemberRules {
    */
   checkRead(id: MemberId, begun: number, applied: number): void {
     require(applied >= begun, 'fresh read', () =>
-      `member ${id} answers a read at ${applied}; when it began, ${begun} was committed`);
+      `member ${id} served a read at index ${applied}, but index ${begun} was committed before the read started`);
   }
 
   /** Records that a client's write is committed at `index`. `fingerprint` identifies the write. */
   recordCommittedWrite(index: number, fingerprint: string): void {
     const before = this.#writes.get(fingerprint);
     require(before === undefined, 'at most once', () =>
-      `the write at ${index} was decided at ${before} already: ${JSON.stringify(fingerprint)}`);
+      `the write at index ${index} was already committed at index ${before}: ${JSON.stringify(fingerprint)}`);
     this.#writes.set(fingerprint, index);
   }
 
@@ -203,7 +204,8 @@ export class MemberRules {
     if (commit <= this.#highestCommit && (term === undefined || term === truth)) return;
     violated(
       'committed index',
-      `member ${id} takes ${commit} of term ${term} for committed; committed was ${this.#highestCommit}, term ${truth} there`,
+      `member ${id} considers entry ${commit} of term ${term} committed, ` +
+        `but the highest commit index is ${this.#highestCommit} and the committed term for that entry is ${truth}`,
     );
   }
 
@@ -214,9 +216,12 @@ export class MemberRules {
     if (raft.role !== 'pre-candidate' && raft.role !== 'candidate') return;
     const { log, hasUnappliedConfig } = raft.core;
     require(!hasUnappliedConfig, 'fit to campaign', () =>
-      `member ${id} campaigns in term ${raft.term} and has not applied a configuration up to ${raft.commit}`);
+      `member ${id} campaigned in term ${raft.term} with an unapplied configuration at or before index ${raft.commit}`);
     require(log.persistedIndex >= log.compactedIndex, 'fit to campaign', () => {
-      return `member ${id} campaigns in term ${raft.term}, its log begins after ${log.compactedIndex}, durable is ${log.persistedIndex}`;
+      return (
+        `member ${id} campaigned in term ${raft.term} with its log compacted to index ${log.compactedIndex}, ` +
+        `but durable only to index ${log.persistedIndex}`
+      );
     });
   }
 
@@ -229,7 +234,7 @@ export class MemberRules {
     if (raft.lastIndex < agreed) {
       violated(
         'committed entry',
-        `member ${id} had all that is committed up to ${agreed}; its log ends at ${raft.lastIndex} now`,
+        `member ${id} had all committed entries up to index ${agreed}, but its log now ends at ${raft.lastIndex}`,
       );
     }
     const index = Math.min(raft.lastIndex, this.#highestCommit);
@@ -259,7 +264,7 @@ export class MemberRules {
     if (this.#termOf(peer) > raft.term || this.#disks.hasEntry(peer, match, raft.entryTerm(match))) return;
     violated(
       'matched log',
-      `${id} leads term ${raft.term} and believes that ${peer} holds ${match}, which is not on its disk`,
+      `leader ${id} of term ${raft.term} has match index ${match} for member ${peer}, whose disk lacks that entry`,
     );
   }
 
@@ -271,7 +276,8 @@ export class MemberRules {
     if (leader === undefined || leader.role !== 'leader' || leader.term !== raft.term) return;
     const match = leader.core.progress.get(id)?.match ?? 0;
     require(match <= raft.lastIndex, 'matched log', () =>
-      `${leader.id} leads term ${raft.term} and counts on ${id} for ${match}, whose log ends at ${raft.lastIndex} now`);
+      `leader ${leader.id} of term ${raft.term} has match index ${match} for member ${id}, ` +
+      `whose log now ends at ${raft.lastIndex}`);
   }
 
   #termOf(id: MemberId): number {
@@ -303,7 +309,10 @@ export class MemberRules {
     const { lastIndex, lastTerm } = candidate.core.log;
     const isUpToDate = lastTerm > own.lastTerm || (lastTerm === own.lastTerm && lastIndex >= own.lastIndex);
     require(isUpToDate, 'honest vote', () => {
-      return `${id}, whose log ends with ${own.lastIndex}@${own.lastTerm}, grants a ${type} to ${to}, whose log ends with ${lastIndex}@${lastTerm}`;
+      return (
+        `member ${id} (last entry ${own.lastIndex}@${own.lastTerm}) granted a ${type} ` +
+        `to member ${to} (last entry ${lastIndex}@${lastTerm})`
+      );
     });
   }
 
@@ -311,7 +320,10 @@ export class MemberRules {
     for (const [peer, { state, isActive, pendingSnapshot }] of core.progress) {
       const isKept = state !== 'snapshot' || !isActive || core.log.compactedIndex <= pendingSnapshot;
       require(isKept, 'kept for transfer', () => {
-        return `${id} sends ${peer} a snapshot of ${pendingSnapshot} and has dropped its log up to ${core.log.compactedIndex}`;
+        return (
+          `member ${id} compacted its log to index ${core.log.compactedIndex} ` +
+          `while sending member ${peer} a snapshot at index ${pendingSnapshot}`
+        );
       });
     }
   }
@@ -326,5 +338,5 @@ function checkConfig(id: MemberId, { raft, state }: Replica): void {
   if (raft.config === config || raft.appliedIndex !== state.appliedIndex) return;
   const [used, known] = [JSON.stringify(raft.config), JSON.stringify(config)];
   require(used === known, 'configuration', () =>
-    `member ${id} goes by ${used}; at ${state.appliedIndex} it is ${known}`);
+    `member ${id} uses configuration ${used}, but its state at index ${state.appliedIndex} has ${known}`);
 }

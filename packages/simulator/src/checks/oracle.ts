@@ -143,7 +143,7 @@ export class Oracle {
       leases === summary.leases;
     require(isSame, RULE, () => {
       const found: StoreAtIndex = { revision, compactRevision, timeMs, leases };
-      return `member ${id} is at ${stringify(found)} after entry ${position.index}, the model at ${stringify(summary)}`;
+      return `member ${id} has ${stringify(found)} after entry ${position.index}, but the model has ${stringify(summary)}`;
     });
   }
 
@@ -155,12 +155,12 @@ export class Oracle {
     const operation = { ...RANGE_DEFAULTS, ...everything };
     const [found, expected] = [store.range(operation), model.range(operation)];
     require(stringify(comparable(found)) === stringify(expected), RULE, () => {
-      return `${name} holds ${stringify(comparable(found))}, the model ${stringify(expected)}`;
+      return `${name} has ${stringify(comparable(found))}, but the model has ${stringify(expected)}`;
     });
     const ids = [...model.leases.keys()].toSorted((a, b) => (a < b ? -1 : 1));
     const kept = stringify(ids.map((lease) => [...fieldsOf(model.leases.get(lease)), model.leaseKeys(lease)]));
     const stored = stringify(ids.map((lease) => [...fieldsOf(store.lease(lease)), store.leaseKeys(lease)]));
-    require(stored === kept, RULE, () => `${name} has the leases ${stored}, the model ${kept}`);
+    require(stored === kept, RULE, () => `${name} has leases ${stored}, but the model has ${kept}`);
   }
 
   // ---- event history ---------------------------------------------------------------------------------------------
@@ -205,7 +205,7 @@ export class Oracle {
     const expected = this.#expectedResponse(read);
     if (expected === undefined) return;
     require(stringify(read.response) === stringify(expected), RULE, () =>
-      `${describeRead(read)}; the model: ${stringify(expected)}`);
+      `${describeRead(read)}; the model expects ${stringify(expected)}`);
   }
 
   /** Returns the expected response, or undefined if the model does not have the requested revision. */
@@ -228,11 +228,11 @@ export class Oracle {
   #checkResponse(request: RecordedRequest): void {
     const { outcome, index, response, expected } = request;
     if (outcome === 'rejected') {
-      require(index === undefined, RULE, () => `refused, and carried out: ${describe(request)}`);
+      require(index === undefined, RULE, () => `a rejected request was applied: ${describe(request)}`);
     } else if (outcome === 'ok') {
-      require(index !== undefined, RULE, () => `answered, and not in the log: ${describe(request)}`);
+      require(index !== undefined, RULE, () => `an acknowledged request is missing from the log: ${describe(request)}`);
       require(stringify(response) === stringify(expected), RULE, () =>
-        `${describe(request)}; the model: ${stringify(expected)}`);
+        `${describe(request)}; the model expects ${stringify(expected)}`);
     }
   }
 

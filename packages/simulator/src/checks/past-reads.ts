@@ -41,7 +41,7 @@ export class PastReads {
    */
   recordCurrentRead(who: string, key: string, store: Store, before: number): void {
     const { revision } = store;
-    require(revision >= before, RULE, () => `${who} shows revision ${revision} after ${before}`);
+    require(revision >= before, RULE, () => `${who} went back to revision ${revision} from revision ${before}`);
     this.#record(who, key, revision, store.get(key));
   }
 
@@ -57,14 +57,15 @@ export class PastReads {
     response: RangeResponse | { readonly kind: 'error'; readonly code: StoreErrorCode },
   ): void {
     const describeRead = (): string =>
-      `${who}, at revision ${revision}, compacted at ${compactRevision}, is asked for ${key} at ${at}`;
+      `${who} (revision ${revision}, compacted at ${compactRevision}) read ${key} at revision ${at}`;
     if (response.kind === 'error') {
       const isRight =
         response.code === 'compacted' ? at < compactRevision : response.code === 'future-revision' && at > revision;
       require(isRight, RULE, () => `${describeRead()}: ${response.code}`);
       return;
     }
-    require(at <= revision && at >= compactRevision, RULE, () => `${describeRead()}, and answers`);
+    require(at <= revision && at >= compactRevision, RULE, () =>
+      `${describeRead()}: expected an error, but the read succeeded`);
     this.#record(who, key, at, response.keyValues[0]);
   }
 
@@ -73,7 +74,7 @@ export class PastReads {
     const written = new Set<string>();
     for (const { outcome, value } of history) if (outcome !== 'rejected' && value !== null) written.add(value);
     for (const value of this.#seenValues) {
-      if (!written.has(value)) violated(RULE, `nobody has written ${stripPadding(value)}`);
+      if (!written.has(value)) violated(RULE, `a read returned a value that was never written: ${stripPadding(value)}`);
     }
   }
 
@@ -85,17 +86,21 @@ export class PastReads {
     if (before === undefined) views.set(at, { value, modRevision });
     else if (before.value !== value || before.modRevision !== modRevision) {
       const [shown, known] = [describeView({ value, modRevision }), describeView(before)];
-      violated(RULE, `${who} shows ${shown} for ${key} at ${at}; ${known} was seen there before`);
+      violated(RULE, `${who} returned ${shown} for ${key} at revision ${at}, but an earlier read returned ${known}`);
     }
     if (value === undefined) return;
-    if (modRevision > at) violated(RULE, `${who} shows ${describeView({ value, modRevision })} for ${key} at ${at}`);
+    if (modRevision > at)
+      violated(
+        RULE,
+        `${who} returned ${describeView({ value, modRevision })} for ${key} at the earlier revision ${at}`,
+      );
     const changed = changes.get(modRevision);
     if (changed === undefined) changes.set(modRevision, value);
     else if (changed !== value) {
       const change = `${key}@${modRevision}`;
       violated(
         RULE,
-        `${who} shows ${stripPadding(value)} as ${change}; ${stripPadding(changed)} was seen there before`,
+        `${who} returned ${stripPadding(value)} for ${change}, but an earlier read returned ${stripPadding(changed)}`,
       );
     }
     this.#seenValues.add(value);
@@ -111,5 +116,5 @@ export class PastReads {
 }
 
 function describeView({ value, modRevision }: KeyState): string {
-  return value === undefined ? 'nothing' : `${stripPadding(value)} of revision ${modRevision}`;
+  return value === undefined ? 'nothing' : `${stripPadding(value)} (revision ${modRevision})`;
 }

@@ -85,13 +85,13 @@ export class RequestRegistry {
     if (isLeaseOperation(operation)) {
       const request = this.#byLease.get(leaseKey(operation))?.shift();
       if (request === undefined) {
-        throw new Violation('asked once', `entry ${index} is a ${leaseKey(operation)} that nobody asked for`);
+        throw new Violation('asked once', `entry ${index} is a ${leaseKey(operation)} that no client requested`);
       }
       return request;
     }
     const request = limits === undefined ? undefined : this.#byNumber.get(limits.keysMax);
     if (request?.index !== undefined) {
-      throw new Violation('asked once', `${describe(request)} is entry ${index} as well`);
+      throw new Violation('asked once', `${describe(request)} appears again in the log as entry ${index}`);
     }
     return request;
   }

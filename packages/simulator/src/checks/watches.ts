@@ -69,7 +69,10 @@ export class WatchChecker {
     if (revision <= this.#receivedRevision) return;
     const missed = this.#expectedEvents(this.next, revision);
     require(missed.length === 0, RULE, () => {
-      return `${this.#name}: ${via} promises to have told everything up to ${revision}, and has not told ${missed.map(showModelEvent).join('; ')}`;
+      return (
+        `${this.#name}: ${via} reported progress up to revision ${revision} ` +
+        `without sending ${missed.map(showModelEvent).join('; ')}`
+      );
     });
     this.#receivedRevision = revision;
     this.#checkedRevision = revision;
@@ -81,7 +84,7 @@ export class WatchChecker {
    */
   checkCompacted(via: string, compactRevision: number): void {
     require(this.next < compactRevision, RULE, () => {
-      return `${this.#name} needs ${this.next} next, and is told by ${via} that it is compacted at ${compactRevision}`;
+      return `${this.#name} needs revision ${this.next}, but ${via} refused it as compacted at ${compactRevision}`;
     });
   }
 
@@ -90,11 +93,12 @@ export class WatchChecker {
     this.#checkedRevision = Math.max(this.#checkedRevision, revision);
     const describeBatch = (what: string): string => {
       const shown = events.map(({ text }) => text).join('; ');
-      return `${this.#name}, who has seen everything before ${from}, is told by ${via}, up to ${revision}: ${shown}: ${what}`;
+      return `${this.#name} (next revision ${from}) received events up to revision ${revision} from ${via}: ${shown}: ${what}`;
     };
     const first = events[0]?.revision ?? from;
-    require(first >= from, RULE, () => describeBatch('that is not new'));
-    require((events.at(-1)?.revision ?? from) <= revision, RULE, () => describeBatch('that is later than it claims'));
+    require(first >= from, RULE, () => describeBatch('the first event is older than the next expected revision'));
+    require((events.at(-1)?.revision ?? from) <= revision, RULE, () =>
+      describeBatch('the last event is newer than the revision of its batch'));
     const expected = this.#expectedEvents(from, revision);
     let matched = 0;
     expected.forEach((event, i) => {
@@ -110,7 +114,7 @@ export class WatchChecker {
       require(isSuperseded && event.revision <= compactRevision, RULE, () =>
         describeBatch(`missing ${showModelEvent(event)}`));
     });
-    require(matched === events.length, RULE, () => describeBatch(`too much: ${events[matched]?.text}`));
+    require(matched === events.length, RULE, () => describeBatch(`unexpected event ${events[matched]?.text}`));
   }
 
   #isShownAs(event: ModelEvent, found: string, compactRevision: number): boolean {

@@ -29,24 +29,25 @@ export interface SimulateIo {
 
 const usage = (command: string): string => `Usage: ${command} [options]
 
-Runs whole clusters under virtual time, with faults, each from a seed. The first run that breaks a rule ends it: the run is made
-smaller and shown as a timeline, with the command that replays it.
+Simulates whole clusters in virtual time with injected faults, one run per seed. Stops at the first run that violates
+a rule, shrinks that run, and prints its timeline and the command to replay it.
 
 Options:
-  --seed N        the first seed (default 1); a run is the same whenever its seed is
-  --runs K        so many seeds, one after the other (default 1)
-  --minutes M     as many as fit into so many minutes of real time
-  --without a,b   without these faults: ${FAULT_NAMES.join(', ')}
-  --recipe NAME   runs programs with that recipe on the cluster: ${RECIPE_NAMES.join(', ')},
-                  or all, one after the other
-  --backups       lets the members back up to a faulty bucket, and restores every revision from it
-  --set JSON      replaces parts of the scenario that the seed draws
-  --lines L       lines of the timeline of a failing run (default 120)
-  --no-shrink     shows a failing run as it is, without making it smaller first
-  --keep-going    goes on after a failure
-  --json          one line of JSON for each run, and one that sums them up; a failing run's timeline goes to standard error
+  --seed N        first seed (default 1); the same seed always produces the same run
+  --runs K        number of consecutive seeds to run (default 1)
+  --minutes M     run consecutive seeds for M minutes of real time
+  --without a,b   disable the given faults: ${FAULT_NAMES.join(', ')}
+  --recipe NAME   run client programs that use this recipe: ${RECIPE_NAMES.join(', ')},
+                  or "all" to run each recipe in turn
+  --backups       back up the cluster to a faulty bucket, and restore every revision from it
+  --set JSON      override settings of the scenario generated from the seed
+  --lines L       number of timeline lines to print for a failing run (default 120)
+  --no-shrink     print a failing run without shrinking it first
+  --keep-going    continue after a failure
+  --json          print one JSON line per run and a summary line; timelines of failing runs go to standard error
   --check-history FILE
-                  simulates nothing: judges whether that history, JSON lines as docs/internals/simulation.md tells, is linearizable
+                  check that the history in FILE is linearizable, instead of simulating
+                  (JSON Lines; see docs/internals/simulation.md for the format)
   -h, --help      print this help
 
 Examples:
@@ -54,7 +55,10 @@ Examples:
   ${command} --seed 7000 --minutes 10
   ${command} --seed 4711 --without crash-point --set '{"members":3}'
 
-Exit codes: 0 every run was right (the history is linearizable); 1 one was not (it is not); 2 wrong arguments (it cannot be read).
+Exit codes:
+  0  all runs passed, or the history is linearizable
+  1  a run failed, or the history is not linearizable
+  2  invalid arguments, or the history cannot be read
 `;
 
 const OPTIONS = {
@@ -117,7 +121,7 @@ async function simulate(values: ParsedArguments, io: SimulateIo): Promise<number
     const change = withoutFaultsOf(drawn, values.without, values.change);
     const contradiction = contradictionIn({ ...drawn, ...change });
     if (contradiction !== undefined) {
-      io.err(`--set: with what seed ${seed} draws: ${contradiction}\n`);
+      io.err(`--set: invalid scenario for seed ${seed}: ${contradiction}\n`);
       return 2;
     }
     const result = await runOne(recipe, { seed, change });
@@ -192,11 +196,12 @@ function parse(args: readonly string[]): ParsedArguments {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
   const without = values.without.split(',').filter((name) => name !== '');
   const unknown = without.find((name) => !(FAULT_NAMES as readonly string[]).includes(name));
-  if (unknown !== undefined) throw new RangeError(`--without: there is no fault "${unknown}"`);
+  if (unknown !== undefined) throw new RangeError(`--without: unknown fault "${unknown}"`);
   if (values.runs !== undefined && values.minutes !== undefined) {
-    throw new RangeError('--runs and --minutes: there can be only one limit');
+    throw new RangeError('--runs and --minutes cannot be used together');
   }
-  if (values.backups && values.recipe !== undefined) throw new RangeError('--backups and --recipe: choose one');
+  if (values.backups && values.recipe !== undefined)
+    throw new RangeError('--backups and --recipe cannot be used together');
   return {
     ...values,
     seed: wholeNumber('seed', values.seed, 0),
@@ -214,7 +219,7 @@ function recipesOf(name: string | undefined): readonly RecipeName[] {
   if (name === undefined) return [];
   const found = RECIPE_NAMES.filter((recipe) => name === recipe || name === 'all');
   if (found.length > 0) return found;
-  throw new RangeError(`--recipe: there is no recipe "${name}"; allowed: ${RECIPE_NAMES.join(', ')}, all`);
+  throw new RangeError(`--recipe: unknown recipe "${name}"; allowed: ${RECIPE_NAMES.join(', ')}, all`);
 }
 
 function parseOverrides(text: string): Partial<Scenario> {
@@ -230,13 +235,13 @@ function parseOverrides(text: string): Partial<Scenario> {
 function wholeNumber(name: string, text: string, min: number): number {
   const value = Number(text);
   if (text.trim() !== '' && Number.isSafeInteger(value) && value >= min) return value;
-  throw new RangeError(`--${name}: "${text}" is not a whole number from ${min}`);
+  throw new RangeError(`--${name}: invalid value "${text}": expected an integer of at least ${min}`);
 }
 
 function positive(name: string, text: string): number {
   const value = Number(text);
   if (Number.isFinite(value) && value > 0) return value;
-  throw new RangeError(`--${name}: "${text}" is not a positive number`);
+  throw new RangeError(`--${name}: invalid value "${text}": expected a positive number`);
 }
 
 function shouldContinue({ runs, minutes }: ParsedArguments, totals: Totals): boolean {
@@ -275,6 +280,6 @@ async function reportFailure(
   const command = `${io.command}${recipe === undefined ? '' : flag} --seed ${failed.seed}`;
   const replay = (settings: Partial<Scenario>): string =>
     Object.keys(settings).length === 0 ? command : `${command} --set '${JSON.stringify(settings)}'`;
-  if (shrunk.tries > 0) write(`replay as it was: ${replay(change)}`);
+  if (shrunk.tries > 0) write(`replay without shrinking: ${replay(change)}`);
   write(`replay: ${replay(shrunk.change)}`);
 }

@@ -136,7 +136,7 @@ export class MachineCluster implements HostDependencies {
     if (known === undefined) this.#responses.set(index, response.slice());
     else {
       require(isEqual(known, response), 'equal responses', () => {
-        return `${host.name} responds to entry ${index} with ${show(response)}, another has with ${show(known)}`;
+        return `${host.name} returned ${show(response)} for entry ${index}, but another member returned ${show(known)}`;
       });
     }
   }
@@ -151,5 +151,5 @@ const SHOWN_BYTES_MAX = 64;
 /** Shows the beginning of the bytes as text. */
 export function show(bytes: Uint8Array): string {
   const text = JSON.stringify(new TextDecoder().decode(bytes.subarray(0, SHOWN_BYTES_MAX)));
-  return bytes.length > SHOWN_BYTES_MAX ? `${text} and ${bytes.length - SHOWN_BYTES_MAX} bytes more` : text;
+  return bytes.length > SHOWN_BYTES_MAX ? `${text} and ${bytes.length - SHOWN_BYTES_MAX} more bytes` : text;
 }

@@ -51,7 +51,7 @@ export class MachineClient {
       response: undefined,
     };
     // Empty commands are reserved for the no-op entry that begins a leader's term.
-    if (call.command.length === 0) throw new RangeError('the workload gives an empty command');
+    if (call.command.length === 0) throw new RangeError('the workload returned an empty command');
     calls.push(call);
     this.isIdle = false;
     const attempt = { isOver: false, isInFlight: false };

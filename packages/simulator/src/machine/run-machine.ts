@@ -88,11 +88,11 @@ class Run {
       host.start();
     }
     for (const client of this.#clients) client.completedCalls = 0;
-    this.#requireEventually('the clients are not served', () =>
+    this.#requireEventually('clients are still not being served', () =>
       this.#clients.every(({ completedCalls: served }) => served >= COMPLETED_CALLS_MIN),
     );
     for (const client of this.#clients) client.stop();
-    this.#requireEventually('the members do not agree', () => {
+    this.#requireEventually('members have not converged', () => {
       const commit = this.#group.leader?.member.raft.lastIndex;
       return this.#clients.every(({ isIdle }) => isIdle) && hosts.every(({ member }) => member.appliedIndex === commit);
     });
@@ -113,7 +113,7 @@ class Run {
       const snapshot = machine.snapshot();
       first ??= snapshot;
       require(isEqual(first, snapshot), 'equal state', () => {
-        return `${hosts[0]?.name} holds ${show(first ?? snapshot)}, ${name} holds ${show(snapshot)}`;
+        return `${hosts[0]?.name} has state ${show(first ?? snapshot)}, but ${name} has ${show(snapshot)}`;
       });
     }
     log.note('check', '', show(first ?? new Uint8Array(0)));
@@ -132,7 +132,8 @@ class Run {
     while (schedule.nowMs < untilMs && !isDone()) {
       const stepEndMs = Math.min(untilMs, schedule.nowMs + scenario.tickMs);
       while (schedule.next(stepEndMs)) {
-        require(schedule.executedCount < EVENTS_MAX, 'simulator', () => `more than ${EVENTS_MAX} events`);
+        require(schedule.executedCount < EVENTS_MAX, 'simulator', () =>
+          `the run exceeded the limit of ${EVENTS_MAX} events`);
       }
     }
   }

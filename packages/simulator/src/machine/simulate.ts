@@ -72,7 +72,7 @@ function explain(options: SimulateOptions, failed: MachineRun): FailedSimulation
   // randomness.
   const { rule, message } = failure ?? {
     rule: 'not repeated',
-    message: `${failed.failure?.message}; run again, it does not fail: the machine or the workload is not deterministic`,
+    message: `${failed.failure?.message}; the replay did not fail, so the machine or the workload is not deterministic`,
   };
   const replay = `replay: simulate({ seed: ${seed}, runs: 1, change: ${JSON.stringify(change)}, ... })`;
   return { seed, change, rule, message, report: [...lines, message, replay].join('\n') };

@@ -31,7 +31,7 @@ export class HolderLimitChecker {
     this.#held.add(held);
     const { size } = this.#held;
     require(size <= this.#holdersMax, this.#rule, () =>
-      `${size} processes hold it at once, and ${this.#holdersMax} may`);
+      `${size} processes are holders at the same time, but the limit is ${this.#holdersMax}`);
     try {
       await work();
     } finally {
@@ -50,7 +50,7 @@ export interface StoredEntry extends Pick<KeyValue, 'createRevision' | 'version'
 export function entriesOf(state: StoreState, prefix: string): readonly StoredEntry[] {
   const end = prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
   const found = state.range(rangeOf(prefix, end));
-  if (found.kind !== 'range') throw new Error(`assertion failed: a read was answered with ${found.kind}`);
+  if (found.kind !== 'range') throw new Error(`assertion failed: unexpected response to a read: ${found.kind}`);
   return found.keyValues
     .map(({ key, value, createRevision, version }) => ({
       name: key.slice(prefix.length),

@@ -141,7 +141,7 @@ export class ClientProcesses implements AsyncWorkload {
   }
 
   pendingReason(): string | undefined {
-    return this.#running.size === 0 ? undefined : `${this.#running.size} programs have not ended`;
+    return this.#running.size === 0 ? undefined : `${this.#running.size} programs are still running`;
   }
 
   verify(state: StoreState): void {

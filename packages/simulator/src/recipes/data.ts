@@ -26,7 +26,8 @@ function seatSale(): { buy(store: Store): Promise<void>; verify: NonNullable<Rec
         outcomes.set(order, 'sold');
       } catch (error) {
         if (!(error instanceof StoreError) || error.code !== 'out-of-bounds') throw error;
-        require(error.key === `seats/${show}/`, 'counter', () => `${order} was refused for ${error.key}`);
+        require(error.key === `seats/${show}/`, 'counter', () =>
+          `${order} was rejected as out of bounds on the wrong key: ${error.key}`);
         outcomes.set(order, 'refused');
       }
     },
@@ -68,7 +69,8 @@ export function counter(env: ProgramEnvironment): RecipeWorkload {
       seats.verify(state);
       const total = Number(entriesOf(state, 'n')[0]?.text ?? 0);
       const isRight = total >= acknowledged && total <= acknowledged + unacknowledged;
-      require(isRight, 'counter', () => `${total}, and ${acknowledged} to ${acknowledged + unacknowledged} were added`);
+      require(isRight, 'counter', () =>
+        `the counter is ${total}, expected between ${acknowledged} and ${acknowledged + unacknowledged}`);
     },
   };
 }
@@ -92,9 +94,9 @@ export function update(env: ProgramEnvironment): RecipeWorkload {
     },
     verify: (state) => {
       const list = JSON.parse(entriesOf(state, 'list')[0]?.text ?? '[]') as readonly number[];
-      require(new Set(list).size === list.length, 'update', () => `an update is there twice: ${list.join()}`);
+      require(new Set(list).size === list.length, 'update', () => `an update was applied twice: ${list.join()}`);
       const lost = acknowledged.filter((own) => !list.includes(own));
-      require(lost.length === 0, 'update', () => `${lost.join()} are missing in ${list.join()}`);
+      require(lost.length === 0, 'update', () => `updates ${lost.join()} are missing from ${list.join()}`);
     },
   };
 }
@@ -107,7 +109,7 @@ async function writeOnce(store: Store, name: string, kind: number): Promise<void
   if (kind === 0) await store.kv.put(name, '', { once: name });
   else if (kind === 1) {
     const total = await store.kv.increment(name, { once: name });
-    require(total === 1, 'once', () => `write ${name} was answered with ${total}`);
+    require(total === 1, 'once', () => `increment ${name} returned ${total}, expected 1`);
   } else await store.txn().do(op.append(name, 'x')).commit({ once: name });
 }
 
@@ -134,7 +136,7 @@ export function once(env: ProgramEnvironment): RecipeWorkload {
     },
     verify: (state) => {
       for (const { name, version } of entriesOf(state, 'once/')) {
-        require(version === 1, 'once', () => `write ${name} was carried out ${version} times`);
+        require(version === 1, 'once', () => `write ${name} was applied ${version} times`);
       }
     },
   };
@@ -168,12 +170,12 @@ export function rateLimit(env: ProgramEnvironment): RecipeWorkload {
       for (const { beginMs } of allowed) {
         const inside = allowed.filter((one) => one.beginMs >= beginMs && one.endMs < beginMs + windowMs);
         require(inside.length <= count, 'rate limit', () =>
-          `${inside.length} calls within ${perMs} ms from ${beginMs}`);
+          `${inside.length} calls were allowed in the ${perMs} ms window starting at ${beginMs}`);
       }
       for (const { beginMs } of tokens) {
         for (const [before, { endMs }] of tokens.filter((one) => one.beginMs >= beginMs).entries()) {
           require(before < count + ((endMs - beginMs) * count) / windowMs, 'rate limit', () =>
-            `${before + 1} tokens from ${beginMs} to ${endMs}`);
+            `${before + 1} tokens were granted between ${beginMs} and ${endMs}`);
         }
       }
     },
@@ -209,7 +211,7 @@ export function cache(env: ProgramEnvironment): RecipeWorkload {
           .map(([key, value]) => `${key}=${value.toString()}`);
         const expected = [...own].map(([key, value]) => `${key}=${value}`);
         const isSame = found.toSorted().join() === expected.toSorted().join();
-        require(isSame, 'cache', () => `the cache has ${found.join()}, and ${expected.join()} was written`);
+        require(isSame, 'cache', () => `the cache contains ${found.join()}, expected ${expected.join()}`);
       }
     },
   };

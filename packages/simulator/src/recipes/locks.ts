@@ -43,7 +43,7 @@ class LockedWrites {
     for (const { name, text } of entriesOf(state, 'guarded/')) {
       const revision = Number(text);
       require(revision >= last, this.#rule, () =>
-        `write ${name} of the holder from revision ${revision} follows one of the holder from ${last}`);
+        `write ${name} by the lock holder with revision ${revision} followed a write by the holder with revision ${last}`);
       last = revision;
     }
   }
@@ -95,7 +95,7 @@ export function election(env: ProgramEnvironment): RecipeWorkload {
         for await (const leader of store.leader('first', { signal: done.signal })) {
           const revision = leader?.revision ?? last;
           require(revision >= last, 'election', () =>
-            `the leader from ${revision} is reported after that from ${last}`);
+            `the leader with revision ${revision} was reported after the leader with revision ${last}`);
           last = revision;
         }
       };
@@ -132,7 +132,8 @@ export function barrier(env: ProgramEnvironment): RecipeWorkload {
         .barrier(`round-${present}`, { count, ttlMs: TTL_MS, waitMs: 10_000 })
         .catch(ignoreConflict);
       if (arrived === undefined) return;
-      require(here.size >= count, 'barrier', () => `barrier ${present} is open for ${here.size} of ${count} processes`);
+      require(here.size >= count, 'barrier', () =>
+        `barrier ${present} opened with only ${here.size} of ${count} processes`);
       round = Math.max(round, present + 1);
       await env.sleep(store, env.random() * 1_000);
       await arrived.release();

@@ -30,7 +30,8 @@ export class RoamingWatcher implements Watcher {
   constructor(world: World, random: Stream, options: WatchOptions, sink: WatchSink) {
     // Revision 0 would mean an unknown start. A recipe never passes 0, because it always reads first and then watches
     // from a revision that it has seen.
-    if (options.startRevision === 0) throw new Error('assertion failed: a recipe watches from an unknown revision on');
+    if (options.startRevision === 0)
+      throw new Error('assertion failed: a recipe started a watch without a known start revision');
     this.#world = world;
     this.#random = random;
     this.#options = options;

@@ -19,7 +19,7 @@ export function schedule(env: ProgramEnvironment): RecipeWorkload {
   const begin = (plannedMs: number): void => {
     const isInOrder = plannedMs === begunMs || (plannedMs > begunMs && finished.has(begunMs));
     require(isInOrder, 'schedule', () =>
-      `the run of ${plannedMs} began after that of ${begunMs}, which is later or unfinished`);
+      `the run scheduled for ${plannedMs} started after the run for ${begunMs}, which is later or unfinished`);
     begunMs = plannedMs;
   };
   return {

@@ -172,20 +172,22 @@ function checkSerializable(calls: readonly Call[], state: StoreState): void {
     committed.set(id, run);
     const reads = readsOf(model, call);
     const isSame = guardedReads(reads, call) === guardedReads(call.runs[run] ?? '', call);
-    require(isSame, RULE, () => `call ${id} has read ${call.runs[run]}, and its replay ${reads}`);
+    require(isSame, RULE, () => `call ${id} read ${call.runs[run]}, but its replay read ${reads}`);
     states.push(new Map(model));
   }
   const stored = entriesOf(state, 't/');
   const isEqual = stored.length === model.size && stored.every(({ name, text }) => model.get(`t/${name}`) === text);
-  require(isEqual, RULE, () => `the store has ${JSON.stringify(stored)}, and the replay ${[...model].join(' ')}`);
+  require(isEqual, RULE, () =>
+    `the store has ${JSON.stringify(stored)}, but the replay produced ${[...model].join(' ')}`);
   for (const [id, call] of calls.entries()) {
     const isKept = call.isReadOnly || call.returnedRuns.every((run) => run === committed.get(id));
-    require(isKept, RULE, () => `call ${id} has returned the result of a run that was not committed`);
+    require(isKept, RULE, () => `call ${id} returned the result of an attempt that was not committed`);
     // A run that commits nothing must still have seen one state.
     const oldest = [...committed.keys()].findLastIndex((one) => call.earlierCallIds.includes(one)) + 1;
     const possible = new Set(states.slice(oldest).map((one) => readsOf(new Map(one), call)));
     for (const reads of call.runs) {
-      require(possible.has(reads), RULE, () => `call ${id} has read ${reads}, which no state since its start gives`);
+      require(possible.has(reads), RULE, () =>
+        `call ${id} read ${reads}, which matches no state of the store since the call started`);
     }
   }
 }

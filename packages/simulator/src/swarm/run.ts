@@ -263,18 +263,21 @@ class Run {
     for (const member of members) {
       const { replica } = member;
       if (replica === undefined) return `${member.name} is not up`;
-      if (!config.voters.includes(member.memberId)) return `${member.name} is no voter`;
+      if (!config.voters.includes(member.memberId)) return `${member.name} is not a voter`;
       const { state, raft } = replica;
       const known = state.directory.get(member.memberId)?.peerAddress;
-      if (known !== member.address) return `${member.name} is known by the address ${known}, and has ${member.address}`;
+      if (known !== member.address)
+        return `${member.name} is registered with address ${known} instead of ${member.address}`;
       if (raft.leader !== leader.memberId) return `${member.name} follows ${raft.leader}`;
       const applied = leader.replica?.state.appliedIndex ?? 0;
-      if (state.appliedIndex !== applied) return `${member.name} is at ${state.appliedIndex}, the leader at ${applied}`;
+      if (state.appliedIndex !== applied)
+        return `${member.name} is at applied index ${state.appliedIndex} while the leader is at ${applied}`;
     }
     const known = Math.min(...members.map((member) => world.releases.versionsOf(member).highest));
     const { clusterVersion } = (leader.replica as Replica).state.store;
-    if (clusterVersion !== known) return `the cluster is at version ${clusterVersion}, and all members know ${known}`;
-    return config.votersOutgoing.length > 0 ? 'the configuration is joint' : undefined;
+    if (clusterVersion !== known)
+      return `the cluster version is ${clusterVersion} although all members support ${known}`;
+    return config.votersOutgoing.length > 0 ? 'the cluster is still in a joint configuration' : undefined;
   }
 
   /** Checks that every member serves at least COMPLETED_CALLS_MIN client operations. */
@@ -305,8 +308,10 @@ class Run {
     };
     yield* this.#runUntil(untilMs, served);
     for (const client of clients) client.stop();
-    require(served(), 'liveness', () => `${idle().join()} did not serve without faults`);
-    yield* this.#awaitHealthy(() => (clients.every((client) => client.isIdle) ? undefined : 'requests wait'));
+    require(served(), 'liveness', () => `${idle().join()} did not serve requests after the faults stopped`);
+    yield* this.#awaitHealthy(() =>
+      clients.every((client) => client.isIdle) ? undefined : 'requests are still pending',
+    );
   }
 
   /** Waits until the cluster is healthy and the additional check `other` passes. */
@@ -315,7 +320,7 @@ class Run {
       this.#unhealthyReason() ?? this.#storeWorkload?.pendingReason() ?? other();
     yield* this.#runUntil(this.#world.schedule.nowMs + this.#recoveryMs, () => pendingReason() === undefined);
     const left = pendingReason();
-    require(left === undefined, 'liveness', () => `${left} at the end`);
+    require(left === undefined, 'liveness', () => `${left} at the end of the run`);
   }
 
   /** Checks that leases expire on time despite leader changes. One lease is kept alive and must not expire. */
@@ -368,7 +373,8 @@ class Run {
     }
     for (const [key, history] of histories) {
       const verdict = checkKey(history);
-      require(verdict.kind !== 'undecided', 'undecided', () => `the history of ${key} has too many possible orders`);
+      require(verdict.kind !== 'undecided', 'undecided', () =>
+        `cannot check the history of ${key}: too many possible orderings`);
       if (verdict.kind !== 'violation') continue;
       const { at } = verdict;
       const near = history.filter(
@@ -376,7 +382,7 @@ class Run {
       );
       throw new Violation(
         'linearizability',
-        `${describeOperation(at)}\nnear it:\n${near.map(describeOperation).join('\n')}`,
+        `${describeOperation(at)}\nnearby operations:\n${near.map(describeOperation).join('\n')}`,
       );
     }
     const { replica } = this.#world.leader ?? {};
@@ -399,7 +405,8 @@ class Run {
     while (schedule.nowMs < untilMs && !isDone()) {
       const stepEndMs = Math.min(untilMs, schedule.nowMs + stepMs);
       while (schedule.next(stepEndMs)) {
-        if (schedule.executedCount > EVENTS_MAX) throw new Violation('simulator', `more than ${EVENTS_MAX} events`);
+        if (schedule.executedCount > EVENTS_MAX)
+          throw new Violation('simulator', `the run exceeded the limit of ${EVENTS_MAX} events`);
         if (asyncWorkload?.hasPendingMicrotasks !== true) continue;
         yield;
         asyncWorkload.afterMicrotasks();

@@ -52,7 +52,7 @@ export class SingleMemberBootstrap implements BootstrapStrategy {
   }
 
   queryPeers(): void {
-    throw new Error('nobody is on a list');
+    throw new Error('cannot query peers: this bootstrap mode has no member list');
   }
 
   stopResponding(): void {}

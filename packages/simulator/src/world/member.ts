@@ -342,7 +342,8 @@ export class SimulatedMember implements MemberHandle {
   }
 
   #beginStep(incarnation: Incarnation): void {
-    if (incarnation.isExecuting) throw new Violation('simulator', `${this.name} is entered twice`);
+    if (incarnation.isExecuting)
+      throw new Violation('simulator', `${this.name} started a step while another step was running`);
     incarnation.isExecuting = true;
   }
 
@@ -362,7 +363,7 @@ export class SimulatedMember implements MemberHandle {
     if (this.#isInSeparateCluster) {
       const { leader } = incarnation.replica.raft;
       const isAlone = leader === NO_MEMBER || leader === incarnation.memberId;
-      require(isAlone, 'stray', () => `${this.name} follows ${leader} with a directory that has forgotten everything`);
+      require(isAlone, 'stray', () => `${this.name} follows leader ${leader} although its data directory was wiped`);
       return;
     }
     this.#world.rules.step(incarnation.memberId);
@@ -494,7 +495,7 @@ export class SimulatedMember implements MemberHandle {
     const { clusterId, memberId } = identity;
     if (isListed) log.note('member', this.name, `bootstraps itself as ${memberId}`);
     const { description: what = '', mustBeRefused = false } = this.#damage ?? {};
-    require(!mustBeRefused, 'damage', () => `${this.name} starts though it has a damaged disk: ${what}`);
+    require(!mustBeRefused, 'damage', () => `${this.name} started despite a damaged disk: ${what}`);
     incarnation.memberId = memberId;
     this.#world.recordClusterId(this, clusterId);
     if (!this.#isInSeparateCluster) rules.checkRecovery(memberId, recovered);

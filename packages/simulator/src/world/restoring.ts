@@ -45,7 +45,7 @@ function restoreOne(scenario: Scenario, member: MemberToRestore, ids: StaticIds,
   const state = restoredState(nodePlatform, new StateMachine(nodePlatform), recorded, bumpRevision);
   const io = { disk: member.disk, platform: nodePlatform };
   writeRestoredDirectory(io, identity, state, scenario.segmentBytes, (error) => {
-    require(error === undefined, 'restore', () => `${member.name} is not restored: ${error?.message}`);
+    require(error === undefined, 'restore', () => `failed to restore ${member.name}: ${error?.message}`);
     member.start();
   });
 }

@@ -23,7 +23,7 @@ function number(min: number, max: number): Validator {
 
 function integer(min: number, max: number): Validator {
   return {
-    allowed: `a whole number from ${min} to ${max}`,
+    allowed: `an integer from ${min} to ${max}`,
     accepts: (value) => Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max,
   };
 }
@@ -120,15 +120,15 @@ const VALIDATORS: { readonly [K in keyof Scenario]-?: Validator } = {
 /** Throws a RangeError that names the invalid setting and its allowed values. */
 export function validateOverrides(overrides: unknown): asserts overrides is Partial<Scenario> {
   if (!isObject(overrides)) {
-    throw new RangeError(`${JSON.stringify(overrides)} is not an object with parts of a scenario`);
+    throw new RangeError(`expected an object of scenario settings, got ${JSON.stringify(overrides)}`);
   }
   for (const [name, value] of Object.entries(overrides)) {
     const validator = Object.hasOwn(VALIDATORS, name) ? VALIDATORS[name as keyof Scenario] : undefined;
     if (validator === undefined) {
-      throw new RangeError(`a scenario has no "${name}"; allowed: ${Object.keys(VALIDATORS).join(', ')}`);
+      throw new RangeError(`unknown scenario setting "${name}"; allowed: ${Object.keys(VALIDATORS).join(', ')}`);
     }
     if (!validator.accepts(value)) {
-      throw new RangeError(`${name} is ${JSON.stringify(value)}; allowed: ${validator.allowed}`);
+      throw new RangeError(`invalid value ${JSON.stringify(value)} for ${name}; allowed: ${validator.allowed}`);
     }
   }
 }
@@ -137,8 +137,9 @@ export function validateOverrides(overrides: unknown): asserts overrides is Part
 export function contradictionIn(scenario: Scenario): string | undefined {
   const { gets, puts, deletes, swaps, storeClients, storeKeys } = scenario;
   if (gets + puts + deletes + swaps === 0) return 'gets, puts, deletes and swaps are all 0: clients have nothing to do';
-  if (storeClients > 0 && storeKeys === 0) return 'storeClients without storeKeys: give both';
-  if ((scenario.authChanges ?? 0) > 0 && scenario.leaseSecondsMax > 0) return 'authChanges with leases: set one to 0';
+  if (storeClients > 0 && storeKeys === 0) return 'storeClients requires storeKeys to be greater than 0';
+  if ((scenario.authChanges ?? 0) > 0 && scenario.leaseSecondsMax > 0)
+    return 'authChanges and leaseSecondsMax cannot be used together: set one of them to 0';
   return undefined;
 }
 

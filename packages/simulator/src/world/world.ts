@@ -177,7 +177,8 @@ export class World implements MemberEnvironment {
 
   recordClusterId(member: MemberHandle, clusterId: number): void {
     const isSame = this.#clusterId === 0 || this.#clusterId === clusterId;
-    require(isSame, 'one cluster', () => `${member.name} belongs to ${clusterId}, others to ${this.#clusterId}`);
+    require(isSame, 'one cluster', () =>
+      `${member.name} belongs to cluster ${clusterId}, but other members belong to ${this.#clusterId}`);
     this.#clusterId = clusterId;
     this.onIdentified();
   }
@@ -221,7 +222,8 @@ export class World implements MemberEnvironment {
       for (const other of asked) {
         this.#sendJoinRequest(other, requester, request, (result) => {
           const isSame = given === undefined || result === undefined || given.memberId === result.memberId;
-          require(isSame, 'one identity', () => `${requester.name} is ${given?.memberId} and ${result?.memberId}`);
+          require(isSame, 'one identity', () =>
+            `${requester.name} was assigned two member ids: ${given?.memberId} and ${result?.memberId}`);
           given ??= result;
           respond(result);
         });

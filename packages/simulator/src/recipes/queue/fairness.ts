@@ -68,7 +68,7 @@ export class FairnessChecker {
       this.#withPrefix(KEYS.of('claims', '')).length < this.#slots;
     this.#freeSinceMs = isWasted ? (this.#freeSinceMs ?? nowMs()) : undefined;
     require(nowMs() - (this.#freeSinceMs ?? nowMs()) < IDLE_SLOT_MS_MAX, 'free slot', () =>
-      `a slot has been free for ${IDLE_SLOT_MS_MAX} ms, while the jobs [${ready.map(({ id }) => id).join()}] are ready`);
+      `a slot was idle for ${IDLE_SLOT_MS_MAX} ms while jobs [${ready.map(({ id }) => id).join()}] were ready`);
   }
 
   #onJobStarted(starter: JobRecord): void {
@@ -82,7 +82,7 @@ export class FairnessChecker {
       if (group === undefined ? readyRevision > revision : served.has(group)) overtakers.push(id);
       if (group !== undefined) served.add(group);
       require(overtakers.length <= SLACK_PER_SLOT * this.#slots, 'turn', () =>
-        `job ${job.id} is overtaken by [${overtakers.join()}], with ${this.#slots} slots`);
+        `job ${job.id} was overtaken by jobs [${overtakers.join()}] (${this.#slots} slots)`);
     }
   }
 

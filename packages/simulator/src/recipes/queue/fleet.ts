@@ -124,7 +124,7 @@ class WorkerFleet implements RecipeWorkload {
     if (!this.#hasTenants) this.#fairness.enforceFromMs = faultsEndedMs + SETTLING_MS;
     while (this.#producers > 0 || ledger.queued.length > 0) {
       require(env.nowMs() - Math.max(faultsEndedMs, ledger.lastProgressMs) < STUCK_MS, 'job stuck', () =>
-        `${this.#producers} producers and the jobs [${ledger.queued.map(({ id }) => id).join()}] have waited for ${STUCK_MS} ms`);
+        `${this.#producers} producers and jobs [${ledger.queued.map(({ id }) => id).join()}] are stuck after ${STUCK_MS} ms`);
       this.#fairness.checkSlots();
       await env.sleep(store, 200);
     }
@@ -141,7 +141,7 @@ class WorkerFleet implements RecipeWorkload {
       const isKept = state !== 'done' || this.#options.keepDoneMs !== undefined;
       const isRight = found?.state === state && found.result === (state === 'done' ? claim?.revision : undefined);
       require(isKept ? isRight : found === undefined, 'one completion', () =>
-        `job ${id} is ${state} after the claim of revision ${claim?.revision}, and finished() gives ${JSON.stringify(found)}`);
+        `job ${id} is ${state} (claimed at revision ${claim?.revision}), but finished() returned ${JSON.stringify(found)}`);
     };
     let awaited: Promise<void> | undefined;
     while (!env.isOver && this.#jobs < JOBS_MAX) {

@@ -96,12 +96,12 @@ export class JobLedger {
   verify(state: StoreState): void {
     for (const { name } of entriesOf(state, KEYS.prefix)) {
       const mayStay = /^(done|failed|\.queue\/(workers|remembered|permits|results|clearing))\//.test(name);
-      require(mayStay, 'job stuck', () => `the key ${name} has outlived its job`);
+      require(mayStay, 'job stuck', () => `key ${name} still exists after its job finished`);
     }
   }
 
   #onJobAdded(id: string, { value }: KeyValue): void {
-    require(!this.#records.has(id), 'one completion', () => `job ${id} is queued again after its end`);
+    require(!this.#records.has(id), 'one completion', () => `job ${id} was queued again after it finished`);
     const { group, priority = 0 } = jobIn(value) as StoredJob;
     this.#records.set(id, { id, group, priority, state: 'queued', failedClaims: new Set(), returnedClaims: new Map() });
     this.lastProgressMs = this.#options.nowMs();
@@ -111,16 +111,16 @@ export class JobLedger {
     const { failures, excused = 0, error } = jobIn(value) as StoredJob;
     const { size } = this.recordOf(id).failedClaims;
     require(failures + excused <= size, 'attempt', () =>
-      `job ${id} is charged ${failures + excused} attempts, and has spent ${size}; its error: ${error}`);
+      `job ${id} has ${failures + excused} recorded attempts, but used only ${size}; last error: ${error}`);
   }
 
   #checkCompletion(id: string, { value }: KeyValue): void {
     const { state, claim } = this.recordOf(id);
     const revision = Number(new TextDecoder().decode(value));
     require(state === 'queued' && !this.#modRevisions.has(KEYS.of('jobs', id)), 'one completion', () =>
-      `a completion of job ${id}, which is ${state}, commits without the job's deletion`);
+      `the completion of job ${id} (state ${state}) was committed without deleting the job`);
     require(revision === claim?.revision, 'one completion', () =>
-      `job ${id} is completed for the claim of revision ${revision}, after that of ${claim?.revision}`);
+      `job ${id} was completed by the claim at revision ${revision}, but the latest claim is at ${claim?.revision}`);
   }
 
   #onJobDeleted(id: string, { modRevision }: KeyValue): void {
@@ -131,14 +131,14 @@ export class JobLedger {
     record.state = isWritten(KEYS.of('failed', id)) ? 'failed' : 'done';
     if (record.state === 'failed') {
       require(spent.size >= this.#options.attempts, 'job lost', () =>
-        `job ${id} is given up after ${spent.size} attempts`);
+        `job ${id} was marked as failed after only ${spent.size} attempts`);
       return;
     }
     const hasEffect = returned.get(claim?.revision ?? 0);
-    require(hasEffect !== undefined, 'job lost', () => `job ${id} is deleted, and its latest handler has not returned`);
-    require(isWritten(KEYS.of('done', id)), 'job lost', () => `job ${id} is deleted, and not recorded as done`);
+    require(hasEffect !== undefined, 'job lost', () => `job ${id} was deleted before its latest handler returned`);
+    require(isWritten(KEYS.of('done', id)), 'job lost', () => `job ${id} was deleted without being recorded as done`);
     require(hasEffect === isWritten(EFFECTS_PREFIX + id), 'one completion', () =>
-      `job ${id} is done without its completion`);
+      `job ${id} is done, but its completion was not committed`);
   }
 
   /** Handles the end of a worker's claim on a job. If the claim's attempt marker remains, the queue counts a crash. */
@@ -147,7 +147,7 @@ export class JobLedger {
     const marks = [KEYS.marker('alone', id), KEYS.marker('shared', id)];
     if (claim === undefined || !marks.some((mark) => this.#modRevisions.get(mark) === claim.revision)) return;
     require(this.#options.mayHaveCrashed(claim.process, claim.atMs), 'attempt', () =>
-      `the claim of revision ${claim.revision} on job ${id} counts as a crash of ${claim.process}, which had no trouble`);
+      `the claim on job ${id} at revision ${claim.revision} was counted as a crash, but ${claim.process} was healthy`);
     spent.add(claim.revision);
   }
 
@@ -155,14 +155,15 @@ export class JobLedger {
     const record = this.recordOf(id);
     const { state, group } = record;
     const was = version > 1 ? 'claimed' : this.#modRevisions.has(KEYS.of('delays', id)) ? 'delayed' : state;
-    require(was === 'queued', 'one claim', () => `job ${id} gets a claim while it is ${was}`);
+    require(was === 'queued', 'one claim', () => `job ${id} was claimed while it was ${was}`);
     record.claim = { revision: modRevision, process: new TextDecoder().decode(value), atMs: this.#options.nowMs() };
     if (group === undefined) return;
     const others = [...this.#records.values()].filter((other) => other.group === group && other !== record);
     const running = others.find((other) => this.#modRevisions.has(KEYS.of('claims', other.id)));
-    require(running === undefined, 'group', () => `jobs ${running?.id} and ${id} of ${group} both have a claim`);
+    require(running === undefined, 'group', () =>
+      `jobs ${running?.id} and ${id} in group ${group} are claimed at the same time`);
     const first = this.queued.find((other) => other.group === group);
-    require(first === record, 'group', () => `job ${id} of ${group} overtakes job ${first?.id}`);
+    require(first === record, 'group', () => `job ${id} overtook job ${first?.id} in group ${group}`);
   }
 
   #checkRateLimit(keyTimeMs: number): void {
@@ -170,7 +171,7 @@ export class JobLedger {
     const { count, perMs } = this.#options.rateLimit;
     const spanMs = keyTimeMs - (this.#claimTimesMs.at(-count) ?? Number.NEGATIVE_INFINITY);
     require(spanMs >= perMs, 'rate limit', () =>
-      `${count + 1} jobs start in ${spanMs} ms; allowed: ${count} in ${perMs} ms`);
+      `${count + 1} jobs started within ${spanMs} ms, but the limit is ${count} per ${perMs} ms`);
     this.#claimTimesMs.push(keyTimeMs);
   }
 }

@@ -231,7 +231,7 @@ export class SimulatedClient {
     if (response.kind !== 'txn' || inner?.kind !== 'range') {
       throw new Violation(
         'answer',
-        `a put that reads ${key} at ${at} was answered by ${response.kind}, ${inner?.kind}`,
+        `unexpected response to a put that reads ${key} at revision ${at}: ${response.kind}, ${inner?.kind}`,
       );
     }
     // The response reports the revision after the transaction's write. Subtract 1, because the store validated the read
@@ -252,7 +252,7 @@ export class SimulatedClient {
     if (inner?.kind === 'put') operation.found = this.#textOf(inner.previous);
     else if (inner?.kind === 'delete') operation.found = this.#textOf(inner.previous[0]);
     else if (inner?.kind === 'range') operation.found = this.#textOf(inner.keyValues[0]);
-    else throw new Violation('answer', `${operation.kind} was answered by ${inner?.kind}`);
+    else throw new Violation('answer', `unexpected response to ${operation.kind}: ${inner?.kind}`);
   }
 
   #textOf(keyValue: KeyValue | undefined): string | null {

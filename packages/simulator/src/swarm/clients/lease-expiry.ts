@@ -67,7 +67,7 @@ export class LeaseExpiryCheck {
     const left = [...this.#oracle.model.leases.keys()].filter((lease) => lease !== KEPT_ALIVE_LEASE);
     return left.length === 0
       ? undefined
-      : `${left.join()}, which nobody renews since ${this.#beganMs.toFixed(3)}, are there`;
+      : `leases ${left.join()}, not renewed since ${this.#beganMs.toFixed(3)}, still exist`;
   }
 
   #transfer(): void {

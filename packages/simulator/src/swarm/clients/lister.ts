@@ -85,7 +85,7 @@ export class Lister {
     // A run that corrupts memory on purpose may flip a bit between two batches.
     if (this.#world.rules.statesMayDiffer) return;
     require(found.join('\n') === expected.join('\n'), 'past read', () =>
-      `${member.name} listed in slices:\n${found.join('\n')}\nand in one turn:\n${expected.join('\n')}`);
+      `${member.name}: an incremental range read returned\n${found.join('\n')}\nbut a single read returned\n${expected.join('\n')}`);
   }
 
   #show({ key, value, modRevision, version, lease }: KeyValue): string {

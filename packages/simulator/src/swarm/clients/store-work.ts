@@ -37,7 +37,7 @@ export class StoreWorkload {
 
   /** Describes the first pending request or lagging watcher. Returns undefined if there is none. */
   pendingReason(): string | undefined {
-    if (!this.#clients.every((client) => client.isIdle)) return 'requests wait';
+    if (!this.#clients.every((client) => client.isIdle)) return 'requests are still pending';
     for (const watcher of this.#watchers) {
       const pendingReason = watcher.pendingReason();
       if (pendingReason !== undefined) return pendingReason;

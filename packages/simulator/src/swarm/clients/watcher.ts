@@ -61,11 +61,11 @@ export class WatchingClient {
   pendingReason(): string | undefined {
     const { model } = this.#oracle;
     const open = this.#openWatch;
-    if (open?.watcher === undefined || open.incarnation.hasEnded) return `${this.#name} watches nowhere`;
+    if (open?.watcher === undefined || open.incarnation.hasEnded) return `${this.#name} has no open watch`;
     this.#checkProgress(open);
     const next = open.checker.next;
     if (next > model.revision) return undefined;
-    return `${this.#name} has seen everything before ${next} from ${open.member.name}, and not up to ${model.revision}`;
+    return `${this.#name} is still waiting for revisions ${next} to ${model.revision} from ${open.member.name}`;
   }
 
   #poll(): void {

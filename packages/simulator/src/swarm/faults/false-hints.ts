@@ -48,7 +48,8 @@ function* badLinks(context: PlanContext, { leader, others, term }: ClusterRoles)
     // The next link may fail only when this follower hears the leader again.
     yield* context.sleep(context.electionMs / 2);
     const isKept = context.world.members.every(({ replica }) => replica?.raft.term === term);
-    require(isKept, 'one bad link', () => `${follower.name} alone has lost ${leader.name}, and term ${term} has ended`);
+    require(isKept, 'one bad link', () =>
+      `term ${term} ended although only ${follower.name} lost contact with leader ${leader.name}`);
   }
 }
 

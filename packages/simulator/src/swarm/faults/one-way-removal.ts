@@ -44,6 +44,6 @@ export function* oneWayRemoval(context: PlanContext): FaultPlan {
   const { voters } = raft.config;
   const reached = voters.filter((id) => cutOff.every(({ memberId }) => memberId !== id)).length;
   const detail = (): string =>
-    `${leader.name} has removed ${removed.name}, and reaches ${reached} of ${voters.length} voters`;
+    `${leader.name} removed ${removed.name}, but can reach only ${reached} of ${voters.length} voters`;
   require(reached >= majorityOf(voters.length), 'reachable majority', detail);
 }

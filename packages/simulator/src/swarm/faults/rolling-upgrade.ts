@@ -28,7 +28,8 @@ export function* rollingUpgrade(context: PlanContext): FaultPlan {
   // member is down, and rightly accepts it if the last old member comes back upgraded.
   if (isRollback || former.length > 1 || release > NEWEST_RELEASE) {
     leader.execute(Uint8Array.of(known + 1, 0), (result) =>
-      require(!result.ok, 'upgrade', () => `${leader.name} takes a command of version ${known + 1}`),
+      require(!result.ok, 'upgrade', () =>
+        `${leader.name} accepted a version ${known + 1} command that some members do not support`),
     );
   }
   if (release <= NEWEST_RELEASE) {

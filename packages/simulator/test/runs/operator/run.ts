@@ -71,7 +71,7 @@ class OperatorRun implements Site {
     this.limits = drawLimits(this.random.stream('limits'));
     // Two leaders may both write a timeline's record. The second reads it again.
     this.bucket = new FaultyBucket(this, ROUND_MS / 3, (name) =>
-      require(false, 'backup', () => `${name} is written again with other bytes`),
+      require(false, 'backup', () => `${name} was written again with different contents`),
     );
   }
 
