@@ -591,7 +591,8 @@ export class Store extends LeaseQueries {
   }
 
   #query(operation: TxnOperation, writer: KeyspaceWriter): Response {
-    if (!isReadOnly(operation)) throw new Error('a transaction that may write is a command');
+    if (!isReadOnly(operation))
+      throw new Error('cannot run a transaction with writes as a query: apply it as a command');
     const invalid = validateOperation(operation, this.#txnOperationsMax);
     return invalid === undefined ? this.#transaction(writer, operation) : refusal(invalid);
   }

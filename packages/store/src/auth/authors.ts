@@ -125,10 +125,10 @@ export class Authors {
    */
   static load(platform: Platform, blocks: readonly Uint8Array[], revision: number): Authors {
     const authors = new Authors(platform);
-    if (blocks.length > BLOCKS_MAX) throw new StoreCodecError(`${blocks.length} blocks of authors`);
+    if (blocks.length > BLOCKS_MAX) throw new StoreCodecError(`too many author blocks: ${blocks.length}`);
     for (const [index, block] of blocks.entries()) {
       if (index > 0 && (blocks[index - 1] as Uint8Array).length < BLOCK_BYTES) {
-        throw new StoreCodecError('a block of authors is too short');
+        throw new StoreCodecError('author block is too short');
       }
       if (index > 0) authors.#startBlock();
       // The oldest entry must have a user name, because recording starts with a change by a named user. This rule does
@@ -141,14 +141,14 @@ export class Authors {
   #loadBlock(block: Uint8Array, revisionMax: number, mayBeginWithNobody: boolean): void {
     const { starts, numbers, users } = decodeEntries(this.#platform, block);
     const [first] = starts;
-    if (first === undefined) throw new StoreCodecError('a block of authors is empty');
+    if (first === undefined) throw new StoreCodecError('author block is empty');
     for (const [index, revision] of starts.entries()) {
       const number = numbers[index] as number;
       const user = users[number] as string;
       const isNew = user !== this.#user || (this.#revision === 0 && mayBeginWithNobody);
       const isOrdered = revision > 0 && revision >= this.#revision && revision <= revisionMax && isNew;
       if (!isOrdered || number !== (this.#userNumbers.get(user) ?? this.#userNumbers.size)) {
-        throw new StoreCodecError('authors are out of order');
+        throw new StoreCodecError('author entries are out of order');
       }
       this.#revision = revision;
       this.#user = user;
@@ -177,7 +177,8 @@ function decodeEntries(platform: Platform, bytes: Uint8Array): Entries {
   for (let revision = 0; reader.remaining > 0; ) {
     revision += reader.varint();
     const number = reader.varint();
-    if (number > users.length) throw new StoreCodecError(`user ${number} of ${users.length}`);
+    if (number > users.length)
+      throw new StoreCodecError(`user index ${number} is out of range: the author block has ${users.length} users`);
     if (number === users.length) users.push(reader.latin1());
     starts.push(revision);
     numbers.push(number);

@@ -44,7 +44,7 @@ export function compareBytes(left: Uint8Array, right: Uint8Array): number {
 
 /** Exhaustiveness check for a switch's default branch. Only an untyped caller can reach it. */
 export function unreachable(value: never): never {
-  throw new Error(`not a kind that the store knows: ${String(value)}`);
+  throw new Error(`unknown kind: ${String(value)}`);
 }
 
 /**
@@ -58,21 +58,21 @@ export function isBytes(value: unknown): value is Uint8Array {
 /** Returns the numeric code that encodes `name`: its index in `names`. */
 export function codeOf<Name extends string>(names: readonly Name[], name: Name, what: string): number {
   const code = names.indexOf(name);
-  if (code < 0) throw new StoreCodecError(`${what} is ${name}; known are ${names.join(', ')}`);
+  if (code < 0) throw new StoreCodecError(`${what} is ${name}; expected one of: ${names.join(', ')}`);
   return code;
 }
 
 /** Converts a boolean option to a flag bit. Returns 0 if the option is false or absent. */
 export function flagBit(name: string, option: boolean | undefined, bit: number): number {
   if (option === true) return bit;
-  if (option !== false && option !== undefined) throw new StoreCodecError(`${name} is neither true nor false`);
+  if (option !== false && option !== undefined) throw new StoreCodecError(`${name} must be true or false`);
   return 0;
 }
 
 /** Converts any error to a StoreCodecError. For example, encoding a value of the wrong type can throw a TypeError. */
 export function asCodecError(error: unknown): StoreCodecError {
   if (error instanceof StoreCodecError) return error;
-  return new StoreCodecError(error instanceof Error ? error.message : 'it cannot be read', { cause: error });
+  return new StoreCodecError(error instanceof Error ? error.message : 'malformed input', { cause: error });
 }
 
 /** Appends fields to an array of fixed size. */
@@ -117,7 +117,7 @@ export class ByteWriter {
 
   int64(value: bigint): void {
     if (typeof value !== 'bigint' || BigInt.asIntN(64, value) !== value) {
-      throw new StoreCodecError(`${String(value)} is not a bigint of 64 bits`);
+      throw new StoreCodecError(`${String(value)} is not a signed 64-bit bigint`);
     }
     writeInt64(this.#bytes, this.#position, value);
     this.#position += INT64_BYTES;
@@ -130,13 +130,13 @@ export class ByteWriter {
   }
 
   latin1(text: string): void {
-    if (typeof text !== 'string') throw new StoreCodecError('a key is a string with one char per byte');
+    if (typeof text !== 'string') throw new StoreCodecError('key must be a string with one character per byte');
     this.varint(text.length);
     this.#position += this.#platform.writeLatin1(text, this.#bytes, this.#position);
   }
 
   bytes(value: Uint8Array): void {
-    if (!isBytes(value)) throw new StoreCodecError('a value is a Uint8Array');
+    if (!isBytes(value)) throw new StoreCodecError('value must be a Uint8Array');
     this.varint(value.length);
     this.raw(value);
   }
@@ -156,7 +156,7 @@ export class ByteWriter {
   /** Returns the bytes written so far. */
   finish(): Uint8Array {
     if (this.#position > this.#bytes.length) {
-      throw new Error(`${this.#position} bytes were written where at most ${this.#bytes.length} were expected`);
+      throw new Error(`buffer overflow: wrote ${this.#position} bytes, expected at most ${this.#bytes.length}`);
     }
     return this.#position === this.#bytes.length ? this.#bytes : view(this.#bytes, 0, this.#position);
   }
@@ -181,12 +181,12 @@ export class FieldReader extends ByteReader {
     let magnitude = first & 0x3f;
     if (first >= 0x80) {
       const rest = this.varint();
-      if (rest === 0) throw new StoreCodecError('a padded integer');
+      if (rest === 0) throw new StoreCodecError('invalid integer encoding: redundant padding');
       magnitude += rest * 64;
     }
-    if (magnitude > Number.MAX_SAFE_INTEGER) throw new StoreCodecError('an integer of more than 53 bits');
+    if (magnitude > Number.MAX_SAFE_INTEGER) throw new StoreCodecError('integer exceeds 53 bits');
     if ((first & 0x40) === 0) return magnitude;
-    if (magnitude === 0) throw new StoreCodecError('a negative zero');
+    if (magnitude === 0) throw new StoreCodecError('invalid integer encoding: negative zero');
     return -magnitude;
   }
 

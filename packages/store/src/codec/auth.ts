@@ -133,21 +133,21 @@ export function readChange(reader: FieldReader): AuthOperation {
     case 'revoke-permission':
       return { kind, change, role: reader.latin1(), key: reader.latin1(), rangeEnd: readRangeEnd(reader) };
     case undefined:
-      throw new StoreCodecError('unknown change of users or roles');
+      throw new StoreCodecError('unknown user or role operation');
     default:
       return unreachable(change);
   }
 }
 
 function writePermission(writer: ByteWriter, { type, key, rangeEnd }: Permission): void {
-  writer.byte(codeOf(TYPES, type, 'the type of a permission'));
+  writer.byte(codeOf(TYPES, type, 'the permission type'));
   writer.latin1(key);
   writeRangeEnd(writer, rangeEnd);
 }
 
 function readPermission(reader: FieldReader): Permission {
   const type = TYPES[reader.byte()];
-  if (type === undefined) throw new StoreCodecError('unknown type of a permission');
+  if (type === undefined) throw new StoreCodecError('unknown permission type');
   return { type, key: reader.latin1(), rangeEnd: readRangeEnd(reader) };
 }
 
@@ -203,7 +203,9 @@ export function readPermissions(reader: FieldReader, revision: number): LoadedPe
   } catch (error) {
     // Report truncated data as corruption. The whole section has already arrived, so waiting for more bytes would not
     // help.
-    throw error instanceof StoreTruncatedError ? new StoreCodecError('users are incomplete', { cause: error }) : error;
+    throw error instanceof StoreTruncatedError
+      ? new StoreCodecError('user and role data is truncated', { cause: error })
+      : error;
   }
 }
 

@@ -134,7 +134,7 @@ function readRequestId(reader: FieldReader): RequestId {
 
 function validateRequestId(requestId: RequestId): RequestId {
   if (isValidRequestId(requestId)) return requestId;
-  throw new StoreCodecError('a ticket with a field out of range');
+  throw new StoreCodecError('invalid request id: a field is out of range');
 }
 
 /** Returns a copy of an encoded command with a request id. The original must have no request id and no author. */
@@ -217,7 +217,7 @@ function checkLimits({ operation, limits }: Command): void {
   if (limits === undefined) return;
   const { kind } = operation;
   if (isControl(operation) || kind === 'raise-revision' || kind === 'auth') {
-    throw new StoreCodecError(`limits on a ${kind}`);
+    throw new StoreCodecError(`${kind} commands cannot have limits`);
   }
 }
 
@@ -267,21 +267,23 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   if (timeMs !== undefined) command.timeMs = timeMs;
   if (requestId !== undefined) command.ticket = requestId;
   checkLimits(command);
-  if (versionOf(command) !== version) throw new StoreCodecError(`this ${operation.kind} is not of version ${version}`);
+  if (versionOf(command) !== version)
+    throw new StoreCodecError(`${operation.kind} command does not match its declared version ${version}`);
   if ((classifyPuts(operation) === 'timed') !== (timeMs !== undefined)) {
-    throw new StoreCodecError('a time without use, or none');
+    throw new StoreCodecError('command timestamp is missing or unexpected');
   }
   return command;
 }
 
 function withReserve(operation: Command['operation']): Command['operation'] {
   if (operation.kind === 'txn' || operation.kind === 'lease-grant') return { ...operation, useReserve: true };
-  throw new StoreCodecError(`the reserve for a ${operation.kind}`);
+  throw new StoreCodecError(`${operation.kind} commands cannot use the quota reserve`);
 }
 
 function readAnyAuthor(reader: FieldReader, flags: number): Author | undefined {
   if ((flags & AUTHOR) === 0) return (flags & BY_SYSTEM) === 0 ? undefined : SYSTEM;
-  if ((flags & BY_SYSTEM) !== 0) throw new StoreCodecError('a command with two authors');
+  if ((flags & BY_SYSTEM) !== 0)
+    throw new StoreCodecError('a command cannot have both a user and the system as its author');
   return readAuthor(reader);
 }
 

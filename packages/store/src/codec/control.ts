@@ -54,7 +54,7 @@ const ALARM_KINDS: readonly AlarmKind[] = ['no-space', 'corrupt'];
 
 /** Writes the leader's cluster time into an encoded command. Returns false if the command has no timestamp field. */
 export function stampTime(data: Uint8Array, timeMs: number): boolean {
-  if (!isTime(timeMs)) throw new Error(`${timeMs} is not a time`);
+  if (!isTime(timeMs)) throw new Error(`invalid timestamp: ${timeMs}`);
   if (!hasTimestamp(data)) return false;
   writeU64(data, putsWithTtl(data) ? FLAGGED_TIME_OFFSET : TIME_OFFSET, timeMs);
   return true;
@@ -151,7 +151,7 @@ export function writeControl(writer: ByteWriter, operation: ControlOperation): v
       break;
     case 'alarm':
       writer.byte(KIND_ALARM);
-      writer.byte(codeOf(ALARM_ACTIONS, operation.action, 'the action of an alarm'));
+      writer.byte(codeOf(ALARM_ACTIONS, operation.action, 'the alarm action'));
       writeAlarm(writer, operation);
       break;
     default:
@@ -165,7 +165,7 @@ function writeTimed(writer: ByteWriter, kind: number, timeMs: number): void {
 }
 
 export function writeTime(writer: ByteWriter, timeMs: number): void {
-  if (!isTime(timeMs)) throw new StoreCodecError(`${timeMs} is not a time`);
+  if (!isTime(timeMs)) throw new StoreCodecError(`invalid timestamp: ${timeMs}`);
   writer.uint53(timeMs);
 }
 
@@ -188,17 +188,17 @@ export function readControl(reader: FieldReader, kind: number): ControlOperation
       return { kind: 'lease-revoke', lease: reader.int64() };
     case KIND_ALARM: {
       const action = ALARM_ACTIONS[reader.byte()];
-      if (action === undefined) throw new StoreCodecError('unknown action of an alarm');
+      if (action === undefined) throw new StoreCodecError('unknown alarm action');
       return { kind: 'alarm', action, ...readAlarm(reader) };
     }
     default:
-      throw new StoreCodecError(`unknown kind of operation ${kind}`);
+      throw new StoreCodecError(`unknown operation kind ${kind}`);
   }
 }
 
 export function readTime(reader: FieldReader): number {
   const timeMs = reader.uint53();
-  if (timeMs > TIME_MS_MAX) throw new StoreCodecError(`${timeMs} is not a time`);
+  if (timeMs > TIME_MS_MAX) throw new StoreCodecError(`invalid timestamp: ${timeMs}`);
   return timeMs;
 }
 

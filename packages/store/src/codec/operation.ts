@@ -89,7 +89,7 @@ export function readCommandOperation(
 ): Exclude<Operation, RangeOperation> | CompactOperation {
   if (kind === KIND_COMPACT) return { kind: 'compact', revision: reader.signed() };
   const operation = readOperation(reader, kind, 0);
-  if (operation.kind === 'range') throw new StoreCodecError('a range is not a command');
+  if (operation.kind === 'range') throw new StoreCodecError('a range read cannot be used as a command');
   return operation;
 }
 
@@ -134,7 +134,7 @@ function updateBytesMax(update: PutUpdate): number {
 }
 
 function lengthOf(value: Uint8Array): number {
-  if (!isBytes(value)) throw new StoreCodecError('a value is a Uint8Array');
+  if (!isBytes(value)) throw new StoreCodecError('value must be a Uint8Array');
   return value.length;
 }
 
@@ -203,16 +203,20 @@ function checkUpdate(
   { lease, ignoreValue, ignoreLease }: PutOperation,
   { computation, ttlMs, slots, tokens, bounds }: PutUpdate,
 ): void {
-  if (bounds !== undefined && computation !== 'increment') throw new StoreCodecError('only an increment has bounds');
+  if (bounds !== undefined && computation !== 'increment')
+    throw new StoreCodecError('bounds are only allowed on an increment');
   if (tokens !== undefined && (tokens === 0 || slots !== undefined || computation !== undefined)) {
-    throw new StoreCodecError('a bucket has at least one token and no slots, and computes no value');
+    throw new StoreCodecError('a token bucket requires at least one token, and cannot have slots or a computed value');
   }
   if (slots !== undefined && (slots === 0 || computation !== undefined)) {
-    throw new StoreCodecError('a rate limit has at least one slot, and computes no value');
+    throw new StoreCodecError('a rate limit requires at least one slot, and cannot have a computed value');
   }
-  if (ignoreValue || ignoreLease) throw new StoreCodecError('a put with an update keeps neither value nor lease');
-  if ((lease === NO_LEASE) !== (ttlMs === 0)) throw new StoreCodecError('a time to live needs the id of a lease');
-  if (computation === undefined && ttlMs === 0) throw new StoreCodecError('an update that changes nothing');
+  if (ignoreValue || ignoreLease)
+    throw new StoreCodecError('a put with an update cannot use ignoreValue or ignoreLease');
+  if ((lease === NO_LEASE) !== (ttlMs === 0))
+    throw new StoreCodecError('an update must specify both a TTL and a lease id, or neither');
+  if (computation === undefined && ttlMs === 0)
+    throw new StoreCodecError('an update requires a computed value or a TTL');
 }
 
 function rangeFlag(range: KeyRange): number {
@@ -266,12 +270,13 @@ function writeTxn(writer: ByteWriter, operation: TxnOperation, depth: number): v
 }
 
 function checkDepth(depth: number): void {
-  if (depth >= TXN_DEPTH_MAX) throw new StoreCodecError(`transactions nested more than ${TXN_DEPTH_MAX} deep`);
+  if (depth >= TXN_DEPTH_MAX)
+    throw new StoreCodecError(`transactions are nested more than ${TXN_DEPTH_MAX} levels deep`);
 }
 
 function writeCompare(writer: ByteWriter, compare: Compare): void {
-  const result = codeOf(COMPARE_RESULTS, compare.result, 'the result of a compare');
-  const target = codeOf(COMPARE_TARGETS, compare.target, 'the target of a compare');
+  const result = codeOf(COMPARE_RESULTS, compare.result, 'the comparison result');
+  const target = codeOf(COMPARE_TARGETS, compare.target, 'the comparison target');
   writer.byte(rangeFlag(compare) | result | (target * COMPARE_TARGET_FACTOR));
   writeRangeKeys(writer, compare);
   switch (compare.target) {
@@ -300,9 +305,9 @@ function readOperation(reader: FieldReader, kind: number, depth: number): Operat
     case KIND_TXN:
       return readTxn(reader, depth);
     case KIND_COMPACT:
-      throw new StoreCodecError('a compaction inside a transaction');
+      throw new StoreCodecError('compaction is not allowed inside a transaction');
     default:
-      throw new StoreCodecError(`unknown kind of operation ${kind}`);
+      throw new StoreCodecError(`unknown operation kind ${kind}`);
   }
 }
 
@@ -319,7 +324,7 @@ function readPut(reader: FieldReader): PutOperation {
   let lease = NO_LEASE;
   if ((flags & LEASE) !== 0) {
     lease = reader.int64();
-    if (lease === NO_LEASE) throw new StoreCodecError('a lease of 0 is not written');
+    if (lease === NO_LEASE) throw new StoreCodecError('invalid encoding: a lease id of 0 must be omitted');
   }
   const operation: PutOperation = {
     kind: 'put',
@@ -405,7 +410,7 @@ function readRange(reader: FieldReader): RangeOperation {
   const sort = reader.byte();
   const sortOrder = SORT_ORDERS[sort % SORT_ORDERS.length];
   const sortTarget = SORT_TARGETS[Math.floor(sort / SORT_ORDERS.length)];
-  if (sortOrder === undefined || sortTarget === undefined) throw new StoreCodecError(`unknown sort ${sort}`);
+  if (sortOrder === undefined || sortTarget === undefined) throw new StoreCodecError(`unknown sort option ${sort}`);
   const hasBounds = (flags & BOUNDS) !== 0;
   const bound = (): number => (hasBounds ? reader.signed() : 0);
   const operation: RangeOperation = {
@@ -424,7 +429,7 @@ function readRange(reader: FieldReader): RangeOperation {
     maxCreateRevision: bound(),
   };
   if (hasBounds && boundsOf(operation).every((value) => value === 0)) {
-    throw new StoreCodecError('bounds of 0 are not written');
+    throw new StoreCodecError('invalid encoding: revision bounds must be omitted if they are all 0');
   }
   return operation;
 }
@@ -448,7 +453,7 @@ function readCompare(reader: FieldReader): Compare {
   const result = COMPARE_RESULTS[flags & 3];
   const target = COMPARE_TARGETS[Math.floor(flags / COMPARE_TARGET_FACTOR)];
   if (result === undefined || target === undefined || (flags & 12) !== 0) {
-    throw new StoreCodecError(`unknown compare ${flags}`);
+    throw new StoreCodecError(`unknown comparison flags ${flags}`);
   }
   const key = reader.latin1();
   const rangeEnd = readRangeEnd(reader, flags);

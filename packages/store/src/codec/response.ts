@@ -127,7 +127,7 @@ export function decodeResponse(platform: Platform, bytes: Uint8Array): Response 
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();
   if (version !== RESPONSE_FORMAT_VERSION) {
-    throw new StoreCodecError(`response format ${version}, known is ${RESPONSE_FORMAT_VERSION}`);
+    throw new StoreCodecError(`unsupported response format ${version}: expected ${RESPONSE_FORMAT_VERSION}`);
   }
   const response = readResponse(reader, 0);
   reader.finish();
@@ -178,7 +178,7 @@ function writeKeyValues(writer: ByteWriter, keyValues: readonly KeyValue[]): voi
 }
 
 function writeResponse(writer: ByteWriter, response: Response, depth: number): void {
-  writer.byte(1 + codeOf(KINDS, response.kind, 'the kind of a response'));
+  writer.byte(1 + codeOf(KINDS, response.kind, 'the response kind'));
   if (response.kind !== 'error') writer.varint(response.revision);
   switch (response.kind) {
     case 'put':
@@ -224,12 +224,13 @@ function writeResponse(writer: ByteWriter, response: Response, depth: number): v
 
 function errorNumber(code: StoreErrorCode): number {
   const number = Object.hasOwn(ERROR_NUMBERS, code) ? ERROR_NUMBERS[code] : undefined;
-  if (number === undefined) throw new StoreCodecError(`${code} has no number`);
+  if (number === undefined) throw new StoreCodecError(`cannot encode unknown error code ${code}`);
   return number;
 }
 
 function checkDepth(depth: number): void {
-  if (depth >= RESPONSE_DEPTH_MAX) throw new StoreCodecError(`responses nested more than ${RESPONSE_DEPTH_MAX} deep`);
+  if (depth >= RESPONSE_DEPTH_MAX)
+    throw new StoreCodecError(`responses are nested more than ${RESPONSE_DEPTH_MAX} levels deep`);
 }
 
 function readKeyValue(reader: FieldReader): KeyValue {
@@ -239,7 +240,7 @@ function readKeyValue(reader: FieldReader): KeyValue {
   const modRevision = reader.varint();
   const version = reader.varint();
   const lease = reader.boolean() ? reader.int64() : undefined;
-  if (lease === NO_LEASE) throw new StoreCodecError('a lease of 0 is not written');
+  if (lease === NO_LEASE) throw new StoreCodecError('invalid encoding: a lease id of 0 must be omitted');
   return { key, value, createRevision, modRevision, version, lease: lease ?? NO_LEASE };
 }
 
@@ -250,7 +251,7 @@ function readKeyValues(reader: FieldReader): KeyValue[] {
 function readResponse(reader: FieldReader, depth: number): Response {
   const code = reader.byte();
   const kind = KINDS[code - 1];
-  if (kind === undefined) throw new StoreCodecError(`unknown kind of response ${code}`);
+  if (kind === undefined) throw new StoreCodecError(`unknown response kind ${code}`);
   if (kind === 'error') return readError(reader);
   const revision = reader.varint();
   switch (kind) {

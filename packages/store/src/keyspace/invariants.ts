@@ -46,18 +46,27 @@ export function checkKeyspace(
     checkLease(key, head, attached, totals.record);
     gatherChanges(key, head, indexedRevision, changes, totals.record);
   });
-  assert(attached.size === 0, 'no lease holds a key that does not name it');
+  assert(attached.size === 0, 'every key attached to a lease must refer to that lease');
   keyspace.leases.check();
   // Skip this check while lazy deletions are pending. Reading the change index would write their tombstones, which
   // modifies the tree.
   if (marked.length === 0) checkChanges(keyspace, indexedRevision, changes);
   for (const tombstone of removed) checkChain(versions.key(tombstone), tombstone, revision, compactRevision, totals);
-  assert(keyspace.pins.bytes >= 0 && keyspace.pins.bytes <= totals.historyBytes, 'only history is pinned');
-  assert(keyspace.keys.holdsExactly(keys), 'the key table holds the keys of the tree and the waiting keys');
-  assert(totals.bytes === keyspace.bytes, `bytes are ${totals.bytes}, on the account ${keyspace.bytes}`);
+  assert(
+    keyspace.pins.bytes >= 0 && keyspace.pins.bytes <= totals.historyBytes,
+    'pinned bytes must be between 0 and the history size',
+  );
+  assert(
+    keyspace.keys.holdsExactly(keys),
+    'the key table must hold exactly the keys that are in the tree or waiting to be freed',
+  );
+  assert(
+    totals.bytes === keyspace.bytes,
+    `store size mismatch: counted ${totals.bytes} bytes, recorded ${keyspace.bytes}`,
+  );
   assert(
     totals.historyBytes === keyspace.historyBytes,
-    `history bytes are ${totals.historyBytes}, on the account ${keyspace.historyBytes}`,
+    `history size mismatch: counted ${totals.historyBytes} bytes, recorded ${keyspace.historyBytes}`,
   );
   versions.check(totals.versions);
   checkSlabs(keyspace, totals);
@@ -75,41 +84,47 @@ function checkNode(
   marked: Node[],
   visit: (key: Key, head: Version) => void,
 ): number {
-  assert(node.items <= NODE_ITEMS_MAX, `a node of ${node.items} items`);
+  assert(node.items <= NODE_ITEMS_MAX, `tree node has too many items: ${node.items}`);
   if (node.deletionMark !== undefined) {
     const { source } = node.deletionMark;
     marked.push(node);
-    assert(node.live >= 0 && node.live < source.live, 'live keys of a node that loses some keys');
+    assert(node.live >= 0 && node.live < source.live, 'invalid live key count in a partially deleted node');
     return checkNode(source, versions, low, high, marked, visit);
   }
   let before: Key | undefined;
   const keys = node.children === undefined ? node.versions.map((version) => versions.key(version)) : node.separators;
   for (const key of keys) {
-    assert(before === undefined || before < key, 'keys of a node are in order');
-    assert((low === undefined || key >= low) && (high === undefined || key < high), 'keys are within their separators');
+    assert(before === undefined || before < key, 'the keys in a node must be sorted');
+    assert(
+      (low === undefined || key >= low) && (high === undefined || key < high),
+      "keys must lie between their node's separators",
+    );
     before = key;
   }
   if (node.children === undefined) {
     keys.forEach((key, index) => visit(key, node.versions[index] as Version));
-    assert(node.live === node.versions.filter((version) => !isTombstone(version)).length, 'live keys of a leaf');
+    assert(
+      node.live === node.versions.filter((version) => !isTombstone(version)).length,
+      'live key count mismatch in a leaf',
+    );
     return 0;
   }
-  assert(node.children.length === keys.length + 1, 'an inner node has a separator between each two children');
+  assert(node.children.length === keys.length + 1, 'an inner node must have one separator between adjacent children');
   let live = 0;
   const heights = new Set<number>();
   node.children.forEach((child, index) => {
-    assert(child.items > 0, 'no node below the root is empty');
+    assert(child.items > 0, 'only the root node can be empty');
     heights.add(checkNode(child, versions, keys[index - 1] ?? low, keys[index] ?? high, marked, visit));
     live += child.live;
   });
-  assert(node.live === live, 'live keys of an inner node');
-  assert(heights.size === 1, 'all leaves are at one depth');
+  assert(node.live === live, 'live key count mismatch in an inner node');
+  assert(heights.size === 1, 'all leaves must be at the same depth');
   return 1 + Math.max(...heights);
 }
 
 function checkChain(key: Key, head: Version, revision: number, compactRevision: number, totals: MemoryTotals): void {
   const { versions } = totals.record;
-  assert(versions.modRevision(head) <= revision, 'no version is of the future');
+  assert(versions.modRevision(head) <= revision, "a version must not be newer than the store's revision");
   const keyBytes = KEY_OVERHEAD_BYTES + key.length;
   totals.bytes += keyBytes;
   totals.historyBytes += isTombstone(head) ? keyBytes + VERSION_OVERHEAD_BYTES : 0;
@@ -120,9 +135,9 @@ function checkChain(key: Key, head: Version, revision: number, compactRevision: 
     // Garbage collection may have freed the versions between two compacted versions.
     const mayHaveGap = versions.modRevision(version) < compactRevision;
     const isAlternating = mayHaveGap || isTombstone(newer) !== isTombstone(version);
-    assert(newerBy > 0 || (newerBy === 0 && isAlternating), 'a chain goes from new to old');
-    assert(versions.keyHandle(version) === versions.keyHandle(head), 'the versions of a key share that key');
-    assert(isAlternating || !isTombstone(version), 'what is deleted is not deleted again');
+    assert(newerBy > 0 || (newerBy === 0 && isAlternating), 'a version chain must be ordered from newest to oldest');
+    assert(versions.keyHandle(version) === versions.keyHandle(head), 'all versions of a key must share one key handle');
+    assert(isAlternating || !isTombstone(version), 'a tombstone must not follow another tombstone');
     countVersion(version, totals);
     totals.historyBytes += versionBytes(version, totals);
     newer = version;
@@ -140,10 +155,7 @@ function leaseOf(version: Version, record: RecordReader): LeaseId {
  */
 function checkLease(key: Key, head: Version, attached: Map<Key, LeaseId>, record: RecordReader): void {
   record.read(head);
-  assert(
-    (attached.get(key) ?? NO_LEASE) === record.lease,
-    'a key is attached to the lease that its newest version names',
-  );
+  assert((attached.get(key) ?? NO_LEASE) === record.lease, 'a key must be attached to the lease of its newest version');
   attached.delete(key);
 }
 
@@ -181,13 +193,13 @@ function checkChanges(keyspace: Keyspace, compactRevision: number, changes: Chan
     if (isCurrentAt(keyspace.tree, keyspace.versions, cursor, compactRevision)) {
       const { value: change } = expected.next();
       const isEqual = version === change?.version && cursor.revision === change.revision;
-      assert(isEqual, 'the index of changes follows the chains');
+      assert(isEqual, 'the revision index must match the version chains');
     }
   }
-  assert(expected.next().done === true, 'the index of changes has all of them');
+  assert(expected.next().done === true, 'the revision index must contain every change');
   assert(
     keyspace.changes.bytes === (count + keyspace.changes.deletions) * CHANGE_BYTES,
-    'memory of the index of changes',
+    'memory accounting mismatch in the revision index',
   );
 }
 
@@ -211,7 +223,7 @@ function countVersion(version: Version, totals: MemoryTotals): void {
     const slab = versions.slab(version);
     assert(
       versions.offset(version) + totals.record.recordBytes <= slab.usedBytes,
-      'a record lies in the used part of its slab',
+      'a record must lie within the used part of its slab',
     );
     totals.liveBytes.set(slab, (totals.liveBytes.get(slab) ?? 0) + totals.record.recordBytes);
   }
@@ -222,13 +234,16 @@ function checkSlabs(keyspace: Keyspace, totals: MemoryTotals): void {
   let liveBytes = 0;
   const known = new Set<Slab>(keyspace.slabs.all());
   keyspace.slabs.all().forEach((slab) => {
-    assert(keyspace.slabs.byNumber[slab.number] === slab, 'a slab knows its number');
-    assert(slab.liveBytes === (totals.liveBytes.get(slab) ?? 0), 'live bytes of a slab');
-    assert(slab.liveBytes <= slab.usedBytes && slab.usedBytes <= slab.bytes.length, 'a slab is not overfull');
+    assert(keyspace.slabs.byNumber[slab.number] === slab, 'a slab must be registered under its own number');
+    assert(slab.liveBytes === (totals.liveBytes.get(slab) ?? 0), 'live byte count mismatch in a slab');
+    assert(
+      slab.liveBytes <= slab.usedBytes && slab.usedBytes <= slab.bytes.length,
+      "a slab's byte counts must not exceed its capacity",
+    );
     allocatedBytes += slab.bytes.length;
     liveBytes += slab.liveBytes;
   });
-  for (const slab of totals.liveBytes.keys()) assert(known.has(slab), 'a slab in use is on the list');
-  assert(keyspace.slabs.allocatedBytes === allocatedBytes, 'memory of all slabs');
-  assert(keyspace.slabs.liveBytes === liveBytes, 'live bytes of all slabs');
+  for (const slab of totals.liveBytes.keys()) assert(known.has(slab), 'a slab in use must be in the slab list');
+  assert(keyspace.slabs.allocatedBytes === allocatedBytes, 'allocated byte count mismatch across all slabs');
+  assert(keyspace.slabs.liveBytes === liveBytes, 'live byte count mismatch across all slabs');
 }

@@ -107,7 +107,7 @@ export class KeyTable {
 
   free(handle: KeyHandle): void {
     const page = this.#pageOf(handle);
-    if (page.used === 0) throw new Error('a key was freed that is not there');
+    if (page.used === 0) throw new Error('cannot free a key that is not allocated');
     if (page.keyBytes === STRING_PAGE) {
       this.stringBytes -= this.length(handle);
       page.strings[slotOf(handle)] = '';
@@ -239,7 +239,7 @@ export class KeyTable {
 
   #newPage(group: PageGroup, keyBytes: number): Page {
     const number = this.#freePageNumbers.pop() ?? this.#pages.length;
-    if (number >= PAGES_MAX) throw new Error(`more than ${PAGES_MAX} pages of keys`);
+    if (number >= PAGES_MAX) throw new Error(`the key table exceeds the maximum of ${PAGES_MAX} pages`);
     const page = new Page(number, keyBytes, Math.min(SLOTS_MAX, Math.max(SLOTS_MIN, group.slots)));
     this.#pages[number] = page;
     group.slots += page.slots;

@@ -247,12 +247,12 @@ export class LeaseRows<Extra extends RowExtra = RowExtra> {
   check(): void {
     let size = 0;
     for (const row of this) {
-      assert(this.find(this.id(row)) === row, 'every row is found by its id');
+      assert(this.find(this.id(row)) === row, 'a lookup by id must find every lease row');
       size++;
     }
-    assert(size === this.size, 'the rows are counted');
+    assert(size === this.size, 'lease row count mismatch');
     for (let block = this.#first; block !== undefined; block = block.next) {
-      assert(!this.#fitTogether(block, block.next), 'blocks are more than half full');
+      assert(!this.#fitTogether(block, block.next), 'adjacent blocks that fit into one must be merged');
     }
   }
 

@@ -307,7 +307,7 @@ export class LeaseTable {
 
   /** Adds a lease with a new id. */
   grant(info: LeaseInfo): void {
-    if (this.has(info.lease)) throw new Error(`lease ${info.lease} is granted twice`);
+    if (this.has(info.lease)) throw new Error(`lease ${info.lease} already exists`);
     const row = this.#rows.add(info);
     this.grants++;
     this.#heapOf(row).add(row, info.deadlineMs);
@@ -319,7 +319,7 @@ export class LeaseTable {
   /** Replaces the TTL and deadline of an existing lease. */
   renew(info: LeaseInfo): void {
     const row = this.#rows.find(info.lease);
-    if (row === NO_ROW) throw new Error(`lease ${info.lease} is renewed and not there`);
+    if (row === NO_ROW) throw new Error(`cannot renew lease ${info.lease}: not found`);
     this.#rows.setTimes(row, info);
     this.#heapOf(row).update(row, info.deadlineMs);
   }
@@ -328,7 +328,9 @@ export class LeaseTable {
   end(id: LeaseId): void {
     const row = this.#rows.find(id);
     if (row === NO_ROW || this.#keyCountOf(row) > 0) {
-      throw new Error(`lease ${id} cannot end: ${row === NO_ROW ? 'not there' : this.#keyCountOf(row)}`);
+      throw new Error(
+        `cannot remove lease ${id}: ${row === NO_ROW ? 'not found' : `${this.#keyCountOf(row)} keys are still attached`}`,
+      );
     }
     const set = this.#rows.extra(row);
     if (set === undefined) this.#abandoned.remove(row);
@@ -378,7 +380,7 @@ export class LeaseTable {
     }
     if (to === NO_LEASE) return;
     const row = this.#rows.find(to);
-    if (row === NO_ROW) throw new Error(`lease ${to} is not there to hold a key`);
+    if (row === NO_ROW) throw new Error(`cannot attach a key to lease ${to}: lease not found`);
     this.#attach(key, row, recordBytes);
   }
 
@@ -506,13 +508,13 @@ export class LeaseTable {
       const isPacked = rows.extra(row) === undefined;
       assert(
         isPacked === (rows.isKeyTtlLease(row) && this.#keyCountOf(row) <= 1),
-        'the form of a lease follows from its keys',
+        "a lease's representation must match its keys",
       );
       if (!isPacked) sets++;
     }
-    assert(sets === this.#keySetTotals.count, 'the sets are counted');
-    assert(this.#abandoned.size === this.size - sets - this.#packedTotals.keys, 'abandoned leases are listed');
-    assert(this.#grantedDeadlines.size + this.#keyTtlDeadlines.size === this.size, 'every lease has a deadline');
+    assert(sets === this.#keySetTotals.count, 'key set count mismatch');
+    assert(this.#abandoned.size === this.size - sets - this.#packedTotals.keys, 'abandoned lease count mismatch');
+    assert(this.#grantedDeadlines.size + this.#keyTtlDeadlines.size === this.size, 'every lease must have a deadline');
   }
 
   /** Maps each leased key to its lease. Used by tests. */
@@ -522,15 +524,15 @@ export class LeaseTable {
     for (const row of this.#rows) {
       const lease = this.#rows.id(row);
       for (const key of this.attachedKeys(lease)) {
-        assert(!attached.has(key), 'a key is attached to one lease');
+        assert(!attached.has(key), 'a key must be attached to at most one lease');
         attached.set(key, lease);
         shortBytes += shortBytesOf(key.length);
       }
     }
-    assert(attached.size === this.#keySetTotals.keys + this.#packedTotals.keys, 'the attached keys are counted');
+    assert(attached.size === this.#keySetTotals.keys + this.#packedTotals.keys, 'attached key count mismatch');
     assert(
       shortBytes === this.#keySetTotals.copiedBytes + this.#packedTotals.shortBytes,
-      'the bytes of attached keys are counted',
+      'byte count mismatch for attached keys',
     );
     return attached;
   }

@@ -152,7 +152,7 @@ export class RevisionIndex {
   /** Removes the latest change. */
   pop(): void {
     const last = this.#last;
-    if (last === undefined) throw new Error('there is no change to take back');
+    if (last === undefined) throw new Error('there is no change to undo');
     this.#count--;
     this.#deletions.delete(-Number(last.version(last.length - 1)));
     last.pop();

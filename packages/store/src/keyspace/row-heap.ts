@@ -70,8 +70,14 @@ export class RowHeap {
   check(belongs: (row: Row, priority: number) => boolean): void {
     for (let position = 0; position < this.size; position++) {
       const [row, priority] = [this.#rows.at(position), this.#priorities.at(position)];
-      assert(this.#positionOf(row) === position && belongs(row, priority), 'a row knows its position');
-      assert(position === 0 || this.#priorities.at((position - 1) >>> 1) <= priority, 'no row is below a later one');
+      assert(
+        this.#positionOf(row) === position && belongs(row, priority),
+        "a row's recorded position must match its position in the heap",
+      );
+      assert(
+        position === 0 || this.#priorities.at((position - 1) >>> 1) <= priority,
+        'a row must not sort before its parent in the heap',
+      );
     }
   }
 

@@ -73,7 +73,7 @@ export class Slabs {
   liveBytes = 0;
 
   constructor(platform: Platform, slabBytes: number) {
-    if (!(Number.isSafeInteger(slabBytes) && slabBytes >= 64)) throw new Error(`a slab of ${slabBytes} bytes`);
+    if (!(Number.isSafeInteger(slabBytes) && slabBytes >= 64)) throw new Error(`invalid slab size: ${slabBytes} bytes`);
     this.#platform = platform;
     this.slabBytes = slabBytes;
   }
@@ -172,7 +172,7 @@ export class Slabs {
   }
 
   #drop(slab: Slab): void {
-    if (this.byNumber[slab.number] !== slab) throw new Error('a slab was forgotten twice');
+    if (this.byNumber[slab.number] !== slab) throw new Error('a slab was freed twice');
     this.byNumber[slab.number] = NO_SLAB;
     this.#freeSlabNumbers.push(slab.number);
     this.allocatedBytes -= slab.bytes.length;

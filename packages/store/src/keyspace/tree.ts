@@ -277,7 +277,7 @@ export class Tree {
   replace(version: Version): void {
     this.#makePathWritable();
     const before = this.#leaf.versions[this.#index];
-    if (before === undefined) throw new Error('there is no located key to replace');
+    if (before === undefined) throw new Error('cannot replace a key that locate() did not find');
     this.#leaf.versions[this.#index] = version;
     this.#addLive((isTombstone(version) ? 0 : 1) - (isTombstone(before) ? 0 : 1));
   }
@@ -297,7 +297,7 @@ export class Tree {
   remove(): void {
     this.#makePathWritable();
     const before = this.#leaf.versions[this.#index];
-    if (before === undefined) throw new Error('there is no located key to remove');
+    if (before === undefined) throw new Error('cannot remove a key that locate() did not find');
     this.#addLive(isTombstone(before) ? 0 : -1);
     removeAt(this.#leaf.versions, this.#index);
     // Copy the array now and then, because V8 does not shrink an array when items are removed. Without the copies, a

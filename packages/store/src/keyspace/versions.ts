@@ -246,7 +246,7 @@ export class Versions {
    * file.
    */
   free(version: Version): void {
-    if (!this.#isUsed(version)) throw new Error('a version was freed that is not there');
+    if (!this.#isUsed(version)) throw new Error('cannot free a version that is not allocated');
     const page = this.#pages[version >>> PAGE_SHIFT] as Page;
     const start = rowOffsetOf(version);
     page.ints[start + REVISION] = 0;
@@ -304,26 +304,29 @@ export class Versions {
     const rows = new Set<number>();
     for (const version of versions) {
       const row = version >>> 1;
-      assert(this.#isUsed(version), 'a version that is reached is in use');
-      assert(!rows.has(row), 'a version is reached once');
+      assert(this.#isUsed(version), 'a reachable version must be allocated');
+      assert(!rows.has(row), 'a version must be reachable only once');
       rows.add(row);
     }
     let used = 0;
     this.#pages.forEach((page, number) => {
       if (page !== NO_PAGE) {
-        assert(page.number === number && !this.#freePageNumbers.includes(number), 'a page knows its number');
-        assert(page.used + countFree(page) === page.firstUnusedRow, 'the chain of free rows has all of them');
-        assert(page.used > 0 || page === this.#current, 'an empty page is given back');
+        assert(
+          page.number === number && !this.#freePageNumbers.includes(number),
+          'a page must be registered under its own number',
+        );
+        assert(page.used + countFree(page) === page.firstUnusedRow, 'the free list must contain every free row');
+        assert(page.used > 0 || page === this.#current, 'an empty page must be released');
         const hasSpace = page !== this.#current && page.used < PAGE_ROWS;
         assert(
           hasSpace ? this.#partialPages[page.partialIndex] === page : page.partialIndex < 0,
-          'the pages with free space are on the list',
+          'every page with free space must be listed as available',
         );
         used += page.used;
       }
     });
-    assert(used === this.count, 'the rows in use are counted');
-    assert(used === rows.size, `${used} versions are in use, ${rows.size} are reached`);
+    assert(used === this.count, 'allocated row count mismatch');
+    assert(used === rows.size, `${used} versions are allocated, but ${rows.size} are reachable`);
   }
 
   #intsOf(version: Version): Int32Array {
@@ -359,7 +362,7 @@ export class Versions {
     let page = this.#partialPages.pop();
     if (page === undefined) {
       const number = this.#freePageNumbers.pop() ?? this.#pages.length;
-      if (number >= PAGES_MAX) throw new Error(`more than ${PAGES_MAX * PAGE_ROWS} versions`);
+      if (number >= PAGES_MAX) throw new Error(`the store exceeds the maximum of ${PAGES_MAX * PAGE_ROWS} versions`);
       page = new Page(number, PAGE_ROWS);
       this.#pages[number] = page;
       this.#ints[number] = page.ints;
@@ -390,7 +393,7 @@ function countFree({ ints, free }: Page): number {
   let count = 0;
   for (let row = free; row !== NO_ROW && count <= PAGE_ROWS; row = ints[row * ROW_INTS + PREVIOUS] as number) {
     const start = row * ROW_INTS;
-    assert(ints[start + REVISION] === 0, 'a free row is marked as such');
+    assert(ints[start + REVISION] === 0, 'a row on the free list must be marked as free');
     count++;
   }
   return count;

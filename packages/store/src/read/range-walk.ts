@@ -201,7 +201,7 @@ export class RangeWalk {
     if (this.#isCancelled) {
       throw this.isAborted
         ? new AbortedRead('a slow range read was aborted')
-        : new Error('a released view of the store was read');
+        : new Error('cannot read a store view that has been released');
     }
     if (this.#isFinished) return false;
     this.work++;
@@ -337,7 +337,7 @@ export function withExclusionPrefixes(
 }
 
 function throwNotRetainable(): never {
-  throw new Error('a range is read in one turn');
+  throw new Error('this range read must finish within one event loop turn');
 }
 
 export function hasFilters(operation: RangeOperation): boolean {

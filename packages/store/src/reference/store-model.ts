@@ -119,7 +119,7 @@ export class StoreModel {
       if (operation.kind === 'raise-revision') {
         return { response: this.#raiseRevision(operation.revision), events: [] };
       }
-      if (operation.kind === 'auth') throw new Error('the model has no users');
+      if (operation.kind === 'auth') throw new Error('the reference model does not support auth operations');
       if (operation.kind !== 'put' && operation.kind !== 'delete' && operation.kind !== 'txn') {
         const known = this.log.length;
         return { response: this.#applyControl(operation), events: this.log.slice(known) };

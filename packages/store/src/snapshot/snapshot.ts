@@ -271,7 +271,7 @@ export function encodeStateTrailer(platform: Platform, entries: number, live: nu
 }
 
 function assertNotReleased(state: FrozenStoreState): void {
-  if (state.isReleased()) throw new Error('a released view of the store was read');
+  if (state.isReleased()) throw new Error('cannot read a store view that has been released');
 }
 
 /** Serializes a frozen view of the store, one chunk at a time. */
@@ -308,7 +308,7 @@ export class SnapshotChunks {
    * `into` is an optional buffer of at least `maxBytes`. If you pass one, the returned chunk may point into it.
    */
   next(maxBytes: number, into?: Uint8Array): Uint8Array | undefined {
-    if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) throw new Error(`a chunk of ${maxBytes} bytes`);
+    if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) throw new Error(`invalid chunk size: ${maxBytes} bytes`);
     this.lastChecksum = undefined;
     for (;;) {
       if (this.#largeItem !== undefined) return this.#nextChunkOfLargeItem(this.#largeItem, maxBytes);
@@ -569,7 +569,7 @@ export class FrozenStore {
   }
 
   #state(): SnapshotState {
-    if (this.#content === undefined) throw new Error('a released view of the store was read');
+    if (this.#content === undefined) throw new Error('cannot read a store view that has been released');
     return this.#content;
   }
 }

@@ -158,7 +158,8 @@ export class StateReader {
 
   /** Throws if the stream has not ended. */
   finish(): void {
-    if (!this.isDone) throw new StoreCodecError(`the snapshot ends where a ${this.#expected} should follow`);
+    if (!this.isDone)
+      throw new StoreCodecError(`unexpected end of snapshot: expected the next ${this.#expected} record`);
   }
 
   #bufferRemainder(chunk: Uint8Array, from: number): void {
@@ -240,19 +241,21 @@ export class StateReader {
         this.#version(reader, reader.position, this.#key, false);
         break;
       case 'nothing':
-        throw new StoreCodecError('bytes after the end of the snapshot');
+        throw new StoreCodecError('unexpected bytes after the end of the snapshot');
     }
   }
 
   #header(reader: FieldReader): void {
     const start = reader.position;
     for (const byte of SNAPSHOT_MAGIC) {
-      if (reader.byte() !== byte) throw new StoreCodecError('not a snapshot of a store');
+      if (reader.byte() !== byte) throw new StoreCodecError('not a store snapshot');
     }
     const format = reader.byte();
     if (format > SNAPSHOT_FORMAT) throw new StoreVersionError('a snapshot of format', format);
     if (format < SNAPSHOT_FORMATS.initial) {
-      throw new StoreCodecError(`snapshot format ${format}, the first one is ${SNAPSHOT_FORMATS.initial}`);
+      throw new StoreCodecError(
+        `unsupported snapshot format ${format}: the oldest supported format is ${SNAPSHOT_FORMATS.initial}`,
+      );
     }
     const clusterVersion = format === SNAPSHOT_FORMATS.initial ? INITIAL_CLUSTER_VERSION : reader.varint();
     const isTooEarly =
@@ -262,17 +265,19 @@ export class StateReader {
       (format === SNAPSHOT_FORMATS.revisionDates && clusterVersion < SINCE.revisionDates) ||
       (format === SNAPSHOT_FORMATS.sessions && clusterVersion < SINCE.sessions);
     if (isTooEarly) {
-      throw new StoreCodecError(`cluster version ${clusterVersion} in a snapshot of format ${format}`);
+      throw new StoreCodecError(`cluster version ${clusterVersion} is not valid in snapshot format ${format}`);
     }
     const revision = reader.varint();
     const compactRevision = reader.varint();
     if (revision < 1 || compactRevision > revision) {
-      throw new StoreCodecError(`revision ${revision}, compacted at ${compactRevision}`);
+      throw new StoreCodecError(
+        `invalid revisions in snapshot header: current ${revision}, compacted ${compactRevision}`,
+      );
     }
     const timeMs = reader.varint();
     const date = format >= SNAPSHOT_FORMATS.dateMarks ? readWallClockSync(reader) : NO_WALL_CLOCK_SYNC;
     const alarmCount = reader.varint();
-    if (alarmCount > ALARMS_MAX) throw new StoreCodecError(`${alarmCount} alarms`);
+    if (alarmCount > ALARMS_MAX) throw new StoreCodecError(`too many alarms in snapshot: ${alarmCount}`);
     const alarms = reader.items(alarmCount, readAlarm);
     const leases = reader.varint();
     const auth = format >= SNAPSHOT_FORMATS.users ? readPermissions(reader, revision) : undefined;
@@ -289,7 +294,9 @@ export class StateReader {
     );
     const hasTooMany = clusterVersion < SINCE.lightKeyLeases && leases > LEASES_MAX;
     if (!isTime(timeMs) || date.skippedMs > SKIPPED_MS_MAX || !isOrdered || hasTooMany) {
-      throw new StoreCodecError(`time ${timeMs}, alarms out of order, or ${leases} leases`);
+      throw new StoreCodecError(
+        `invalid snapshot header: bad timestamp (${timeMs}), alarm order or lease count (${leases})`,
+      );
     }
     this.#format = format;
     this.#revision = revision;
@@ -315,9 +322,9 @@ export class StateReader {
     const isValidTtl = ttlMs >= 1 && ttlSeconds <= LEASE_TTL_SECONDS_MAX;
     const latestMs = this.#timeMs + (exactMs > 0 ? this.#skippedMs : 0) + ttlMs + renewalSlackMs(ttlSeconds);
     if (lease === NO_LEASE || !isValidTtl || deadlineMs < ttlMs || deadlineMs > latestMs) {
-      throw new StoreCodecError(`lease ${lease} of ${ttlMs} ms that ends at ${deadlineMs}`);
+      throw new StoreCodecError(`invalid lease ${lease} in snapshot: TTL ${ttlMs} ms, deadline ${deadlineMs}`);
     }
-    if (this.#sink.hasLease(lease)) throw new StoreCodecError(`lease ${lease} is there twice`);
+    if (this.#sink.hasLease(lease)) throw new StoreCodecError(`duplicate lease ${lease} in snapshot`);
     const info = { lease, ttlSeconds, deadlineMs, ...(exactMs > 0 && { ttlMs }), ...(user !== undefined && { user }) };
     this.#sink.lease(info, reader.source, start, reader.position);
     this.#leasesLeft--;
@@ -328,7 +335,7 @@ export class StateReader {
   #entry(reader: FieldReader): void {
     const from = reader.position;
     const key = reader.latin1();
-    if (key <= this.#key) throw new StoreCodecError('the keys of the snapshot are not in order');
+    if (key <= this.#key) throw new StoreCodecError('snapshot keys are out of order');
     this.#version(reader, from, key, true);
     this.#key = key;
     this.#entries++;
@@ -378,13 +385,13 @@ export class StateReader {
     const live = reader.varint();
     reader.need(CRC_BYTES);
     reader.position += CRC_BYTES;
-    if (reader.position < end) throw new StoreCodecError('bytes after the end of the snapshot');
+    if (reader.position < end) throw new StoreCodecError('unexpected bytes after the end of the snapshot');
     if (this.#checksum !== CRC_RESIDUE) {
-      throw new StoreCodecError('the checksum of the snapshot is wrong');
+      throw new StoreCodecError('snapshot checksum mismatch');
     }
     if (entries !== this.#entries || live !== this.#liveKeys) {
       throw new StoreCodecError(
-        `the snapshot has ${this.#entries} entries, ${this.#liveKeys} live; it says ${entries}, ${live}`,
+        `snapshot has ${this.#entries} entries (${this.#liveKeys} live), but declares ${entries} (${live} live)`,
       );
     }
     this.#sink.end(view(reader.source, start, reader.position));
@@ -401,10 +408,12 @@ export class StateReader {
       throw new StoreCodecError(`unknown flags ${flags}`);
     }
     const lease = (flags & RECORD_LEASE) === 0 ? NO_LEASE : reader.int64();
-    if (lease === NO_LEASE && (flags & RECORD_LEASE) !== 0) throw new StoreCodecError('a lease of 0 is not written');
+    if (lease === NO_LEASE && (flags & RECORD_LEASE) !== 0)
+      throw new StoreCodecError('invalid encoding: a lease id of 0 must be omitted');
     const order = (flags & RECORD_ORDER) === 0 ? 0 : reader.varint();
-    if (order === 0 && (flags & RECORD_ORDER) !== 0) throw new StoreCodecError('an order of 0 is not written');
-    if (order > ORDER_MAX) throw new StoreCodecError(`an order of ${order}`);
+    if (order === 0 && (flags & RECORD_ORDER) !== 0)
+      throw new StoreCodecError('invalid encoding: a sub-revision of 0 must be omitted');
+    if (order > ORDER_MAX) throw new StoreCodecError(`sub-revision ${order} is out of range`);
     let age = 0;
     let number = 0;
     if (!isDelete) {
@@ -414,13 +423,13 @@ export class StateReader {
       reader.need(length);
       reader.position += length;
       if (number < 1 || number - 1 > age || (number === 1) !== (age === 0)) {
-        throw new StoreCodecError(`version ${number} at ${age} revisions after the creation`);
+        throw new StoreCodecError(`invalid version ${number} for a key modified ${age} revisions after its creation`);
       }
     }
     this.#checkOrder(modRevision, modRevision - age, number, order, isNewest);
     this.#checkVisible(modRevision, isDelete, (flags & RECORD_MORE) !== 0);
     if (isNewest && lease !== NO_LEASE && !this.#sink.hasLease(lease)) {
-      throw new StoreCodecError(`a key of lease ${lease}, which is not there`);
+      throw new StoreCodecError(`a key refers to lease ${lease}, which does not exist`);
     }
     if (isNewest && !isDelete) this.#liveKeys++;
     const item = { key, modRevision, isNewest, isDelete, lease, order };
@@ -439,7 +448,9 @@ export class StateReader {
    */
   #checkOrder(modRevision: number, createRevision: number, number: number, order: number, isNewest: boolean): void {
     if (modRevision > this.#revision || createRevision < 2) {
-      throw new StoreCodecError(`a version of ${createRevision} to ${modRevision} at revision ${this.#revision}`);
+      throw new StoreCodecError(
+        `invalid key revisions in snapshot at revision ${this.#revision}: created ${createRevision}, modified ${modRevision}`,
+      );
     }
     if (isNewest) return;
     const newerModRevision = this.#newerModRevision;
@@ -449,7 +460,8 @@ export class StateReader {
     const isContinuous = this.#newerNumber === 0 ? number > 0 : number === this.#newerNumber - 1;
     if (!isBelow || !isContinuous || (this.#newerNumber > 1 && createRevision !== this.#newerCreateRevision)) {
       throw new StoreCodecError(
-        `version ${number} of ${modRevision} below ${this.#newerNumber} of ${newerModRevision}`,
+        `invalid key history: version ${number} at revision ${modRevision} ` +
+          `cannot precede version ${this.#newerNumber} at revision ${newerModRevision}`,
       );
     }
   }
@@ -463,7 +475,9 @@ export class StateReader {
    */
   #checkVisible(modRevision: number, isDelete: boolean, more: boolean): void {
     if ((isDelete && modRevision < this.#compactRevision) || (more && modRevision <= this.#compactRevision)) {
-      throw new StoreCodecError(`a version that compaction at ${this.#compactRevision} has dropped`);
+      throw new StoreCodecError(
+        `snapshot contains a version that compaction at revision ${this.#compactRevision} should have removed`,
+      );
     }
   }
 }

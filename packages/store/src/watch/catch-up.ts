@@ -412,7 +412,7 @@ export class CatchUp {
     if (cohort.isAtLargeRevision) return eventsMax;
     assert(
       scan.revision >= set.position && scan.revision <= through,
-      () => `read from ${set.position} to ${scan.revision}`,
+      () => `history scan from revision ${set.position} stopped at unexpected revision ${scan.revision}`,
     );
     if (heldHistory !== undefined) this.#heldEvents += events.length;
     cohort.reading = { events, through: scan.revision, deliveredCount: 0, batch: undefined };

@@ -88,7 +88,7 @@ export class WatchHub {
   constructor(source: () => Store, deps: WatchHubDependencies, limits: Partial<WatchLimits> = {}) {
     this.limits = { ...WATCH_LIMITS, ...limits };
     for (const [name, limit] of Object.entries(this.limits)) {
-      assert(Number.isSafeInteger(limit) && limit > 0, () => `a limit ${name} of ${limit}`);
+      assert(Number.isSafeInteger(limit) && limit > 0, () => `limit ${name} must be a positive integer, got ${limit}`);
     }
     this.#source = source;
     this.#deps = deps;
@@ -205,9 +205,15 @@ export class WatchHub {
    */
   watch(options: WatchOptions, sink: WatchSink): Watcher {
     const { key, rangeEnd, startRevision } = options;
-    assert(!this.isFull, () => `more than ${this.limits.watchersMax} watchers`);
-    assert(rangeEnd === undefined || rangeEnd === EVERY_KEY_FROM || key < rangeEnd, () => 'a watch of an empty range');
-    assert(Number.isSafeInteger(startRevision) && startRevision >= 0, () => `a watch from ${startRevision}`);
+    assert(!this.isFull, () => `cannot have more than ${this.limits.watchersMax} watchers`);
+    assert(
+      rangeEnd === undefined || rangeEnd === EVERY_KEY_FROM || key < rangeEnd,
+      () => 'cannot watch an empty range',
+    );
+    assert(
+      Number.isSafeInteger(startRevision) && startRevision >= 0,
+      () => `invalid watch start revision ${startRevision}`,
+    );
     const waiter = this.#waitQueues.wait(options, sink);
     if (waiter !== undefined) return waiter;
     const store = this.#source();
@@ -279,12 +285,12 @@ export class WatchHub {
    *   revision [B80].
    */
   onStoreReplaced(): void {
-    assert(!this.#isPublishing && !this.#isPolling, () => 'the store is replaced from within a sink');
+    assert(!this.#isPublishing && !this.#isPolling, () => 'cannot replace the store from within a sink callback');
     this.deliver();
     const store = this.#source();
     assert(
       store.revision >= this.#publishedRevision,
-      () => `the revision goes back from ${this.#publishedRevision} to ${store.revision}`,
+      () => `the revision went backwards from ${this.#publishedRevision} to ${store.revision}`,
     );
     if (this.#watcherCount > 0) this.#enableEvents(store);
     else store.collectEvents = false;
@@ -381,9 +387,12 @@ export class WatchHub {
     // `isPartial` is set: the events of unwatched keys may then have been left out on purpose.
     assert(
       isPartial || first === this.#publishedRevision + 1,
-      () => `published ${first} after ${this.#publishedRevision}`,
+      () => `revisions are not consecutive: published ${first} after ${this.#publishedRevision}`,
     );
-    assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
+    assert(
+      isPartial || events.at(-1)?.keyValue.modRevision === revision,
+      () => `published events must end at revision ${revision}`,
+    );
     let late = this.#syncedBeforePublish.size === 0 ? [] : this.#removeWatchersMissingEvents(revision, isPartial);
     if (deferred !== undefined) {
       // A large deletion has too many events to deliver at once. Its watchers get them later, and all other watchers

@@ -48,7 +48,7 @@ function update(node: Node<unknown>): void {
 
 function rotateRight<Item>(node: Node<Item>): Node<Item> {
   const { left } = node;
-  assert(left !== undefined, () => 'a rotation without a left child');
+  assert(left !== undefined, () => 'cannot rotate a node that has no left child');
   node.left = left.right;
   left.right = node;
   update(node);
@@ -58,7 +58,7 @@ function rotateRight<Item>(node: Node<Item>): Node<Item> {
 
 function rotateLeft<Item>(node: Node<Item>): Node<Item> {
   const { right } = node;
-  assert(right !== undefined, () => 'a rotation without a right child');
+  assert(right !== undefined, () => 'cannot rotate a node that has no right child');
   node.right = right.left;
   right.left = node;
   update(node);
@@ -84,14 +84,14 @@ function balance<Item>(node: Node<Item>): Node<Item> {
 function insertInSubtree<Item>(node: Node<Item> | undefined, added: Node<Item>): Node<Item> {
   if (node === undefined) return added;
   const order = compare(added, node);
-  assert(order !== 0, () => 'an interval is inserted twice');
+  assert(order !== 0, () => 'cannot insert a duplicate interval');
   if (order < 0) node.left = insertInSubtree(node.left, added);
   else node.right = insertInSubtree(node.right, added);
   return balance(node);
 }
 
 function removeFromSubtree<Item>(node: Node<Item> | undefined, interval: Interval): Node<Item> | undefined {
-  assert(node !== undefined, () => 'an interval to be removed is not there');
+  assert(node !== undefined, () => 'cannot remove an interval that is not in the tree');
   const order = compare(interval, node);
   if (order < 0) node.left = removeFromSubtree(node.left, interval);
   else if (order > 0) node.right = removeFromSubtree(node.right, interval);

@@ -195,8 +195,14 @@ export class WatcherSet {
 
   /** Adds a watcher. The watcher must not belong to another set or be behind this set's position. */
   add(watcher: HubWatcher): void {
-    assert(watcher.set === undefined && !watcher.isClosed, () => 'a watcher enters a set from another one');
-    assert(watcher.next >= this.position, () => `${watcher.next} enters at ${this.position}`);
+    assert(
+      watcher.set === undefined && !watcher.isClosed,
+      () => 'cannot add a watcher that is closed or already in a set',
+    );
+    assert(
+      watcher.next >= this.position,
+      () => `a watcher at revision ${watcher.next} cannot join a set at revision ${this.position}`,
+    );
     let group = this.#groups.get(watcher);
     if (group === undefined) {
       group = new WatchGroup(watcher);
@@ -212,7 +218,7 @@ export class WatcherSet {
   /** Removes a watcher from the set. The watcher remembers its position. */
   remove(watcher: HubWatcher): void {
     const group = this.#groups.get(watcher);
-    assert(watcher.set === this && group !== undefined, () => 'a watcher leaves a set that it is not in');
+    assert(watcher.set === this && group !== undefined, () => 'cannot remove a watcher that is not in this set');
     watcher.next = watcher.position;
     watcher.set = undefined;
     group.watchers.delete(watcher);

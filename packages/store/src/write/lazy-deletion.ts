@@ -204,7 +204,7 @@ export class LazyDeletion implements BulkDeletion {
     for (let at = from; at < to; at++) {
       index = keys === undefined ? nextLive(leaf, index) : keyspace.versions.search(leaf, keys[at] as Key);
       const head = leaf[index];
-      if (head === undefined || isTombstone(head)) throw new Error('a key to be deleted is not there');
+      if (head === undefined || isTombstone(head)) throw new Error('cannot delete a key that does not exist');
       const tombstone = keyspace.createLazyTombstone(head, this.revision, this.#order);
       leaf[index] = tombstone;
       this.#tombstones[at] = tombstone;

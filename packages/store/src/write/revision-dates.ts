@@ -181,13 +181,13 @@ export function decodeDates(platform: Platform, bytes: Uint8Array, storeRevision
   const seconds: number[] = [];
   // Check for a truncated varint here, because a StoreTruncatedError would make the snapshot reader wait for more
   // bytes.
-  if ((bytes.at(-1) ?? 0) >= 0x80) throw new StoreCodecError('the dates of revisions are cut');
+  if ((bytes.at(-1) ?? 0) >= 0x80) throw new StoreCodecError('revision timestamps are truncated');
   while (reader.remaining > 0) {
     const revision = reader.varint() + (revisions.at(-1) ?? 0);
     const second = reader.remaining > 0 ? reader.varint() + (seconds.at(-1) ?? 0) : Number.POSITIVE_INFINITY;
     const isRepeated = second === seconds.at(-1) || (revisions.length > 1 && revision === revisions.at(-1));
     if (isRepeated || revision > storeRevision || second > SECOND_MAX || revisions.length === ENTRIES_MAX) {
-      throw new StoreCodecError('the dates of revisions are out of order');
+      throw new StoreCodecError('revision timestamps are out of order');
     }
     revisions.push(revision);
     seconds.push(second);

@@ -243,14 +243,14 @@ export class Sessions {
       reader.finish();
     } catch (error) {
       // Do not let a StoreTruncatedError escape, because the snapshot reader would wait for more bytes.
-      throw new StoreCodecError(`the sessions are malformed: ${(error as Error).message}`);
+      throw new StoreCodecError(`malformed session data: ${(error as Error).message}`);
     }
     return table;
   }
 
   #readUserSessions(reader: FieldReader): void {
     const user = reader.latin1();
-    if (this.#byUser.has(user)) throw new Error('a user is there twice');
+    if (this.#byUser.has(user)) throw new Error('duplicate user');
     const owner = this.#sessionsOf(user);
     owner.evictedStartMs = reader.varint();
     for (let sessions = reader.varint(); sessions > 0; sessions--) {
@@ -260,14 +260,15 @@ export class Sessions {
         usedMs: reader.varint(),
         lowest: reader.varint(),
       };
-      if (owner.sessions.has(fields.id)) throw new Error('a session is there twice');
+      if (owner.sessions.has(fields.id)) throw new Error('duplicate session');
       const session = this.#add(owner, fields);
       for (let results = reader.varint(); results > 0; results--) {
         const number = reader.varint();
-        if (number < session.lowest || session.results.has(number)) throw new Error(`a result of number ${number}`);
+        if (number < session.lowest || session.results.has(number))
+          throw new Error(`duplicate or stale result for request ${number}`);
         this.#set(session, number, reader.latin1());
       }
-      if (this.bytes > SESSIONS_BYTES_MAX) throw new Error('they are too large');
+      if (this.bytes > SESSIONS_BYTES_MAX) throw new Error('sessions exceed the size limit');
     }
   }
 }

@@ -601,7 +601,7 @@ export class KeyspaceWriter {
 
   #deleteLive(key: Key): void {
     const head = this.#keyspace.tree.locate(key);
-    if (head === NO_VERSION || isTombstone(head)) throw new Error('a lease holds a key that is not there');
+    if (head === NO_VERSION || isTombstone(head)) throw new Error('a lease refers to a key that does not exist');
     this.#deleteKey(key, head);
   }
 
@@ -647,7 +647,7 @@ function boundedPuts(operation: Operation): readonly Operation[] {
 }
 
 function chosenBranch(txn: TxnOperation, succeeded: boolean | undefined): readonly Operation[] {
-  if (succeeded === undefined) throw new Error('the path of a transaction is too short');
+  if (succeeded === undefined) throw new Error('missing comparison result for a transaction');
   return succeeded ? txn.success : txn.failure;
 }
 

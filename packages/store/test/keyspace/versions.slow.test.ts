@@ -86,8 +86,8 @@ test('empty pages are dropped, and no version is freed twice', () => {
   for (const version of [...odd, ...again]) versions.free(version);
   versions.check([]);
   assert.ok(versions.allocatedBytes <= 100_000, `${versions.allocatedBytes} bytes for nothing`);
-  assert.throws(() => versions.free(odd[0] as Version), /freed that is not there/);
-  assert.throws(() => versions.free(NO_VERSION), /freed that is not there/);
+  assert.throws(() => versions.free(odd[0] as Version), /cannot free a version that is not allocated/);
+  assert.throws(() => versions.free(NO_VERSION), /cannot free a version that is not allocated/);
 });
 
 test('deleting and compacting many keys frees the memory of their versions', () => {
@@ -153,9 +153,9 @@ test('a stream of a view that was released is refused', () => {
   chunks.next(100);
   chunks.next(100);
   view.release();
-  assert.throws(() => chunks.next(100), /released view/);
-  assert.throws(() => hasher.step(), /released view/);
-  assert.throws(() => view.range(ALL), /released view/);
+  assert.throws(() => chunks.next(100), /view that has been released/);
+  assert.throws(() => hasher.step(), /view that has been released/);
+  assert.throws(() => view.range(ALL), /view that has been released/);
 });
 
 test('a search gives the same result wherever it begins', () => {

@@ -409,11 +409,11 @@ test('a gap in the publications, a snapshot of the past and one watcher too many
   watcher.close();
   bench.watch(watchOf('a')).watcher.resume();
   bench.store = new Store(platform);
-  assert.throws(() => bench.hub.onStoreReplaced(), /the revision goes back/);
+  assert.throws(() => bench.hub.onStoreReplaced(), /the revision went backwards/);
   const other = new Bench();
   assert.throws(() => other.watch(watchOf('b', 'a')), /empty range/);
-  assert.throws(() => other.watch(watchOf('b', undefined, { startRevision: -1 })), /a watch from -1/);
-  assert.throws(() => new Bench({ sliceSteps: 0 }), /a limit sliceSteps of 0/);
+  assert.throws(() => other.watch(watchOf('b', undefined, { startRevision: -1 })), /invalid watch start revision -1/);
+  assert.throws(() => new Bench({ sliceSteps: 0 }), /limit sliceSteps must be a positive integer, got 0/);
 });
 
 test('a watcher that is far behind does not delay one that is nearly synced', () => {

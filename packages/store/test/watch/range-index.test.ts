@@ -46,5 +46,5 @@ test('the tree stays balanced when intervals are added and removed in order', ()
   assert.deepEqual(found, [998, 999, 1000]);
   for (let index = 0; index < 4000; index++) tree.remove(name(index), name(index + 3));
   assert.ok(tree.height <= 9, `height ${tree.height}`);
-  assert.throws(() => tree.remove('x', undefined), /not there/);
+  assert.throws(() => tree.remove('x', undefined), /not in the tree/);
 });
