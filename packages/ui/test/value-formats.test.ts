@@ -56,6 +56,6 @@ test('JSON of several lines is shown with its own line ends and indentation', ()
 });
 
 test('a job may have no number that the queue would round', () => {
-  for (const json of ['{"id":9007199254740993}', '[-1e999]']) assert.match(problemOf(json) ?? '', /lose digits/);
+  for (const json of ['{"id":9007199254740993}', '[-1e999]']) assert.match(problemOf(json) ?? '', /lose precision/);
   assert.equal(problemOf('[9007199254740991, 0.1, "9007199254740993"]'), undefined);
 });

@@ -57,7 +57,7 @@ export function reportUnreachable(): CallError {
   return new CallError(
     0,
     'unreachable',
-    'The member did not respond. If you asked for a change, check whether it was made.',
+    'The member did not respond. If you requested a change, check whether it was applied.',
   );
 }
 

@@ -35,7 +35,8 @@ function OpenPage({ entry }: { readonly entry: PageEntry }): VNode {
   if (Content && !crash) return <Content />;
   // Only a page reload helps: a browser caches a failed module import, and an upgraded member has other files.
   const error =
-    crash ?? (code.error && new Error("This page's code did not arrive. The member may be down, or was upgraded."));
+    crash ??
+    (code.error && new Error("Failed to load this page's code. The member may be down, or may have been upgraded."));
   return (
     <Page title={entry.title}>
       {error ? <ErrorState error={error} onRetry={() => location.reload()} /> : <Loading />}

@@ -60,7 +60,8 @@ export function AllDone(props: StateProps): VNode {
  */
 function Reason({ error }: { readonly error: unknown }): ComponentChildren {
   if (!isTransient(error)) return messageOf(error);
-  if (!connection.value.isUp) return 'The member cannot be reached. The page loads this as soon as the member is back.';
+  if (!connection.value.isUp)
+    return 'The member cannot be reached. This page will update as soon as the member is back.';
   if (overview.value === undefined || overview.value.leaderId !== undefined) return messageOf(error);
   return (
     <>
@@ -79,7 +80,7 @@ export function ErrorState({
 }): VNode {
   if (error instanceof CallError && error.code === 'permission-denied') {
     return (
-      <State icon="lock" title="You have no permission to see this">
+      <State icon="lock" title="You do not have permission to view this">
         {messageOf(error)}
       </State>
     );

@@ -89,14 +89,14 @@ function Summary({ overview }: { readonly overview: Overview }): VNode {
   const { check, members, clusterVersion = CHECK_VERSION } = overview;
   if (members.length === 1) {
     return (
-      <Notice title="A single member has nobody to compare with">
+      <Notice title="A single member has no peers to compare with">
         It still reads its own files each day, and replaces a damaged one.
       </Notice>
     );
   }
   if (check !== undefined) return <StatRow figures={statsOf(check, overview)} />;
   return clusterVersion < CHECK_VERSION ? (
-    <Notice tone="warn" title={`Checks wait for cluster version ${CHECK_VERSION}`}>
+    <Notice tone="warn" title={`Checks require cluster version ${CHECK_VERSION}`}>
       The cluster is at version {clusterVersion}. Upgrade every member.
     </Notice>
   ) : (
@@ -116,8 +116,8 @@ function Content({ overview }: { readonly overview: Overview }): VNode {
       <Problems overview={overview} />
       <Summary overview={overview} />
       {replaced?.map(({ id, name }) => (
-        <Notice key={id} title={`${name} had other data, and has been replaced`}>
-          The next check compares the present members. <code>quorate check</code> runs it now.
+        <Notice key={id} title={`${name} had inconsistent data and was replaced`}>
+          The next check compares the current members. <code>quorate check</code> runs it now.
         </Notice>
       ))}
       <Table

@@ -27,7 +27,7 @@ function dialogTextsOf(kind: Kind, { overview, member }: Props): DialogTexts {
   if (kind === 'promote') {
     return {
       action: `Promote ${name}`,
-      cost: [quorumAfter(overview, member, 1), 'The leader refuses this until the learner has caught up.'],
+      cost: [quorumAfter(overview, member, 1), 'The leader will refuse the promotion until the learner has caught up.'],
       done: `${name} is a voter`,
     };
   }
@@ -35,12 +35,13 @@ function dialogTextsOf(kind: Kind, { overview, member }: Props): DialogTexts {
     return {
       action: `Remove ${name}`,
       cost: [
-        `${name} stops, and can return only as a new member with an empty data directory.`,
+        `${name} will stop, and can rejoin only as a new member with an empty data directory.`,
         isVoter
           ? overview.health.voters > 1 && quorumAfter(overview, member, -1)
-          : 'It is a learner, so the quorum stays as it is.',
-        id === overview.leaderId && 'It is the leader, so writes pause until another member leads.',
-        id === overview.selfId && 'It serves this page, so you will have to open the page at another member.',
+          : 'This member is a learner, so the quorum will not change.',
+        id === overview.leaderId && 'This member is the leader, so writes will pause until a new leader is elected.',
+        id === overview.selfId &&
+          'This member serves this page, so you will have to reopen the page on another member.',
       ],
       done: `${name} was removed`,
     };
@@ -59,7 +60,7 @@ function dialogTextsOf(kind: Kind, { overview, member }: Props): DialogTexts {
 
 /** Returns the reason why no change can be made now, if there is one. */
 function disabledReasonOf({ leaderId }: Overview): string | undefined {
-  if (session.value?.isRoot === false) return 'Only a user with the role root may change the cluster.';
+  if (session.value?.isRoot === false) return 'Changing the cluster requires the root role.';
   return leaderId === undefined ? 'There is no leader to make the change.' : undefined;
 }
 
@@ -80,7 +81,7 @@ export function PromoteButton({ overview, member, small }: Props & { readonly sm
       kind={small ? 'quiet' : undefined}
       small={small}
       writes
-      disabled={disabledReasonOf(overview) ?? (isUnresponsive && `${member.name} does not respond.`)}
+      disabled={disabledReasonOf(overview) ?? (isUnresponsive && `${member.name} is not responding.`)}
       onClick={() => openChangeDialog(member.isVoter ? 'transfer-leadership' : 'promote', member)}
     >
       {member.isVoter ? 'Make leader' : 'Promote'}

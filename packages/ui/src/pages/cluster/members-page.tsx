@@ -127,10 +127,10 @@ function Details({ figures }: { readonly figures: MemberStats }): VNode {
 
 const NO_DETAILS = {
   answering: '',
-  asked: 'Its first report is on the way.',
-  older: 'It speaks the protocol of a release before 0.5.0, which has no reports.',
-  silent: 'It is connected, but does not respond.',
-  unreachable: 'The member that serves this page has no connection to it.',
+  asked: "Waiting for this member's first report.",
+  older: 'This member uses the protocol of a release before 0.5.0, which does not support reports.',
+  silent: 'This member is connected, but is not responding.',
+  unreachable: 'The member that serves this page has no connection to this member.',
 } as const;
 
 function MemberPanel({ overview, member }: { readonly overview: Overview; readonly member: MemberView }): VNode {

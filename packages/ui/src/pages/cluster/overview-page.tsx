@@ -41,7 +41,7 @@ function Headline({ overview }: { readonly overview: Overview }): VNode {
           </strong>{' '}
           {isUp
             ? healthSentence(overview)
-            : `${nameOf(overview, selfId)} serves this page, and does not respond. The other members may be healthy.`}
+            : `${nameOf(overview, selfId)}, which serves this page, is not responding. The other members may be healthy.`}
         </p>
         <p class="facts-line muted">{facts.map((fact) => fact && <span key={fact}>{fact}</span>)}</p>
       </div>
@@ -51,8 +51,9 @@ function Headline({ overview }: { readonly overview: Overview }): VNode {
 
 const ROOT_ONLY_LOGIN_PROBLEM: Problem = {
   level: 'warn',
-  title: 'only a user with the role root can log in now',
-  remedy: 'this member checks a login against the users that it last knew. Open logins stay valid until they expire',
+  title: 'only users with the root role can log in right now',
+  remedy:
+    'this member checks logins against its last known list of users. Existing sessions stay valid until they expire',
 };
 
 function problemsOf({ health, problems }: Overview): readonly Problem[] {

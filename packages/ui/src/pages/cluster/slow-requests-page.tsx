@@ -107,7 +107,7 @@ function List({ overview }: { readonly overview: Overview }): VNode {
   if (rows === undefined) return <AwaitingStream />;
   if (rows === 'denied') {
     return (
-      <NothingYet icon="lock" title="Only a user with the permission monitor sees the list">
+      <NothingYet icon="lock" title="Viewing this list requires the monitor permission">
         The list names other users' keys and addresses. The role root has that permission.
       </NothingYet>
     );
@@ -137,7 +137,7 @@ function Content({ overview }: { readonly overview: Overview }): VNode {
       <Problems overview={overview} />
       {missing.length > 0 && (
         <Notice tone="warn">
-          There is no report from {missing.map(({ name }) => name).join(', ')}, so the requests there are missing.
+          There is no report from {missing.map(({ name }) => name).join(', ')}, so this list may be incomplete.
         </Notice>
       )}
       <List overview={overview} />

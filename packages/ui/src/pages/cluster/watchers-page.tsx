@@ -70,7 +70,7 @@ function List({ overview, total }: { readonly overview: Overview; readonly total
   if (rows === undefined) return <AwaitingStream />;
   if (rows === 'denied') {
     return (
-      <NothingYet icon="lock" title="Only a user with the permission monitor sees the list">
+      <NothingYet icon="lock" title="Viewing this list requires the monitor permission">
         The list names other users' keys and addresses. The role root has that permission.
       </NothingYet>
     );
@@ -94,9 +94,9 @@ function List({ overview, total }: { readonly overview: Overview; readonly total
         footer={`${total > rows.length ? `The first ${rows.length} of ${formatNumber(total)}. ` : ''}Lag is counted in the store's revisions. The waiters of one lock share a row.`}
       />
       {rows.some(({ isPaused }) => isPaused) && (
-        <Notice title="A client that does not read delays nobody">
-          Its watch goes on from the history when it reads again. Compaction waits for it within limits; after that the
-          watch ends, and the client must read its keys anew.
+        <Notice title="A stalled client does not delay other clients">
+          Its watch resumes from the history when the client reads again. Compaction waits for the watch up to a limit;
+          after that the watch is cancelled, and the client must reread its keys.
         </Notice>
       )}
     </>
@@ -113,7 +113,7 @@ function Content({ overview }: { readonly overview: Overview }): VNode {
     <>
       {missing.length > 0 && (
         <Notice tone="warn">
-          There is no report from {missing.map(({ name }) => name).join(', ')}, so the watchers there are missing.
+          There is no report from {missing.map(({ name }) => name).join(', ')}, so this list may be incomplete.
         </Notice>
       )}
       <List overview={overview} total={countOf(overview, 'watchers')} />

@@ -55,7 +55,7 @@ export async function restore(
     } while (from !== undefined);
   } catch (error) {
     if (error instanceof Error && (total.restored > 0 || stop?.aborted)) {
-      error.message = `The restore stopped after ${formatCount(total.restored, 'key')} had been put back: ${error.message}`;
+      error.message = `The restore stopped after restoring ${formatCount(total.restored, 'key')}: ${error.message}`;
     }
     throw error;
   } finally {
@@ -70,7 +70,9 @@ export function toastWithUndo(text: string, scope: Scope, revision: number): voi
   recordOwnWrite(revision);
   const undo = async (): Promise<void> => {
     const { restored, skipped } = await restore({ ...scope, revision: revision - 1, seenRevision: revision });
-    const left = `Put back ${formatCount(restored, 'key')}, but not ${formatCount(skipped, 'key')} with a lease or a TTL, or below quorate/. History shows their values.`;
+    const left =
+      `Restored ${formatCount(restored, 'key')}, but skipped ${formatCount(skipped, 'key')} ` +
+      'with a lease or a TTL, or under quorate/. See History for their values.';
     toast(skipped === 0 ? 'Undone.' : left, { isError: skipped > 0 });
   };
   toast(text, { undo });
@@ -110,5 +112,5 @@ export async function deleteFolder(prefix: JsonBytes, keys: number, seenRevision
   }
   const { revision, deleted } = await call('keys/delete-prefix', { prefix: toArgument(prefix), seenRevision });
   if (deleted > 0) toastWithUndo(`Deleted ${formatCount(deleted, 'key')}.`, { prefix: toArgument(prefix) }, revision);
-  else toast('The folder was empty already.');
+  else toast('The folder was already empty.');
 }

@@ -15,7 +15,7 @@ export function jsonError(text: string): string | undefined {
     JSON.parse(text);
     return undefined;
   } catch (error) {
-    return `This is not JSON. ${(error as Error).message}.`;
+    return `Invalid JSON: ${(error as Error).message}.`;
   }
 }
 
@@ -57,7 +57,7 @@ export function hexError(text: string): string | undefined {
   const digits = text.replaceAll(/\s/g, '');
   return digits.length % 2 === 0 && !/[^\da-f]/i.test(digits)
     ? undefined
-    : 'Hex takes two digits from 0 to f for each byte.';
+    : 'Invalid hex: expected two digits (0-9, a-f) per byte.';
 }
 
 export function bytesOfHex(text: string): Uint8Array {

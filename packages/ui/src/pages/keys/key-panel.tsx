@@ -105,7 +105,7 @@ function Upload({ onValue }: { readonly onValue: (value: JsonBytes) => void }): 
     if (file === undefined) return;
     if (file.size > FILE_BYTES_MAX) {
       throw new Error(
-        `This file has ${formatSize(file.size)}. A key and its value must fit into ${formatSize(FILE_BYTES_MAX)}.`,
+        `This file is too large (${formatSize(file.size)}). A key and its value must fit in ${formatSize(FILE_BYTES_MAX)}.`,
       );
     }
     onValue(ofBytes(new Uint8Array(await file.arrayBuffer())));
@@ -192,7 +192,7 @@ function ConcurrentChangeNotice({ draft, found }: DraftProps): VNode | null {
   if (draft?.base.modRevision === found?.modRevision) return null;
   return (
     <Notice tone="warn">
-      This key was {found ? 'changed' : 'deleted'} while you edited it. Saving shows both changes first.
+      This key was {found ? 'changed' : 'deleted'} while you were editing it. Saving shows both changes first.
     </Notice>
   );
 }

@@ -28,18 +28,18 @@ function sentenceOf({ counts, isMore }: RestorePreview): string {
 
 function MultiTransactionNotice({ steps, isMore }: RestorePreview): VNode {
   return (
-    <Notice tone="warn" title="This is too large for one transaction.">
+    <Notice tone="warn" title="This restore is too large for one transaction.">
       It takes {isMore ? 'at least ' : ''}
       {formatNumber(steps)} transactions, and clients see the keys come back step by step. Keep this tab open. If a step
-      fails or you cancel, the earlier steps stay.
+      fails or you cancel, the earlier steps are not rolled back.
     </Notice>
   );
 }
 
 function PartialPreviewNotice(): VNode {
   return (
-    <Notice tone="warn" title="This preview has compared only the first keys.">
-      The later keys are put back too. <code>quorate undo --dry-run</code> lists every difference.
+    <Notice tone="warn" title="This preview covers only the first keys.">
+      The remaining keys will also be restored. <code>quorate undo --dry-run</code> lists every difference.
     </Notice>
   );
 }

@@ -112,9 +112,12 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
         }
       >
         {theirs ? (
-          <>{who} changed this key while you edited it.</>
+          <>{who} changed this key while you were editing it.</>
         ) : (
-          <>This key was deleted while you edited it.{base.lease && ' It would come back without its lease or TTL.'}</>
+          <>
+            This key was deleted while you were editing it.
+            {base.lease && ' Saving will recreate it without its lease or TTL.'}
+          </>
         )}
       </Notice>
       <ThreeWayDiff base={base} current={theirs} value={value} />

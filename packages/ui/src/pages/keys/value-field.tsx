@@ -126,7 +126,7 @@ export function ValueField(props: {
     const value = error === undefined ? valueOf(edit) : format === 'json' ? ofText(text) : undefined;
     if (value === undefined) toast(error ?? '', { isError: true });
     else if (next !== 'hex' && value.text === undefined) {
-      toast('This value is not UTF-8, so only hex can show it.', { isError: true });
+      toast('This value is not valid UTF-8, so it can only be shown as hex.', { isError: true });
     } else onEdit(editOf(value, next));
   };
   const isLarge = edit.source.base64.length > (4 / 3) * LARGE_VALUE_LENGTH;
@@ -135,7 +135,7 @@ export function ValueField(props: {
   const note =
     error ??
     (wouldChange && !isReadOnly
-      ? 'This value has carriage returns, which a browser would lose. Edit it as hex.'
+      ? 'This value contains carriage returns, which the browser would strip. Edit it as hex.'
       : undefined);
   return (
     <div class="keys-value">

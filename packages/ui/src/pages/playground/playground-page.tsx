@@ -81,7 +81,7 @@ export function PlaygroundPage(): VNode {
     <>
       <Button
         icon="plus"
-        disabled={members.length >= membersMax && `The playground has room for ${membersMax} members.`}
+        disabled={members.length >= membersMax && `The playground supports at most ${membersMax} members.`}
         onClick={() => call('playground/cluster', { kind: 'add' })}
       >
         Add a member

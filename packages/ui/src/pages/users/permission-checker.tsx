@@ -23,7 +23,7 @@ function Result({
   if (!isAllowed) {
     return (
       <Notice tone="warn" title="No.">
-        {action === 'administer' ? 'This needs the role root.' : 'The user’s roles do not cover this.'}
+        {action === 'administer' ? 'This action requires the root role.' : 'The user’s roles do not allow this action.'}
       </Notice>
     );
   }

@@ -69,7 +69,7 @@ function UserPanel({ name, isEnabled }: { readonly name: string; readonly isEnab
             <PropertyList facts={{ Roles: <Roles user={user} hasLinks /> }} />
             <PermissionChecker
               user={name}
-              title={isEnabled ? 'May this user do that?' : 'May this user do that, once users are on?'}
+              title={isEnabled ? 'May this user do that?' : 'May this user do that, once authentication is enabled?'}
             />
             <Section title="Permissions" summary="of all roles together">
               <PermissionList of={user} />
@@ -125,7 +125,7 @@ function RoleList(): VNode {
   );
 }
 
-const AUTH_OFF_TEXT = 'Every client may read and change every key.';
+const AUTH_OFF_TEXT = 'Any client can read and change every key.';
 
 function enableAuthCommands(): string {
   return `quorate user add root --endpoint ${endpoint()}\nquorate auth enable --endpoint ${endpoint()}`;
@@ -142,8 +142,8 @@ export function UsersPage(): VNode {
   if (!isEnabled && total === 0 && (tab ?? filter ?? after) === undefined) {
     return (
       <Page title="Users and roles">
-        <NothingYet icon="user" title="Users are off" samples={{ quorate: enableAuthCommands() }}>
-          {AUTH_OFF_TEXT} To turn users on, add the user root and enable authentication. The members need no restart.
+        <NothingYet icon="user" title="Authentication is disabled" samples={{ quorate: enableAuthCommands() }}>
+          {AUTH_OFF_TEXT} To restrict access, add the root user and enable authentication. No restart is needed.
         </NothingYet>
       </Page>
     );
@@ -151,12 +151,12 @@ export function UsersPage(): VNode {
   return (
     <Page
       title="Users and roles"
-      summary={!seesAll && 'Without the role root, you see only yourself and your roles.'}
+      summary={!seesAll && 'Without the root role, you can see only your own user and roles.'}
       actions={<Filter label={isRoles ? 'Filter roles' : 'Filter users'} />}
       panel={panel}
     >
       {!isEnabled && (
-        <Notice tone="warn" title={`Users are off. ${AUTH_OFF_TEXT}`}>
+        <Notice tone="warn" title={`Authentication is disabled. ${AUTH_OFF_TEXT}`}>
           <div class="stack">
             <p>These permissions apply once the user root exists and you enable authentication:</p>
             <Code text={enableAuthCommands()} />

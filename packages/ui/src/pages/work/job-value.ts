@@ -12,7 +12,9 @@ export function problemOf(json: string): string | undefined {
       return value;
     });
   } catch (error) {
-    return `This is not JSON: ${(error as Error).message}`;
+    return `Invalid JSON: ${(error as Error).message}`;
   }
-  return isRounded ? `A number beyond ${Number.MAX_SAFE_INTEGER} may lose digits. Put it in double quotes.` : undefined;
+  return isRounded
+    ? `Numbers beyond ${Number.MAX_SAFE_INTEGER} may lose precision. Put them in double quotes.`
+    : undefined;
 }

@@ -37,9 +37,5 @@ export function QueueState({ queue }: { readonly queue: QueueRow }): VNode {
 export function OldestAge({ queue: { oldest } }: { readonly queue: QueueRow }): VNode {
   if (oldest === undefined) return <span class="muted">–</span>;
   const age = formatAge(oldest.waitedMs);
-  return oldest.isExact ? (
-    <span>{age}</span>
-  ) : (
-    <span title="The queue is too large to look at every job.">≥ {age}</span>
-  );
+  return oldest.isExact ? <span>{age}</span> : <span title="The queue is too large to scan every job.">≥ {age}</span>;
 }

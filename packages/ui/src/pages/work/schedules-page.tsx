@@ -127,7 +127,7 @@ function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
   const { missedAt, interrupted, processes, pattern, problem } = schedule;
   if (problem !== undefined) {
     return (
-      <Notice tone="bad" title="A stored record is bad.">
+      <Notice tone="bad" title="A stored record is invalid.">
         {problem}
       </Notice>
     );
@@ -135,16 +135,16 @@ function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
   if (pattern === undefined) {
     return (
       <Notice>
-        Processes of releases before 0.5.0 run this schedule. They record no pattern and no runs, and ignore “Run now”
-        and “Pause”.
+        This schedule is run by processes older than release 0.5.0. They do not record its pattern or runs, and ignore
+        “Run now” and “Pause”.
       </Notice>
     );
   }
   if (processes.length > 0) return null;
   const title = interrupted ? (
-    'A run has lost its process, and waits to be repeated.'
+    'A run lost its process and is waiting to be retried.'
   ) : missedAt === undefined ? (
-    'No process runs this schedule.'
+    'No process is running this schedule.'
   ) : (
     <>
       The run that was due <Time at={missedAt} /> has not happened.
@@ -260,7 +260,7 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
     >
       <Loaded resource={found}>
         {({ schedule }) =>
-          schedule ? <Details schedule={schedule} /> : <NothingFound title="There is no schedule of this name" />
+          schedule ? <Details schedule={schedule} /> : <NothingFound title="There is no schedule with this name" />
         }
       </Loaded>
     </Panel>

@@ -17,7 +17,7 @@ export function WhyJobsWait(facts: Props): VNode | null {
   const { queue } = facts;
   if (queue.problem !== undefined) {
     return (
-      <Notice tone="bad" title="A stored record is bad.">
+      <Notice tone="bad" title="A stored record is invalid.">
         {queue.problem}
       </Notice>
     );
@@ -25,7 +25,7 @@ export function WhyJobsWait(facts: Props): VNode | null {
   if (queue.paused) {
     return (
       <Notice title="This queue is paused.">
-        Workers start no job. Running jobs go on, and jobs can still be added.
+        Workers will not start new jobs. Running jobs continue, and jobs can still be added.
       </Notice>
     );
   }
@@ -33,7 +33,7 @@ export function WhyJobsWait(facts: Props): VNode | null {
   if (hasNoWorkers(queue)) {
     return (
       <>
-        <Notice tone="warn" title={`No worker takes the ${formatCount(queue.waiting, 'waiting job')}.`}>
+        <Notice tone="warn" title={`No worker is available for the ${formatCount(queue.waiting, 'waiting job')}.`}>
           {queue.ready === 0 ? 'None' : formatNumber(queue.ready)} could start now. Start a process that calls{' '}
           <code>work()</code> on this queue.
         </Notice>
@@ -50,7 +50,7 @@ export function WhyJobsWait(facts: Props): VNode | null {
 }
 
 function waitOf(count: number, noun: string): string {
-  return `${formatCount(count, noun)} ${count === 1 ? 'waits' : 'wait'}`;
+  return `${formatCount(count, noun)} ${count === 1 ? 'is waiting' : 'are waiting'}`;
 }
 
 function ReadyJobs({ queue, workers, usedUp }: Props): VNode | null {
