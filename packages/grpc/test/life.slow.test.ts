@@ -133,7 +133,7 @@ describe("a connection's life", () => {
     client.send(headers(1, requestFields('Hold')), data(1, message('')));
     await until(() => server.held.length === 1);
     server.held[0]?.reply(Buffer.from('x'));
-    assert.throws(() => server.held[0]?.reply(Buffer.from('x')), /has ended already/);
+    assert.throws(() => server.held[0]?.reply(Buffer.from('x')), /has already ended/);
   });
 
   it('takes what was read from the socket before', async () => {

@@ -133,10 +133,16 @@ export function resolveLimits(options: GrpcServerOptions): ServerLimits {
     limits[name] = value;
   }
   const resolved = limits as unknown as ServerLimits;
-  check(resolved.callWindowBytes <= 0x7fffffff && resolved.connectionWindowBytes <= 0x7fffffff, 'windows have 31 bits');
+  check(
+    resolved.callWindowBytes <= 0x7fffffff && resolved.connectionWindowBytes <= 0x7fffffff,
+    'flow-control windows must not exceed 2^31-1 bytes',
+  );
   check(resolved.connectionWindowBytes >= 65_535, 'connectionWindowBytes cannot be below 65,535 (RFC 9113 6.9.2)');
-  check(resolved.heldBytesMax >= 2 * resolved.messageBytesMax, 'heldBytesMax must allow one message while it grows');
-  check(resolved.socketQueueBytesMax >= resolved.socketQueueBytesHigh, 'socketQueueBytesMax < socketQueueBytesHigh');
+  check(resolved.heldBytesMax >= 2 * resolved.messageBytesMax, 'heldBytesMax must be at least twice messageBytesMax');
+  check(
+    resolved.socketQueueBytesMax >= resolved.socketQueueBytesHigh,
+    'socketQueueBytesMax must be at least socketQueueBytesHigh',
+  );
   return resolved;
 }
 

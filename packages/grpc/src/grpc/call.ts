@@ -143,7 +143,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   private resumeHandler: (() => void) | undefined = undefined;
 
   constructor(deps: CallDependencies, id: number, head: RequestHead, nowMs: number) {
-    if (id > STREAM_ID_MAX) throw new Error('a stream id has 31 bits');
+    if (id > STREAM_ID_MAX) throw new Error('stream id exceeds 2^31-1');
     this.deps = deps;
     this.id = id;
     this.head = head;
@@ -241,7 +241,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   sendMetadata(metadata: MetadataFields): void {
     if (this.isCancelled) return;
     this.assertOpen();
-    if (this.hasSentHead) throw new Error('the response head has been sent already');
+    if (this.hasSentHead) throw new Error('response headers have already been sent');
     this.deps.sender.sendHead(this, metadata);
   }
 
@@ -280,7 +280,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   private assertOpen(): void {
-    if (this.isEnding) throw new Error(`the call of ${this.path} has ended already`);
+    if (this.isEnding) throw new Error(`the call to ${this.path} has already ended`);
   }
 
   // Methods called by the connection.

@@ -54,13 +54,13 @@ export class Metadata {
 /** Converts a handler's metadata to header fields. Throws a TypeError for invalid names and values. */
 export function toHeaderFields(metadata: MetadataFields): [name: string, value: string][] {
   return Array.from(metadata, ([name, value]) => {
-    if (!NAME.test(name) || isReserved(name)) throw new TypeError(`metadata may not be named "${name}"`);
+    if (!NAME.test(name) || isReserved(name)) throw new TypeError(`invalid or reserved metadata name "${name}"`);
     if (name.endsWith('-bin')) {
-      if (typeof value === 'string') throw new TypeError(`metadata "${name}" takes bytes`);
+      if (typeof value === 'string') throw new TypeError(`metadata "${name}" must have a binary value`);
       return [name, Buffer.from(value).toString('base64').replace(/=+$/, '')];
     }
     if (typeof value !== 'string' || !ASCII_VALUE.test(value)) {
-      throw new TypeError(`metadata "${name}" takes printable ASCII`);
+      throw new TypeError(`metadata "${name}" must be printable ASCII`);
     }
     return [name, value.trim()];
   });

@@ -14,8 +14,8 @@ export class MethodTable {
   readonly #services = new Set<string>();
 
   add(path: string, entry: MethodEntry): void {
-    if (!PATH.test(path)) throw new TypeError(`a method's path is /package.Service/Method, not "${path}"`);
-    if (this.#methods.has(path)) throw new TypeError(`${path} is registered already`);
+    if (!PATH.test(path)) throw new TypeError(`invalid method path "${path}": expected /package.Service/Method`);
+    if (this.#methods.has(path)) throw new TypeError(`${path} is already registered`);
     this.#methods.set(path, entry);
     this.#services.add(path.slice(1, path.lastIndexOf('/')));
   }

@@ -160,7 +160,7 @@ export class HpackDecoder {
    */
   #resize(bytes: number): void {
     if (this.#hasField) throw malformed('table size update after a field');
-    if (bytes > TABLE_BYTES_DEFAULT) throw malformed(`table size ${bytes} above ${TABLE_BYTES_DEFAULT}`);
+    if (bytes > TABLE_BYTES_DEFAULT) throw malformed(`table size ${bytes} exceeds ${TABLE_BYTES_DEFAULT}`);
     this.#table.resize(bytes);
     this.generation += 1;
   }
@@ -191,7 +191,7 @@ export class HpackDecoder {
     if (value < mask) return value;
     let scale = 1;
     for (;;) {
-      if (this.#position >= this.#end) throw malformed('integer is cut off');
+      if (this.#position >= this.#end) throw malformed('integer is truncated');
       const byte = this.#block[this.#position++] as number;
       value += (byte & 0x7f) * scale;
       if (value > INTEGER_MAX || scale > INTEGER_MAX) throw malformed('integer is too large');
@@ -205,7 +205,7 @@ export class HpackDecoder {
     const isHuffman = ((this.#block[this.#position] as number) & 0x80) !== 0;
     const length = this.#integer(7);
     const start = this.#position;
-    if (length > this.#end - start) throw malformed('string is cut off');
+    if (length > this.#end - start) throw malformed('string is truncated');
     this.#position = start + length;
     const text = isHuffman ? this.#huffmanString(start) : this.#block.toString('latin1', start, this.#position);
     this.literalBytes += STRING_BYTES + text.length;

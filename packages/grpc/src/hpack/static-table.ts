@@ -68,7 +68,7 @@ export const STATIC_ENTRIES = 61;
  */
 export const CONTENT_TYPE_INDEX = 31;
 
-if (ENTRIES.length !== STATIC_ENTRIES + 1) throw new Error('the static table has 61 entries');
+if (ENTRIES.length !== STATIC_ENTRIES + 1) throw new Error('the static table must have 61 entries');
 
 export const STATIC_NAMES: readonly string[] = ENTRIES.map((entry) => entry.split(' ', 1)[0] ?? '');
 export const STATIC_VALUES: readonly string[] = ENTRIES.map((entry, index) =>

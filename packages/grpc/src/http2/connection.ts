@@ -374,7 +374,7 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
 
   #chargeControlFrames(amount: number): void {
     if (this.#controlFrameLimiter.take(this.#nowMs, amount)) return;
-    throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too many frames that do nothing');
+    throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too many no-op frames');
   }
 
   #chargeCancellation(): void {
@@ -524,7 +524,7 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
       return;
     }
     if (!this.#receiver.hasSettings && nowMs - this.#startedMs >= this.limits.handshakeMs) {
-      return this.#fail(ErrorCode.protocolError, 'no preface and settings in time');
+      return this.#fail(ErrorCode.protocolError, 'timed out waiting for the connection preface and SETTINGS');
     }
     if (this.#blockedSinceMs > 0 && nowMs - this.#blockedSinceMs >= this.limits.keepAliveTimeoutMs) {
       this.#socket.destroy();

@@ -103,7 +103,10 @@ export class FrameReader {
   #checkedLength(bytes: Uint8Array, at: number): number {
     const length = readU24(bytes, at);
     if (length > this.#payloadBytesMax) {
-      throw new ConnectionError(ErrorCode.frameSizeError, `frame of ${length} bytes (max ${this.#payloadBytesMax})`);
+      throw new ConnectionError(
+        ErrorCode.frameSizeError,
+        `frame too large: ${length} bytes (max ${this.#payloadBytesMax})`,
+      );
     }
     return length;
   }

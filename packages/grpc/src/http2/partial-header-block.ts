@@ -34,7 +34,7 @@ export class PartialHeaderBlock {
     // Close the whole connection: skipping this block would leave the HPACK dynamic table out of sync with the peer's.
     throw new ConnectionError(
       ErrorCode.enhanceYourCalm,
-      `header block above ${this.#bytesMax} bytes or in too many pieces`,
+      `header block exceeds ${this.#bytesMax} bytes or has too many fragments`,
     );
   }
 

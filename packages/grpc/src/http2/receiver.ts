@@ -90,7 +90,7 @@ export class Receiver implements FrameSink {
       case FrameType.ping:
         return this.#ping(flags, streamId, bytes, start, end);
       case FrameType.goAway:
-        if (streamId !== 0) throw protocolError('GOAWAY on a stream');
+        if (streamId !== 0) throw protocolError('GOAWAY with a non-zero stream id');
         if (end - start < 8) throw frameSizeError('GOAWAY');
         return this.#deps.countControlFrame();
       case FrameType.windowUpdate:
@@ -108,7 +108,7 @@ export class Receiver implements FrameSink {
     const frameBytes = end - start;
     this.#windowBytes -= frameBytes;
     if (this.#windowBytes < 0) {
-      throw new ConnectionError(ErrorCode.flowControlError, 'DATA beyond the connection window');
+      throw new ConnectionError(ErrorCode.flowControlError, 'DATA exceeds the connection window');
     }
     this.#creditConnection(frameBytes);
     const from = start + ((flags & Flag.padded) !== 0 ? 1 : 0);
@@ -159,7 +159,7 @@ export class Receiver implements FrameSink {
     const from = start + ((flags & Flag.padded) !== 0 ? 1 : 0) + priorityBytes;
     const to = end - paddingBytes(flags, bytes, start, end);
     if (from > to) {
-      throw (flags & Flag.padded) !== 0 ? protocolError('more padding than frame') : frameSizeError('HEADERS');
+      throw (flags & Flag.padded) !== 0 ? protocolError('padding exceeds the frame length') : frameSizeError('HEADERS');
     }
     if ((flags & Flag.endHeaders) !== 0) return this.#headerBlock(flags, streamId, bytes, from, to);
     this.#partialBlock = new PartialHeaderBlock(streamId, flags, this.#deps.limits.headerBlockBytesMax);
@@ -205,7 +205,7 @@ export class Receiver implements FrameSink {
     // skipped.
     throw ending === StreamEnding.complete
       ? streamClosed()
-      : protocolError(`HEADERS on stream ${streamId}, which is past`);
+      : protocolError(`HEADERS with out-of-order stream id ${streamId}`);
   }
 
   #trailers(call: ServerCall, isLast: boolean, fields: readonly string[]): void {
@@ -240,10 +240,10 @@ export class Receiver implements FrameSink {
   }
 
   #settings(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
-    if (streamId !== 0) throw protocolError('SETTINGS on a stream');
+    if (streamId !== 0) throw protocolError('SETTINGS with a non-zero stream id');
     if ((flags & Flag.ack) !== 0) {
       if (!this.hasSettings) throw protocolError('the first frame is not SETTINGS');
-      if (end !== start) throw frameSizeError('acknowledgement of SETTINGS');
+      if (end !== start) throw frameSizeError('SETTINGS acknowledgement');
       return this.#deps.countControlFrame();
     }
     this.#deps.countControlFrame();
@@ -252,7 +252,7 @@ export class Receiver implements FrameSink {
   }
 
   #ping(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
-    if (streamId !== 0) throw protocolError('PING on a stream');
+    if (streamId !== 0) throw protocolError('PING with a non-zero stream id');
     if (end - start !== PING_BYTES) throw frameSizeError('PING');
     this.#deps.countControlFrame();
     const payload = bytes.subarray(start, end);
@@ -265,7 +265,7 @@ export class Receiver implements FrameSink {
     this.#deps.countControlFrame();
     const increment = readU31(bytes, start);
     if (streamId === 0) {
-      if (increment === 0) throw protocolError('WINDOW_UPDATE of 0');
+      if (increment === 0) throw protocolError('WINDOW_UPDATE with an increment of 0');
       return this.#deps.sender.addConnectionWindow(increment);
     }
     const call = this.#deps.calls.get(streamId);
@@ -298,7 +298,7 @@ function paddingBytes(flags: number, bytes: Buffer, start: number, end: number):
   if ((flags & Flag.padded) === 0) return 0;
   if (start === end) throw frameSizeError('padded frame');
   const padding = bytes[start] as number;
-  if (padding > end - start - 1) throw protocolError('more padding than frame');
+  if (padding > end - start - 1) throw protocolError('padding exceeds the frame length');
   return padding;
 }
 

@@ -456,5 +456,5 @@ function copy(source: Uint8Array, target: Uint8Array, at: number): number {
 }
 
 function windowOverflow(): ConnectionError {
-  return new ConnectionError(ErrorCode.flowControlError, 'a flow-control window above 2^31-1');
+  return new ConnectionError(ErrorCode.flowControlError, 'flow-control window exceeds 2^31-1');
 }

@@ -48,7 +48,8 @@ export function settingsPayload(entries: readonly (readonly [id: number, value: 
  *   size.
  */
 export function parsePeerSettings(bytes: Uint8Array, start: number, end: number): PeerSettings {
-  if ((end - start) % ENTRY_BYTES !== 0) throw new ConnectionError(ErrorCode.frameSizeError, 'SETTINGS are cut off');
+  if ((end - start) % ENTRY_BYTES !== 0)
+    throw new ConnectionError(ErrorCode.frameSizeError, 'truncated SETTINGS frame');
   let headerTableBytes: number | undefined;
   let initialWindowBytes: number | undefined;
   let streamsMax: number | undefined;
@@ -63,12 +64,12 @@ export function parsePeerSettings(bytes: Uint8Array, start: number, end: number)
       streamsMax = value;
     } else if (id === Setting.initialWindowSize) {
       if (value > WINDOW_BYTES_MAX) {
-        throw new ConnectionError(ErrorCode.flowControlError, 'INITIAL_WINDOW_SIZE above 2^31-1');
+        throw new ConnectionError(ErrorCode.flowControlError, 'INITIAL_WINDOW_SIZE exceeds 2^31-1');
       }
       initialWindowBytes = value;
     } else if (id === Setting.maxFrameSize) {
       const isAllowed = value >= FRAME_BYTES_DEFAULT && value <= FRAME_BYTES_LARGEST;
-      if (!isAllowed) throw new ConnectionError(ErrorCode.protocolError, `MAX_FRAME_SIZE of ${value}`);
+      if (!isAllowed) throw new ConnectionError(ErrorCode.protocolError, `invalid MAX_FRAME_SIZE ${value}`);
     }
   }
   return { headerTableBytes, initialWindowBytes, streamsMax };
