@@ -34,7 +34,7 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
       }),
   );
   const unknown = [...given.keys()].find((name) => !JWT_OPTION_NAMES.includes(name));
-  if (unknown !== undefined) throw new Error(`${unknown} is unknown; allowed are ${JWT_OPTION_NAMES.join(', ')}`);
+  if (unknown !== undefined) throw new Error(`unknown option ${unknown}; allowed: ${JWT_OPTION_NAMES.join(', ')}`);
   const method = given.get('sign-method') ?? '';
   const keyOf = async (name: string): Promise<Uint8Array | undefined> => {
     const file = given.get(name);
@@ -45,7 +45,7 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
   };
   const ttl = given.get('ttl');
   const ttlMs = ttl === undefined ? JWT_TTL_MS : parseDurationMs(ttl);
-  if (ttlMs === undefined || ttlMs <= 0) throw new Error(`ttl=${ttl} is not a duration such as 10m`);
+  if (ttlMs === undefined || ttlMs <= 0) throw new Error(`invalid ttl=${ttl}: expected a duration such as 10m`);
   const options = {
     method,
     publicKey: await keyOf('pub-key'),
@@ -60,7 +60,7 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
 
 function pemOf(bytes: Buffer, file: string): Buffer {
   const text = decodeTextFile(bytes);
-  if (!text.includes('-----BEGIN ')) throw new Error(`${file} is not in PEM format: it has no line -----BEGIN`);
+  if (!text.includes('-----BEGIN ')) throw new Error(`${file} is not in PEM format: no -----BEGIN line found`);
   if (/BEGIN ENCRYPTED|4,ENCRYPTED/.test(text)) {
     throw new Error(`${file} has a passphrase: remove it with openssl pkey`);
   }

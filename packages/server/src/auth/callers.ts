@@ -224,7 +224,7 @@ export class Callers {
   async hashOf(password: string): Promise<{ readonly hash: string } | { readonly refusal: string }> {
     const { passwordBytesMin } = this.#options;
     if (Buffer.byteLength(password) < passwordBytesMin) {
-      return { refusal: `the password is too short: it needs ${passwordBytesMin} bytes` };
+      return { refusal: `the password is too short: it must be at least ${passwordBytesMin} bytes` };
     }
     return { hash: await hashPassword(password, this.#options.bcryptCost?.()) };
   }

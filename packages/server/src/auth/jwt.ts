@@ -73,7 +73,9 @@ export class Jwt {
   /** Throws if the signing method is unknown or a key does not match the method. */
   constructor({ method, publicKey, privateKey, ttlMs, audience }: JwtOptions, clusterId?: () => number) {
     if (!METHOD.test(method)) {
-      throw new Error(`the method ${method} is unknown: take one of RS, PS, ES, HS with 256, 384 or 512, or EdDSA`);
+      throw new Error(
+        `unknown signing method ${method}: expected EdDSA, or RS, PS, ES or HS followed by 256, 384 or 512`,
+      );
     }
     this.#method = method;
     this.#ttlMs = ttlMs;
@@ -84,7 +86,7 @@ export class Jwt {
       : keyPair(method, publicKey, privateKey);
     const { sign: signed, isValid } = this.#signer;
     if (signed !== undefined && !isValid('probe', signed('probe'))) {
-      throw new Error('the public key does not belong to the private key');
+      throw new Error('the public key does not match the private key');
     }
   }
 
@@ -158,12 +160,14 @@ function decodeJsonObject(base64url: string): Record<string, unknown> | undefine
 
 function sharedSecret(method: string, secret: Uint8Array | undefined): Signer {
   if (secret === undefined || secret.length < SECRET_BYTES_MIN) {
-    const found = `this one has ${secret?.length ?? 0}; \`openssl rand -base64 32\` makes one`;
-    throw new Error(`${method} needs a secret of at least ${SECRET_BYTES_MIN} bytes, and ${found}`);
+    const found = `this one has ${secret?.length ?? 0}; generate one with \`openssl rand -base64 32\``;
+    throw new Error(`${method} requires a secret of at least ${SECRET_BYTES_MIN} bytes, but ${found}`);
   }
   const pem = Buffer.from(secret).toString('latin1');
   if (/(?:PUBLIC KEY|CERTIFICATE)-----/.test(pem) && !pem.includes('PRIVATE KEY-----')) {
-    throw new Error(`${method} needs a secret, and anybody could sign with a public key: take that key's own method`);
+    throw new Error(
+      `${method} requires a secret, and a public key would let anyone sign tokens: use a signing method that matches the key`,
+    );
   }
   const signed = (text: string): Buffer =>
     createHmac(`sha${method.slice(2)}`, secret)
@@ -180,14 +184,14 @@ function keyPair(method: string, publicPem: Uint8Array | undefined, privatePem: 
   const privateKey = privatePem && createPrivateKey(Buffer.from(privatePem));
   const publicKey =
     publicPem === undefined ? privateKey && createPublicKey(privateKey) : createPublicKey(Buffer.from(publicPem));
-  if (publicKey === undefined) throw new Error(`${method} needs a public or a private key`);
+  if (publicKey === undefined) throw new Error(`${method} requires a public or private key`);
   const kind = method.startsWith('ES') ? 'ec' : method === 'EdDSA' ? 'ed25519' : 'rsa';
   if (publicKey.asymmetricKeyType !== kind) {
-    throw new Error(`${method} needs a key of type ${kind}, and this one is ${publicKey.asymmetricKeyType}`);
+    throw new Error(`${method} requires a key of type ${kind}, but got ${publicKey.asymmetricKeyType}`);
   }
   const curve = publicKey.asymmetricKeyDetails?.namedCurve;
   if (kind === 'ec' && curve !== CURVES[method]) {
-    throw new Error(`${method} needs a key of the curve ${CURVES[method]}, and this one is of ${curve}`);
+    throw new Error(`${method} requires a key on curve ${CURVES[method]}, but got ${curve}`);
   }
   const hash = method === 'EdDSA' ? null : `sha${method.slice(2)}`;
   const keyed = (key: KeyObject, saltLength: number): Parameters<typeof sign>[2] => ({

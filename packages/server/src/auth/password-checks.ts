@@ -135,7 +135,7 @@ export class PasswordChecks {
     const host = hostOf(attempt.address);
     const bytes = ATTEMPT_BYTES + 2 * (attempt.user.length + attempt.password.length);
     if (this.#heldBytes + bytes > HELD_BYTES_MAX && (this.#heldByHost.get(host) ?? 0) + bytes > SMALL_HOST_BYTES_MAX) {
-      throw new PasswordsBusyError('too many passwords wait to be checked, try again in a few seconds');
+      throw new PasswordsBusyError('too many passwords are waiting to be checked, try again in a few seconds');
     }
     this.#chargeMemory(host, bytes);
     try {
@@ -182,7 +182,7 @@ export class PasswordChecks {
     }
     const pauseMs = this.#cachedDigest(user) === digest ? 0 : this.#failures.pauseMs(host);
     // Attempts of disconnected clients must not delay the queue.
-    if (pauseMs > 0 && isWanted?.() === false) throw new PasswordsBusyError('the caller has given up');
+    if (pauseMs > 0 && isWanted?.() === false) throw new PasswordsBusyError('the caller cancelled the request');
     if (pauseMs > 0) await delay(pauseMs);
     for (;;) {
       const { isEnabled, users } = this.#auth();

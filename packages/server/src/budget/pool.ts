@@ -76,7 +76,9 @@ class Account {
   removeAllocation(): void {
     this.allocationCount -= 1;
     if (this.allocationCount < 0 || (this.allocationCount === 0 && Math.abs(this.used) >= 1)) {
-      assertionFailed(`[G1] an account with ${this.allocationCount} holds uses ${this.used}`);
+      assertionFailed(
+        `[G1] an account with ${this.allocationCount} allocations has an inconsistent usage of ${this.used}`,
+      );
     }
   }
 }

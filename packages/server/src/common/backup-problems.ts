@@ -16,7 +16,8 @@ export function backupProblems(views: readonly MemberBackupStatus[]): readonly P
   if (without.length > 0) {
     problems.push({
       title: `no backup settings at ${without.join(', ')}`,
-      remedy: 'nothing is uploaded while such a member leads; give all members the same QUORATE_BACKUP_* settings',
+      remedy:
+        'nothing is uploaded while such a member is the leader; use the same QUORATE_BACKUP_* settings on all members',
     });
   }
   return [...new Map(problems.map((one) => [`${one.title} ${one.remedy}`, one])).values()];
@@ -45,7 +46,7 @@ export function backupSummary(views: readonly MemberBackupStatus[]): string | un
 
 /** Returns the status without the texts that can name the bucket, its endpoint or its files. */
 export function redactLocation(backup: BackupStatus): BackupStatus {
-  const hidden = 'the reason is shown to users with the permission monitor';
+  const hidden = 'the reason is shown only to users with the monitor permission';
   return { ...backup, url: '(hidden)', problem: backup.problem && hidden, warning: backup.warning && hidden };
 }
 

@@ -13,7 +13,9 @@ export const LOST_MAJORITY_REMEDY =
 
 export const NO_LEADER: Problem = {
   title: 'no leader',
-  remedy: `less than a majority of the members is running, or an election is under way (\`quorate status\` shows the members). ${LOST_MAJORITY_REMEDY}`,
+  remedy:
+    'less than a majority of the members is running, or an election is in progress (`quorate status` shows the ' +
+    `members). ${LOST_MAJORITY_REMEDY}`,
 };
 
 export const MEMBER_DIFFERS_PAGE = 'docs/operating/emergencies/member-differs.md';
@@ -33,7 +35,7 @@ export function alarmProblems(
     alarm === 'corrupt'
       ? {
           title: 'alarm CORRUPT',
-          remedy: `${member === 0 ? 'the members differ, and no majority agrees' : `${nameOf(member)} has other data than the other members`}; requests for data are refused until the alarm is cleared (${MEMBER_DIFFERS_PAGE})`,
+          remedy: `${member === 0 ? 'the members differ, and no majority agrees' : `${nameOf(member)} has different data from the other members`}; requests for data are refused until the alarm is cleared (${MEMBER_DIFFERS_PAGE})`,
         }
       : { title: `alarm NOSPACE at ${nameOf(member)}`, remedy: `the store has reached its quota: ${QUOTA_REMEDY}` },
   );
@@ -61,8 +63,9 @@ export function fileProblems(views: readonly Pick<MemberStatus, 'name' | 'fileDa
     if (fileDamage === undefined) return [];
     const { reason, timeMs, isReplaced } = fileDamage;
     const remedy = isReplaced
-      ? 'it has written its data again from memory. Keep cleanups out of its data directory, or test its disk. This message ends after a day or a restart'
-      : 'do not stop it before it has written its data again from memory';
+      ? 'the member rewrote its data from memory. Exclude its data directory from cleanup jobs, ' +
+        'or test its disk. This message clears after a day or a restart'
+      : 'do not stop the member until it has rewritten its data from memory';
     return {
       title: `${name} lost a file at ${new Date(timeMs).toISOString()} (${reason})`,
       remedy: `${remedy} (${MEMBER_DIFFERS_PAGE})`,
@@ -116,10 +119,13 @@ export function bestSurvivor<View extends MemberLogEnd>(views: readonly View[]):
  */
 export function survivorAdvice(best: MemberLogEnd | undefined, refusing: string | undefined): string {
   if (refusing !== undefined) {
-    return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/operating/emergencies/lost-majority.md)`;
+    return (
+      `cannot determine which member to keep: ${refusing} is running but does not report its log, ` +
+      'which may be the newest (docs/operating/emergencies/lost-majority.md)'
+    );
   }
   if (best === undefined) {
-    return 'the member to keep cannot be named, because a release before 0.4.0 does not report the last term of its log';
+    return 'cannot determine which member to keep: releases before 0.4.0 do not report the last term of their log';
   }
   return `if the unreachable members are lost for good, keep ${best.name}: it has the newest log of those that respond`;
 }

@@ -36,7 +36,9 @@ export function readLimitOf(door: Pick<ServedDoor, 'store'>, bytesMax: number): 
           bytes += key.length + value.length;
         }
         if (keys <= KEYS_MAX && bytes <= bytesMax && keyBytes <= keys * KEY_BYTES_MAX + LONG_KEYS_BYTES_MAX) continue;
-        const message = `the stored records are too large to show; allowed: ${KEYS_MAX} keys of ${KEY_BYTES_MAX} bytes on average, with ${bytesMax} bytes in all`;
+        const message =
+          `the stored records are too large to show; the limit is ${KEYS_MAX} keys averaging ${KEY_BYTES_MAX} ` +
+          `bytes, and ${bytesMax} bytes in total`;
         throw new StoreError('answer-too-large', 'invalid', message);
       }
     };

@@ -23,7 +23,7 @@ export function revisionAtTime(
   const earliestMs = dates?.earliestMs;
   if (dates === undefined || earliestMs === undefined) {
     const message =
-      'this cluster has no dates of revisions yet; they begin at cluster version 6, once all members run release 0.6.0';
+      'this cluster has no dates of revisions yet; they are recorded from cluster version 6, once all members run release 0.6.0';
     return { error: 'no-dates', message };
   }
   const revision = dates.revisionAt(dateMs, latest);
@@ -37,16 +37,18 @@ export function revisionAtTime(
   const doubt = revision === undefined || nextMs === undefined ? undefined : dates.doubtOf(nextMs);
   if (doubt !== undefined) {
     const [from, until] = [doubt.from, doubt.until].map((second) => new Date(1000 * second).toISOString());
-    const message = `a member's clock is or was wrong: it showed ${from} when changes were already dated ${until}, so that time names no certain revision`;
+    const message =
+      "cannot determine the revision for that time, because a member's clock is or was wrong: " +
+      `it showed ${from} when changes were already dated ${until}`;
     return { error: 'wrong-clock', message };
   }
   const force = forces.find((one) => dateMs - (dateMs % 1000) < one.timeMs && (revision ?? -1) >= one.revision);
   if (force !== undefined) {
     const date = new Date(force.timeMs).toISOString();
-    const message = `the history has revision ${revision} for that time, but may lack writes from before ${date}, when the cluster was forced`;
+    const message = `the history has revision ${revision} for that time, but may lack writes from before ${date}, when a new cluster was forced`;
     return { error: 'forced', message };
   }
   if (revision !== undefined) return { revision };
-  const message = `the history does not reach that time; it begins at ${new Date(earliestMs).toISOString()}`;
+  const message = `the history does not reach back to that time; it begins at ${new Date(earliestMs).toISOString()}`;
   return { error: 'compacted', message, earliestMs };
 }

@@ -42,62 +42,75 @@ const word = text('a value without spaces or quotes', /^[^\s"']+$/);
 /**
  * Rejects a value that looks like the encryption key itself, because the settings are printed before any file is read.
  */
-const file = text('the path of a file, not its content', /^(?!["'\s]|(?:[\da-fA-F]{64}|[\w+/-]{43}=)\s*$)\P{Cc}+$/u);
+const file = text("a file path, not the file's contents", /^(?!["'\s]|(?:[\da-fA-F]{64}|[\w+/-]{43}=)\s*$)\P{Cc}+$/u);
 
 export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNullable<BackupConfig[K]>> } = {
   backupUrl: setting(
     'QUORATE_BACKUP_URL',
     text('s3://bucket/prefix or file:///directory, without a password or a query', BACKUP_URL),
-    'where the leader uploads every write: s3://bucket/prefix or file:///directory; the same at all members',
+    'destination for continuous backup: s3://bucket/prefix or file:///directory; ' +
+      'the leader uploads every write, so use the same value on all members',
   ),
   backupKeyFile: setting(
     'QUORATE_BACKUP_KEY_FILE',
     file,
-    'file with the keys that encrypt the backup, one a line: the first writes, all read; none: no encryption. Required for S3',
+    'file of backup encryption keys, one per line (the first encrypts, any can decrypt), ' +
+      'or `none` to disable encryption; required for S3',
   ),
-  backupKeepMs: setting('QUORATE_BACKUP_KEEP', retention, 'how long every revision stays restorable', {
-    default: 7 * DAY_MS,
-  }),
+  backupKeepMs: setting(
+    'QUORATE_BACKUP_KEEP',
+    retention,
+    'backup retention period; any revision within it can be restored',
+    {
+      default: 7 * DAY_MS,
+    },
+  ),
   backupIntervalMs: setting(
     'QUORATE_BACKUP_INTERVAL',
     duration(100, 3_600_000),
-    'time between uploads; a longer one costs fewer requests, and risks more writes',
+    'interval between backup uploads; a longer interval makes fewer requests but puts more writes at risk',
     { default: 1_000 },
   ),
   restore: setting(
     'QUORATE_RESTORE',
     choice('never', 'if-empty', 'required'),
-    'if-empty: members that would bootstrap a new cluster restore the latest backup instead, if there is one; required: they also wait while there is none; either may stay on',
+    'when to restore the latest backup instead of bootstrapping an empty cluster: never, ' +
+      'if-empty (restore if a backup exists) or required (wait until one exists); safe to leave enabled',
     { default: 'never', option: 'restore' },
   ),
   backupS3Endpoint: setting(
     'QUORATE_BACKUP_S3_ENDPOINT',
     text('a URL such as https://s3.example.org, without a password or a query', BACKUP_ENDPOINT),
-    "URL of an S3 service other than Amazon's",
+    'endpoint URL of an S3-compatible service other than Amazon S3',
   ),
-  backupS3Region: setting('QUORATE_BACKUP_S3_REGION', word, 'region of the bucket; default: AWS_REGION, or us-east-1'),
+  backupS3Region: setting(
+    'QUORATE_BACKUP_S3_REGION',
+    word,
+    'region of the S3 bucket (default: AWS_REGION, or us-east-1)',
+  ),
   backupS3Addressing: setting(
     'QUORATE_BACKUP_S3_ADDRESSING',
     choice('path', 'host'),
-    "place of the bucket's name in a request: path or host; default: host for Amazon, else path",
+    'S3 bucket addressing style: path or host (default: host for Amazon S3, otherwise path)',
   ),
-  backupS3CaFile: setting('QUORATE_BACKUP_S3_CA_FILE', file, "file with the S3 service's certificate authorities"),
-  backupS3AccessKeyId: setting('QUORATE_BACKUP_S3_ACCESS_KEY_ID', word, 'id of the access key for the bucket'),
-  backupS3SecretAccessKey: setting('QUORATE_BACKUP_S3_SECRET_ACCESS_KEY', word, 'secret of that access key', {
+  backupS3CaFile: setting('QUORATE_BACKUP_S3_CA_FILE', file, 'CA certificate file used to verify the S3 service'),
+  backupS3AccessKeyId: setting('QUORATE_BACKUP_S3_ACCESS_KEY_ID', word, 'access key ID for the S3 bucket'),
+  backupS3SecretAccessKey: setting('QUORATE_BACKUP_S3_SECRET_ACCESS_KEY', word, 'secret access key for the S3 bucket', {
     secret: true,
   }),
-  backupS3SessionToken: setting('QUORATE_BACKUP_S3_SESSION_TOKEN', word, 'session token of a temporary access key', {
+  backupS3SessionToken: setting('QUORATE_BACKUP_S3_SESSION_TOKEN', word, 'session token for temporary S3 credentials', {
     secret: true,
   }),
   backupS3CredentialsFile: setting(
     'QUORATE_BACKUP_S3_CREDENTIALS_FILE',
     file,
-    'file with the access key, which is read again when it changes',
+    'file containing the S3 access key; reloaded when it changes',
   ),
   backupS3AwsSdk: setting(
     'QUORATE_BACKUP_S3_AWS_SDK',
     boolean,
-    "get the credentials as Amazon's tools do, also from an EC2 role; needs the package @aws-sdk/credential-provider-node",
+    "load credentials from the AWS SDK's default provider chain, including EC2 roles; " +
+      'requires the @aws-sdk/credential-provider-node package',
   ),
 };
 
@@ -135,7 +148,7 @@ export function checkBackupRelations(
   const { backupUrl, backupKeyFile, backupS3AccessKeyId: id, backupS3SecretAccessKey: secret } = config;
   if (backupUrl === undefined) {
     if ((config.restore ?? 'never') !== 'never' && 'backupUrl' in config) {
-      errors.push(`QUORATE_RESTORE ${config.restore} needs QUORATE_BACKUP_URL`);
+      errors.push(`QUORATE_RESTORE ${config.restore} requires QUORATE_BACKUP_URL`);
     }
     if ((backupKeyFile ?? config.backupS3Endpoint ?? id ?? config.backupS3CredentialsFile) !== undefined) {
       warnings.push('no backup is taken, because QUORATE_BACKUP_URL is not set');
@@ -144,7 +157,9 @@ export function checkBackupRelations(
   }
   if (config.debug === true) warnings.push('QUORATE_BACKUP_URL is ignored: a member with SERVICE_DEBUG has no log');
   if (backupUrl.startsWith('s3:') && backupKeyFile === undefined) {
-    errors.push('a backup to S3 needs QUORATE_BACKUP_KEY_FILE: a file with keys, or none for no encryption');
+    errors.push(
+      'a backup to S3 requires QUORATE_BACKUP_KEY_FILE: set it to a key file, or to `none` to disable encryption',
+    );
   } else if (backupKeyFile === undefined) {
     warnings.push(
       'the backup is not encrypted, and whoever can read it can also sign tokens: set QUORATE_BACKUP_KEY_FILE to a file with keys, or to none',

@@ -16,25 +16,28 @@ export const checkSettings: { readonly [K in keyof CheckConfig]: Setting<CheckCo
   checkIntervalMs: setting(
     'QUORATE_CHECK_INTERVAL',
     duration(0, 1000 * CHECK_INTERVAL_MS),
-    "time between comparisons of all members' data, while this member leads; 0: only on request, around snapshots that are sent, and after a repair",
+    'interval at which the leader checks that all members have the same data; if 0, ' +
+      'checks run only on request, around snapshot transfers and after a repair',
     { default: CHECK_INTERVAL_MS, option: 'checkIntervalMs' },
   ),
   checkAtStart: setting(
     'QUORATE_CHECK_AT_START',
     boolean,
-    "ask for a comparison of all members' data as soon as this member has started",
+    'request a data consistency check across all members when this member starts',
     { default: false, option: 'checkAtStart' },
   ),
   repair: setting(
     'QUORATE_REPAIR',
     boolean,
-    'whether a member that differs from the majority, or whose files are damaged at a start, sets them aside and gets the data from the others',
+    "automatically repair this member if its data differs from the majority's or is found damaged at " +
+      'startup, by moving its files aside and fetching the data from other members',
     { default: true, option: 'repair' },
   ),
   fileCheckMs: setting(
     'QUORATE_FILE_CHECK_INTERVAL',
     duration(0, 21 * DAY_MS),
-    "time between two checks of the member's own files, which a new snapshot replaces if they are damaged; 0 turns the checks off, but a removed file is always noticed",
+    "interval between integrity checks of this member's files; damaged files are replaced by a new snapshot; " +
+      '0 disables the checks, but deleted files are still detected',
     { default: DAY_MS, option: 'fileCheckMs' },
   ),
 };

@@ -30,7 +30,7 @@ export interface EnvFile {
   readonly warnings: readonly string[];
 }
 
-const ALLOWED = 'NAME=value, NAME="value", a comment that begins with #, or nothing';
+const ALLOWED = 'NAME=value, NAME="value", a # comment, or a blank line';
 const ASSIGNMENT = /^\s*(?:export\s+)?([A-Za-z_][\w.-]*)\s*=\s*(.*)$/;
 /** Matches a quoted value, which may span lines, and an optional trailing comment. */
 const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1[^\S\n]*(#.*)?(?:\n|$)/;
@@ -59,7 +59,7 @@ export function parseEnvFile(content: string): EnvFile {
     const hidden = findAssignedName(AFTER_UNUSUAL_LINE_END.exec(written.trimStart())?.[0].replaceAll('\0', '') ?? '');
     if (hidden !== undefined) {
       errors.push(
-        `line ${line} has ${hidden}= behind a character that is no line end: save the file as UTF-8, with LF`,
+        `line ${line} has ${hidden}= after an unsupported line separator: save the file as UTF-8 with LF line endings`,
       );
     } else if (/^\s*(?:#|$)/.test(written)) {
       // A comment that begins with a setting has been commented out on purpose.
@@ -100,7 +100,7 @@ export function parseEnvFile(content: string): EnvFile {
 function assignmentAt(lines: readonly string[], index: number): Assignment | string {
   const line = index + 1;
   const [, name, text = ''] = ASSIGNMENT.exec(lines[index] as string) ?? [];
-  if (name === undefined) return ' is not allowed';
+  if (name === undefined) return ' is malformed';
   if (!/^["'`]/.test(text)) {
     const value: EnvValue = {
       line,
@@ -110,14 +110,14 @@ function assignmentAt(lines: readonly string[], index: number): Assignment | str
     return { name, value, isQuoted: false, lineCount: 1, comment: /#.*/.exec(text)?.[0] ?? '' };
   }
   const [whole, quote = '', quoted = '', comment = ''] = QUOTED.exec([text, ...lines.slice(line)].join('\n')) ?? [];
-  if (whole === undefined) return `: ${valueOf(name)} begins with ${text[0]} and does not end with it`;
+  if (whole === undefined) return `: ${valueOf(name)} begins with ${text[0]} but does not end with a matching quote`;
   const value = { line, readings: interpretQuoted(quote, quoted) };
   return { name, value, isQuoted: true, lineCount: quoted.split('\n').length, comment };
 }
 
 function problemOf({ name, value: { readings }, isQuoted, lineCount }: Assignment): string | undefined {
   const glued = secretMissingEquals(name);
-  if (glued !== undefined) return `${glued} has no = behind it`;
+  if (glued !== undefined) return `missing = after ${glued}`;
   if (!readings.every(isDecoded)) return `${valueOf(name)} is not UTF-8: save the file as UTF-8`;
   // Another program's variable may hold settings on purpose, as in OPTIONS="-e QUORATE_LOG_LEVEL=debug".
   const isMeant = isQuoted && lineCount === 1 && settingOf(name) === undefined;

@@ -13,13 +13,14 @@ export const historySettings: { readonly [K in keyof HistoryConfig]: Setting<num
   historyRetentionMs: setting(
     'QUORATE_HISTORY_KEEP',
     duration(1_000, YEAR_MS),
-    'how long old revisions stay readable for --at, undo and watches, within QUORATE_HISTORY_MAX_BYTES; default: 1h',
+    'how long to retain old revisions for --at, undo and watches, subject to QUORATE_HISTORY_MAX_BYTES (default: 1h)',
     { option: 'historyRetentionMs', etcd: '--auto-compaction-retention' },
   ),
   historyBytesMax: setting(
     'QUORATE_HISTORY_MAX_BYTES',
     size(0, 2 ** 40),
-    'memory for old revisions, beyond which the oldest are compacted; default: 64 MiB, or a quarter of the quota if that is less',
+    'memory limit for old revisions, above which the oldest are compacted (default: ' +
+      '64 MiB or a quarter of the quota, whichever is smaller)',
     { option: 'historyBytesMax', etcd: 'ignored' },
   ),
 };

@@ -47,7 +47,7 @@ export function size(minBytes: number, maxBytes: number): Kind<number> {
 /** The type of a duration setting. Parsed values are in milliseconds. */
 export function duration(minMs: number, maxMs: number): Kind<number> {
   return {
-    allowed: `a duration such as 500ms, 5s, 1m30s from ${formatDurationMs(minMs)} to ${formatDurationMs(maxMs)}`,
+    allowed: `a duration from ${formatDurationMs(minMs)} to ${formatDurationMs(maxMs)}, written like 500ms, 5s or 1m30s`,
     parse(text) {
       const valueMs = parseDurationMs(text);
       return valueMs !== undefined && valueMs >= minMs && valueMs <= maxMs ? valueMs : undefined;

@@ -105,7 +105,7 @@ interface RawValue {
 }
 
 const FLAGS: ReadonlyMap<string, string> = new Map(Object.values(settings).map(({ name, flag }) => [name, flag]));
-const UNEXPANDED_MESSAGE = 'the value is the name of a variable, which nothing has replaced: give the secret itself';
+const UNEXPANDED_MESSAGE = 'the value is an unexpanded variable reference: specify the secret itself';
 
 export function parseConfig(sources: ConfigSources): ConfigResult {
   const errors: string[] = [];
@@ -324,7 +324,7 @@ function readEnvFile(
     errors.push(`${label} ${path}: cannot be read: ${messageOf(error)}`);
   }
   if (content === undefined) {
-    if (sources.envFile !== undefined && errors.length === 0) errors.push(`${label} ${path}: there is no such file`);
+    if (sources.envFile !== undefined && errors.length === 0) errors.push(`${label} ${path}: no such file`);
     return { path, values: new Map() };
   }
   const { values: written, errors: wrongLines, warnings: oddLines } = parseEnvFile(content);
@@ -373,13 +373,13 @@ function isSetByUser(name: string): boolean {
 function reportUnknown(names: readonly string[], { errors, warnings }: Problems): void {
   for (const name of names.filter((one) => !VARIABLES.includes(one))) {
     const glued = secretMissingEquals(name);
-    if (glued !== undefined) errors.push(`environment: ${glued} has no = behind it`);
+    if (glued !== undefined) errors.push(`environment: missing = after ${glued}`);
     else warnings.push(`environment: ${/^\w*/.exec(name)?.[0]} ${unknownVariableMessage(name)}`);
   }
 }
 
 function misspelledMessage(name: string): string {
-  return `${name} is not set, but a variable with almost that name is: correct that name, or remove the variable`;
+  return `${name} is not set, but a similarly named variable is: correct the spelling, or remove the variable`;
 }
 
 /** Reports a security setting that is not set, although another program's variable or a misspelt name holds it. */
@@ -400,7 +400,7 @@ function reportMistypedSecuritySettings(sources: ConfigSources, file: Files, { e
     const meant = value === '' ? undefined : unset.find((name) => lettersOf(name) === lettersOf(variable));
     if (meant !== undefined) {
       errors.push(
-        `environment: ${meant} is not set, but a variable whose name differs in case or punctuation is: correct that name`,
+        `environment: ${meant} is not set, but a variable that differs only in case or punctuation is: correct its name`,
       );
     }
     const misspelt = value === '' || meant !== undefined ? undefined : meantBy(variable, value);
@@ -480,9 +480,9 @@ function findValue(
   if (named === undefined) return given;
   const path = named.readings.at(-1) ?? '';
   try {
-    if (given !== undefined) throw new Error(`${name} is set too (${locationOf(given)}); set only one of the two`);
+    if (given !== undefined) throw new Error(`${name} is also set (${locationOf(given)}); set only one of the two`);
     const content = sources.readFile(path);
-    if (content === undefined) throw new Error('there is no such file');
+    if (content === undefined) throw new Error('no such file');
     return { readings: [decodeSecret(Buffer.from(content))], origin: `${fileVariable} ${path}`, isWholeFile: true };
   } catch (error) {
     problems.errors.push(`${fileVariable} (${locationOf(named)}): ${messageOf(error)}`);
@@ -556,11 +556,9 @@ function valueOf(setting: Setting<unknown>, found: RawValue, errors: string[], w
 
 /** The ends of the messages about a value. They are given the setting's description and not its text. */
 const PROBLEMS = {
-  invalid: ({ kind }) => `: the value is not allowed; allowed: ${kind.allowed}`,
-  wrapped: () => ' is valid with and without the quotes, comments and spaces around it: remove them',
-  commented: () =>
-    ' is valid with and without the part from # on: put quotes around the value if # belongs to it, ' +
-    'or a space in front of # if a comment begins there',
+  invalid: ({ kind }) => `: invalid value; allowed: ${kind.allowed}`,
+  wrapped: () => ' is ambiguous: remove the quotes, comments and spaces around the value',
+  commented: () => ' is ambiguous: quote the value if # is part of it, or put a space before # if it starts a comment',
   unwrapped: () => ': quotes, comments and spaces around the value do not belong to it, and are left out',
 } satisfies Record<string, (setting: Setting<unknown>) => string>;
 
@@ -615,8 +613,8 @@ function derive(
   const advertised = config.raftAdvertiseAddress === undefined ? undefined : parseAddress(config.raftAdvertiseAddress);
   if (advertised !== undefined && isUnspecified(advertised)) {
     errors.push(
-      `QUORATE_PEER_LISTEN ${formatAddress(advertised)} means every interface, which other members cannot connect to; ` +
-        'set QUORATE_PEER_ADVERTISE to the host:port that they can reach',
+      `QUORATE_PEER_LISTEN ${formatAddress(advertised)} is a wildcard address, ` +
+        'which other members cannot connect to; set QUORATE_PEER_ADVERTISE to a host:port that they can reach',
     );
   }
   return config;

@@ -22,15 +22,15 @@ export function checkRelations(config: Partial<Config>, errors: string[], warnin
     const leastMs = heartbeatIntervalMs * HEARTBEATS_PER_ELECTION_MIN;
     if (electionTimeoutMs < leastMs) {
       errors.push(
-        `QUORATE_ELECTION_TIMEOUT ${formatDurationMs(electionTimeoutMs)} is too short: at least ` +
-          `${HEARTBEATS_PER_ELECTION_MIN} times QUORATE_HEARTBEAT_INTERVAL, that is ${formatDurationMs(leastMs)}`,
+        `QUORATE_ELECTION_TIMEOUT ${formatDurationMs(electionTimeoutMs)} is too short: it must be at least ` +
+          `${formatDurationMs(leastMs)}, or ${HEARTBEATS_PER_ELECTION_MIN} times QUORATE_HEARTBEAT_INTERVAL`,
       );
     }
   }
   if (heartbeatIntervalMs !== undefined && raftTimeoutMs !== undefined && raftTimeoutMs < heartbeatIntervalMs) {
     errors.push(
-      `SERVICE_RAFT_TIMEOUT ${formatDurationMs(raftTimeoutMs)} is too short: at least QUORATE_HEARTBEAT_INTERVAL, ` +
-        `that is ${formatDurationMs(heartbeatIntervalMs)}`,
+      `SERVICE_RAFT_TIMEOUT ${formatDurationMs(raftTimeoutMs)} is too short: it must be at least ` +
+        `QUORATE_HEARTBEAT_INTERVAL, which is ${formatDurationMs(heartbeatIntervalMs)}`,
     );
   }
   if (keyBytesMax !== undefined && valueBytesMax !== undefined && bodyBytesMax !== undefined) {
@@ -59,13 +59,14 @@ function checkBootstrap({ expect, raftLeader, raftJoinAddresses }: Partial<Confi
   if (expect === undefined) return;
   if (raftLeader === true) {
     errors.push(
-      'QUORATE_BOOTSTRAP true names one member that bootstraps the cluster, QUORATE_BOOTSTRAP_EXPECT lets all of them bootstrap it: set only one of the two',
+      'QUORATE_BOOTSTRAP true (one member bootstraps the cluster) conflicts with QUORATE_BOOTSTRAP_EXPECT (all ' +
+        'members bootstrap it together): set only one of the two',
     );
   }
   if (raftJoinAddresses !== undefined && raftJoinAddresses.length < expect - 1) {
     errors.push(
-      `QUORATE_BOOTSTRAP_EXPECT ${expect} needs the client addresses of all ${expect} members in QUORATE_JOIN (a member may leave out its own), ` +
-        `and ${raftJoinAddresses.length} are there`,
+      `QUORATE_BOOTSTRAP_EXPECT ${expect} requires the client addresses of all ${expect} members in QUORATE_JOIN ` +
+        `(a member may omit its own), but got ${raftJoinAddresses.length}`,
     );
   }
 }

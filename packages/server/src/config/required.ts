@@ -28,7 +28,7 @@ export function missingSettings(values: Values): readonly string[] {
     if (required === 'no' || (required !== 'always' && values.debug === true)) return [];
     if (key === 'raftLeader') return lacksBootstrapOrJoin && !isAlone ? NO_BOOTSTRAP_OR_JOIN : [];
     if (key === 'raftAddress') return isAlone ? [] : NO_PEER_ADDRESS;
-    return `${variable} is required: set it, or give --${flag}; allowed: ${kind.allowed}`;
+    return `${variable} is required: set it, or pass --${flag}; allowed: ${kind.allowed}`;
   });
 }
 

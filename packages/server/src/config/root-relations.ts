@@ -10,13 +10,17 @@ export function checkRootRelations(config: Partial<Config>, errors: string[], wa
   if (!declaresRoot(config)) return;
   const { rootPassword, passwordBytesMin = 0, tlsDir } = config;
   if (rootPassword !== undefined && Buffer.byteLength(rootPassword) < passwordBytesMin) {
-    errors.push(`QUORATE_ROOT_PASSWORD is too short: at least ${passwordBytesMin} bytes (QUORATE_PASSWORD_MIN)`);
+    errors.push(
+      `QUORATE_ROOT_PASSWORD is too short: it must be at least ${passwordBytesMin} bytes (QUORATE_PASSWORD_MIN)`,
+    );
   }
   if (config.rootCertificate === true && (tlsDir ?? config.tlsCaFile) === undefined) {
-    errors.push('QUORATE_ROOT_CERTIFICATE needs the CA of the clients: set QUORATE_TLS_DIR or QUORATE_TLS_CA_FILE');
+    errors.push('QUORATE_ROOT_CERTIFICATE requires a client CA: set QUORATE_TLS_DIR or QUORATE_TLS_CA_FILE');
   }
   if (config.rootCertificate === true && config.tlsClientCertAuth === false) {
-    errors.push('QUORATE_ROOT_CERTIFICATE needs certificates to name users: remove QUORATE_TLS_CLIENT_CERT_AUTH=false');
+    errors.push(
+      'QUORATE_ROOT_CERTIFICATE requires client certificate authentication: remove QUORATE_TLS_CLIENT_CERT_AUTH=false',
+    );
   }
   const haveCertificates = (tlsDir ?? (config.tlsCertFile && config.peerTlsCaFile)) !== undefined;
   if (!haveCertificates && config.joinToken === undefined && (config.raftJoinAddresses ?? []).length > 0) {

@@ -120,7 +120,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   serverAddress: setting(
     'SERVER_ADDRESS',
     address(0),
-    'host:port for clients, both gRPC and HTTP; port 0 takes a free one',
+    'address to listen on for client traffic (gRPC and HTTP); port 0 picks a free port',
     {
       flag: 'listen',
       required: 'always',
@@ -130,47 +130,53 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   shutdownTimeoutMs: setting(
     'SERVER_SHUTDOWN_TIMEOUT',
     duration(0, HOUR_MS),
-    'longest graceful stop, which hands leadership over and finishes requests; a hanging disk gets at least 2s',
+    'time allowed for a graceful shutdown to transfer leadership and finish requests; ' +
+      'an unresponsive disk is always given at least 2s',
     { default: 5000, etcd: 'ignored' },
   ),
-  requestTimeoutMs: setting('ROUTER_REQUEST_TIMEOUT', duration(1, HOUR_MS), 'a longer request fails with 504', {
-    default: 30_000,
-    etcd: 'ignored',
-  }),
+  requestTimeoutMs: setting(
+    'ROUTER_REQUEST_TIMEOUT',
+    duration(1, HOUR_MS),
+    'request timeout; requests that take longer fail with HTTP 504',
+    {
+      default: 30_000,
+      etcd: 'ignored',
+    },
+  ),
   keyBytesMax: setting(
     'SERVICE_KEY_MAX_LEN',
     size(1, KEY_BYTES_CEILING),
-    'longest key in the key API (/key), in bytes',
+    'maximum key size in the key API (/key), in bytes',
     { default: 100, live: true, etcd: 'ignored' },
   ),
   valueBytesMax: setting(
     'SERVICE_VAL_MAX_LEN',
     size(0, VALUE_BYTES_CEILING),
-    'longest value in the key API, in bytes',
+    'maximum value size in the key API (/key), in bytes',
     { default: 200, live: true, etcd: 'ignored' },
   ),
   keysMax: setting(
     'SERVICE_MAX_MAP_SIZE',
     integer('keys', 1, 1_000_000_000),
-    'the key API creates no more keys once the store has this many, whichever API created them',
+    'maximum number of keys in the store before the key API (/key) rejects new ones; keys created through any API count',
     { default: 1000, live: true, etcd: 'ignored' },
   ),
   raftLeader: setting(
     'SERVICE_RAFT_LEADER',
     boolean,
-    'this member bootstraps a cluster by itself, if its data directory is empty and it finds none to join',
+    'bootstrap a new cluster from this member alone if its data directory is empty and it finds no cluster to join',
     { flag: 'bootstrap', required: 'founder', etcd: '--initial-cluster' },
   ),
   raftStoreDir: setting(
     'SERVICE_RAFT_STORE_DIR',
-    text('a directory, without quotes around it or control characters in it', FOLDER),
-    'data directory, created if it is missing',
+    text('a directory path without surrounding quotes or control characters', FOLDER),
+    'path to the data directory, which is created if it does not exist',
     { flag: 'data-dir', required: 'raft', etcd: '--data-dir' },
   ),
   raftAddress: setting(
     'SERVICE_RAFT_ADDR',
     address(1),
-    'host:port for the other members; without it, the member runs alone',
+    'address to listen on for traffic from other members; if unset, the member runs standalone',
     {
       flag: 'peer-listen',
       required: 'raft',
@@ -179,144 +185,163 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ),
   raftNodeId: setting(
     'SERVICE_RAFT_NODE_ID',
-    text('1 to 128 printable characters without spaces or commas, and without quotes around them', NAME),
-    "the member's name",
+    text('1 to 128 printable characters without spaces, commas or surrounding quotes', NAME),
+    'name of this member',
     { flag: 'name', required: 'raft', etcd: '--name' },
   ),
   raftJoinAddresses: setting(
     'SERVICE_RAFT_JOIN_ADDR',
     addressList,
-    'client addresses of the members, separated by commas; a member with an empty data directory joins their cluster',
+    "comma-separated client addresses of the cluster's members; a member with an empty data directory uses them to join",
     { flag: 'join', default: [], etcd: '--initial-cluster' },
   ),
   expect: setting(
     'QUORATE_EXPECT',
     integer('members', 1, 9),
-    'number of members that bootstrap the cluster together; give each the same join addresses, which list them all',
+    'number of members that bootstrap the cluster together; each must have the same --join list, containing all of them',
     { flag: 'bootstrap-expect', etcd: '--initial-cluster' },
   ),
   rejoin: setting(
     'QUORATE_REJOIN',
     boolean,
-    'a member that was removed for its absence, or by `member remove --rejoin`, joins again when it starts; its old data is kept as <directory>.removed',
+    'rejoin the cluster at startup if this member was removed for being absent or by `member remove ' +
+      '--rejoin`; the old data is kept in <directory>.removed',
     { default: false, etcd: 'ignored' },
   ),
   removeAbsentAfterMs: setting(
     'QUORATE_REMOVE_ABSENT_AFTER',
     duration(1000, 1000 * HOUR_MS),
-    'the leader removes members that are silent for this long, such as 10m, but keeps QUORATE_BOOTSTRAP_EXPECT voters (at least 3)',
+    'automatically remove members that the leader has not heard from for this long, such as 10m; ' +
+      'always keeps QUORATE_BOOTSTRAP_EXPECT voters (at least 3)',
     { etcd: 'ignored' },
   ),
-  raftTimeoutMs: setting('SERVICE_RAFT_TIMEOUT', duration(1, HOUR_MS), 'longest time to join, and for one write', {
-    default: 20_000,
-    option: 'requestTimeoutMs',
-    etcd: 'ignored',
-  }),
-  debug: setting('SERVICE_DEBUG', boolean, 'keep the data in memory only, without log and other members', {
+  raftTimeoutMs: setting(
+    'SERVICE_RAFT_TIMEOUT',
+    duration(1, HOUR_MS),
+    'timeout for joining the cluster and for each write',
+    {
+      default: 20_000,
+      option: 'requestTimeoutMs',
+      etcd: 'ignored',
+    },
+  ),
+  debug: setting('SERVICE_DEBUG', boolean, 'keep data in memory only, without a Raft log or replication', {
     default: false,
     etcd: 'ignored',
   }),
   advertiseAddress: setting(
     'QUORATE_ADVERTISE_ADDRESS',
     address(1),
-    'host:port at which others reach the client port; default: the address that it listens on, with the host of the peer address in place of 0.0.0.0',
+    'client address to advertise to clients and other members (default: the listen address, ' +
+      'with 0.0.0.0 replaced by the host of the peer address)',
     { flag: 'advertise', etcd: '--advertise-client-urls' },
   ),
   raftAdvertiseAddress: setting(
     'QUORATE_RAFT_ADVERTISE_ADDRESS',
     address(1),
-    'host:port at which the other members reach the peer port; default: the address that it listens on',
+    'peer address to advertise to other members (default: the peer listen address)',
     { flag: 'peer-advertise', etcd: '--initial-advertise-peer-urls' },
   ),
   heartbeatIntervalMs: setting(
     'QUORATE_HEARTBEAT_INTERVAL',
     duration(10, MINUTE_MS),
-    "interval of the leader's heartbeats",
+    'interval between heartbeats from the leader',
     { default: 100, option: 'heartbeatMs', etcd: '--heartbeat-interval' },
   ),
   electionTimeoutMs: setting(
     'QUORATE_ELECTION_TIMEOUT',
     duration(50, 5 * MINUTE_MS),
-    'a member that hears no leader for this long, or up to a third longer, starts an election',
+    'how long a member waits without hearing from a leader before it starts an election; ' +
+      'the actual wait can be up to a third longer',
     { default: 500, option: 'electionMs', etcd: '--election-timeout' },
   ),
   electionPriority: setting(
     'QUORATE_ELECTION_PRIORITY',
     { ...integer('', 1, 255), allowed: 'a whole number from 1 to 255' },
-    'a leader hands over to a member with a higher priority; give 1 to a machine that should lead only if no other can',
+    'leadership priority of this member; the leader hands over to a member with a higher value; ' +
+      'use 1 for a member that should lead only as a last resort',
     { default: 100, option: 'priority', etcd: 'ignored' },
   ),
   snapshotLogBytesMin: setting(
     'QUORATE_SNAPSHOT_LOG_BYTES',
     size(1, 1024 * 1024 * MEBIBYTE),
-    'size that the log must have before a regular snapshot is taken',
+    'minimum size of the Raft log before a routine snapshot is taken',
     { default: 32 * MEBIBYTE, option: 'snapshotLogBytesMin', etcd: '--snapshot-count' },
   ),
-  segmentBytes: setting('QUORATE_SEGMENT_BYTES', size(64 * 1024, 1024 * MEBIBYTE), 'size of a log file', {
-    default: 64 * MEBIBYTE,
-    option: 'segmentBytes',
-    etcd: 'ignored',
-  }),
+  segmentBytes: setting(
+    'QUORATE_SEGMENT_BYTES',
+    size(64 * 1024, 1024 * MEBIBYTE),
+    'size of each Raft log segment file',
+    {
+      default: 64 * MEBIBYTE,
+      option: 'segmentBytes',
+      etcd: 'ignored',
+    },
+  ),
   awaitDisk: setting(
     'QUORATE_AWAIT_DISK',
     choice('brief', 'never'),
-    'brief: with little to do and a fast disk, the main thread writes to the log itself, which is faster, but a hanging disk stops the process; never: other threads write',
+    'whether the main thread may block on log writes: brief (under light load on a fast disk; ' +
+      'lowers latency, but a hung disk stalls the process) or never (always write on background threads)',
     { default: 'brief', option: 'awaitDisk' },
   ),
   clusterVersionMax: setting(
     'QUORATE_CLUSTER_VERSION_MAX',
     integer('versions', 1, 1_000),
-    'highest version of the cluster, so that members can return to an older release; default: what all members know',
+    'upper limit on the cluster version, to allow rollback to an older release (default: ' +
+      'the highest version that all members support)',
     { option: 'clusterVersionMax' },
   ),
   quotaBytes: setting(
     'QUORATE_QUOTA_BYTES',
     size(1, 1024 * 1024 * MEBIBYTE),
-    'memory for keys, values and history, such as 4GiB, beyond which puts are refused; default: half of the memory of the machine or ' +
-      'container beyond 256 MiB, at most 2 GiB',
+    'memory limit for keys, values and history, such as 4GiB; puts are rejected above it (default: ' +
+      'half of the machine or container memory after reserving 256 MiB, at most 2 GiB)',
     { flag: 'quota', option: 'quotaBytes', live: true, etcd: '--quota-backend-bytes' },
   ),
   txnOperationsMax: setting(
     'QUORATE_TXN_OPERATIONS_MAX',
     integer('operations', 128, 16_384),
-    'most conditions in a transaction, and most operations in each of its branches',
+    'maximum number of conditions per transaction, and of operations per transaction branch',
     { default: 1_024, etcd: '--max-txn-ops' },
   ),
   userLeasesMax: setting(
     'QUORATE_USER_LEASES_MAX',
     integer('leases', 0, 1_000_000),
-    'most leases of a user without the role root; default: 100,000, or as many as fit into an eighth of the quota if that is less',
+    'maximum number of leases per user, except users with the root role (default: ' +
+      '100,000 or as many as fit in an eighth of the quota, whichever is smaller)',
     { option: 'userLeasesMax', live: true },
   ),
   bodyBytesMax: setting(
     'QUORATE_HTTP_BODY_MAX_BYTES',
     size(1024, 64 * MEBIBYTE),
-    "longest request body, except for etcd's API under /v3/; a longer one gets 413",
+    'maximum request body size; larger requests get HTTP 413; does not apply to the etcd API under /v3/',
     { default: 1.5 * MEBIBYTE, live: true, etcd: 'ignored' },
   ),
   requestsMax: setting(
     'QUORATE_HTTP_REQUESTS_MAX',
     integer('requests', 1, 1_000_000),
-    'most requests for keys at the same time; further ones get 503',
+    'maximum number of concurrent key requests; excess requests get HTTP 503',
     { default: 10_000, live: true, etcd: 'ignored' },
   ),
   connectionsMax: setting(
     'QUORATE_HTTP_CONNECTIONS_MAX',
     integer('connections', 1, 1_000_000),
-    'most HTTP connections at the same time, fewer where the limit on open files or the heap is low; callers share them',
+    'maximum number of concurrent HTTP connections across all clients; ' +
+      'reduced automatically if the open file limit or heap size is low',
     { default: 10_000, etcd: 'ignored' },
   ),
   origins: setting(
     'QUORATE_HTTP_ORIGINS',
     originList,
-    'origins whose web pages may call, separated by commas, such as https://app.example.org; *: all',
+    'comma-separated origins allowed to make cross-origin (CORS) requests, such as https://app.example.org, or * for any',
     { default: [], etcd: '--cors' },
   ),
   hosts: setting(
     'QUORATE_HTTP_HOSTS',
     hostList,
-    'further host names of this server, separated by commas; without TLS, requests to other names are refused; *: all. ' +
-      'Default: only browsers are refused',
+    'comma-separated additional host names for this server, or * for any; ' +
+      'non-TLS requests for other hosts are rejected (default: only requests from browsers are checked)',
     { etcd: '--host-whitelist' },
   ),
   ...tlsSettings,
@@ -328,36 +353,37 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   slowRequestMs: setting(
     'QUORATE_SLOW_REQUEST',
     duration(0, HOUR_MS),
-    'a longer request is logged with its caller and phases; 0: none',
+    'log requests that take longer than this, with the caller and a timing breakdown; 0 disables this threshold',
     { default: 300, live: true, etcd: '--warning-unary-request-duration' },
   ),
   slowApplyMs: setting(
     'QUORATE_SLOW_APPLY',
     duration(0, HOUR_MS),
-    'a request is also logged if applying or reading it takes longer; 0: none',
+    'log requests whose apply or read phase takes longer than this; 0 disables this threshold',
     { default: 100, live: true, etcd: '--warning-apply-duration' },
   ),
   diskTimeoutMs: setting(
     'QUORATE_DISK_TIMEOUT',
     duration(100, HOUR_MS),
-    'a longer operation on the data directory is logged, and fails /readyz until it ends',
+    'log disk operations in the data directory that take longer than this, and fail /readyz until they finish',
     { default: 10_000, option: 'diskTimeoutMs' },
   ),
   settingsFile: setting(
     'QUORATE_SETTINGS_FILE',
-    text('the path of a file, without quotes around it or control characters in it', FOLDER),
-    'env file that overrides the environment; the member applies changes of log level, quota, request limits and audit log without a restart',
+    text('a file path without surrounding quotes or control characters', FOLDER),
+    'env file whose settings override the environment; changes to the log level, quota, ' +
+      'request limits and audit log take effect without a restart',
   ),
   logLevel: setting(
     'QUORATE_LOG_LEVEL',
     { ...logLevels, parse: (given) => logLevels.parse(given.replace(/^warning$/i, 'warn')) },
-    'least severe lines to log: trace, debug, info, warn, error, fatal or silent',
+    'minimum log level: trace, debug, info, warn, error, fatal or silent',
     { default: 'info', live: true, etcd: '--log-level' },
   ),
   logFormat: setting(
     'QUORATE_LOG_FORMAT',
     choice('json', 'text'),
-    'json: one line of JSON per event; text: for people, and the default in a terminal',
+    'log format: json (one line per event) or text (human-readable; the default in a terminal)',
     { default: 'json', etcd: '--log-format' },
   ),
 };

@@ -76,7 +76,7 @@ export function decodeSecret(bytes: Buffer): string {
   const secret = decodeTextFile(bytes).trim();
   if (!isDecoded(secret)) throw new TextFileError(`is not UTF-8: ${SAVE_AS_UTF8}`);
   if (secret === '') throw new TextFileError('is empty');
-  if (/[\r\n]/.test(secret)) throw new TextFileError('has several lines: it must hold the secret alone');
+  if (/[\r\n]/.test(secret)) throw new TextFileError('has several lines: it must contain only the secret');
   if (/(?!\t)\p{Cc}/u.test(secret)) throw new TextFileError('has control characters: it must be plain text');
   return secret;
 }
@@ -141,7 +141,7 @@ function converterFor(head: Buffer): Converter {
     try {
       return Buffer.from(decoder.decode(piece, { stream: hasMore }));
     } catch (cause) {
-      throw new TextFileError(`begins as UTF-16, but is cut off or goes on in another encoding: ${SAVE_AS_UTF8}`, {
+      throw new TextFileError(`begins as UTF-16, but is truncated or continues in another encoding: ${SAVE_AS_UTF8}`, {
         cause,
       });
     }

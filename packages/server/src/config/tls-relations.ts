@@ -26,7 +26,7 @@ export function checkTlsRelations(config: Partial<TlsConfig>, errors: string[], 
     'QUORATE_PEER_TLS_CERT_FILE',
   );
   if (tlsAuto === true && (hasCertificate || hasPeerCertificate)) {
-    errors.push('QUORATE_TLS_AUTO makes certificates of its own: set either it or the files');
+    errors.push('QUORATE_TLS_AUTO generates its own certificates and cannot be combined with certificate files');
   }
   if (config.peerTlsCertFile !== undefined && tlsDir === undefined && config.peerTlsCaFile === undefined) {
     warnings.push('QUORATE_PEER_TLS_CA_FILE is not set: connections are encrypted, but anybody may pass for a member');
@@ -41,7 +41,9 @@ export function checkTlsRelations(config: Partial<TlsConfig>, errors: string[], 
     errors.push(`QUORATE_TLS_MIN_VERSION ${tlsMinVersion} is above QUORATE_TLS_MAX_VERSION ${tlsMaxVersion}`);
   }
   if (tlsMinVersion === '1.3' && tlsCipherSuites.some((name) => name.includes('_WITH_'))) {
-    errors.push('QUORATE_TLS_CIPHER_SUITES names suites of TLS 1.2, which QUORATE_TLS_MIN_VERSION 1.3 refuses');
+    errors.push(
+      'QUORATE_TLS_CIPHER_SUITES contains TLS 1.2 suites, which cannot be used with QUORATE_TLS_MIN_VERSION 1.3',
+    );
   }
 }
 
@@ -73,5 +75,5 @@ function warnOfAuthorities(config: Partial<TlsConfig>, warnings: string[]): void
 function checkPair(prefix: string, [cert, key]: readonly (string | undefined)[], errors: string[]): void {
   if ((cert === undefined) === (key === undefined)) return;
   const [given, missing] = cert === undefined ? ['KEY', 'CERT'] : ['CERT', 'KEY'];
-  errors.push(`${prefix}_${given}_FILE needs ${prefix}_${missing}_FILE too`);
+  errors.push(`${prefix}_${given}_FILE requires ${prefix}_${missing}_FILE`);
 }

@@ -30,110 +30,135 @@ export interface TlsConfig {
  * Matches a path, but not PEM content (plain or base64), because the error about a missing file would print the key.
  */
 const PATH = /^(?!(["'`]).*\1$|.*-----BEGIN |LS0tLS1CRUdJT)\P{Cc}+$/u;
-const file = text('the path of a file, without quotes around it', PATH);
+const file = text('a file path without surrounding quotes', PATH);
 const TOKEN = /^[!-~]{16,256}$/;
 
 export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable<TlsConfig[K]>> } = {
   tlsDir: setting(
     'QUORATE_TLS_DIR',
-    text('the path of a directory, without quotes around it', PATH),
-    'directory that `quorate certificates` has made: encrypts both ports, and admits only clients and members with a certificate',
+    text('a directory path without surrounding quotes', PATH),
+    'certificate directory created by `quorate certificates`; enables TLS on the client and peer ports, ' +
+      'and requires a certificate from every client and member',
     { etcd: 'ignored' },
   ),
-  tlsCertFile: setting('QUORATE_TLS_CERT_FILE', file, 'certificate for clients, in PEM; they need https then', {
-    etcd: '--cert-file',
-  }),
-  tlsKeyFile: setting('QUORATE_TLS_KEY_FILE', file, 'private key of that certificate', { etcd: '--key-file' }),
-  tlsCaFile: setting('QUORATE_TLS_CA_FILE', file, 'CAs of clients: each client needs a certificate of one of them', {
-    etcd: '--trusted-ca-file',
-  }),
+  tlsCertFile: setting(
+    'QUORATE_TLS_CERT_FILE',
+    file,
+    'TLS certificate file (PEM) for the client port; clients must then connect over https',
+    {
+      etcd: '--cert-file',
+    },
+  ),
+  tlsKeyFile: setting('QUORATE_TLS_KEY_FILE', file, 'TLS private key file for the client port', { etcd: '--key-file' }),
+  tlsCaFile: setting(
+    'QUORATE_TLS_CA_FILE',
+    file,
+    'trusted CA file for clients; every client must present a certificate signed by one of these CAs',
+    {
+      etcd: '--trusted-ca-file',
+    },
+  ),
   tlsClientCertAuth: setting(
     'QUORATE_TLS_CLIENT_CERT_AUTH',
     boolean,
-    "clients need a certificate, and its common name is the user's name where no token is sent; default: true if the CA of QUORATE_TLS_DIR was made by release 0.4.0 or later, else false",
+    'require client certificates, and use the common name as the user name for requests without a token ' +
+      '(default: true if the CA in QUORATE_TLS_DIR was created by release 0.4.0 or later, otherwise false)',
     { etcd: '--client-cert-auth' },
   ),
-  tlsCrlFile: setting('QUORATE_TLS_CRL_FILE', file, 'revoked certificates of clients, in PEM or DER', {
+  tlsCrlFile: setting('QUORATE_TLS_CRL_FILE', file, 'revocation list (PEM or DER) for client certificates', {
     etcd: '--client-crl-file',
   }),
   tlsAllowedHosts: setting(
     'QUORATE_TLS_ALLOWED_HOSTS',
     hostList,
-    "host names, for one of which a client's certificate must be valid",
+    'accept only client certificates that are valid for one of these host names',
     { default: [], etcd: '--client-cert-allowed-hostname' },
   ),
   tlsPlain: setting(
     'QUORATE_TLS_PLAIN',
     choice('refused', 'probes', 'allowed'),
-    'clients without TLS: refused; served /livez, /readyz, /health and /metrics (probes); or allowed, while they change over',
+    'policy for clients without TLS: refused, probes (serve only /livez, /readyz, ' +
+      '/health and /metrics) or allowed (while migrating to TLS)',
     { default: 'refused', etcd: '--listen-client-urls' },
   ),
   tlsAuto: setting(
     'QUORATE_TLS_AUTO',
     boolean,
-    'encrypt both ports with certificates that this member makes itself; nobody can check them',
+    'encrypt the client and peer ports with automatically generated self-signed certificates, which cannot be verified',
     { default: false, etcd: '--auto-tls' },
   ),
-  tlsMinVersion: setting('QUORATE_TLS_MIN_VERSION', choice('1.2', '1.3'), 'lowest version of TLS, on both ports', {
-    default: '1.2',
-    etcd: '--tls-min-version',
-  }),
-  tlsMaxVersion: setting('QUORATE_TLS_MAX_VERSION', choice('1.2', '1.3'), 'highest version of TLS, on both ports', {
-    default: '1.3',
-    etcd: '--tls-max-version',
-  }),
+  tlsMinVersion: setting(
+    'QUORATE_TLS_MIN_VERSION',
+    choice('1.2', '1.3'),
+    'minimum TLS version for the client and peer ports',
+    {
+      default: '1.2',
+      etcd: '--tls-min-version',
+    },
+  ),
+  tlsMaxVersion: setting(
+    'QUORATE_TLS_MAX_VERSION',
+    choice('1.2', '1.3'),
+    'maximum TLS version for the client and peer ports',
+    {
+      default: '1.3',
+      etcd: '--tls-max-version',
+    },
+  ),
   tlsCipherSuites: setting(
     'QUORATE_TLS_CIPHER_SUITES',
     listOf('names such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256'),
-    'allowed cipher suites on both ports, separated by commas; default: those of Node.js',
+    'comma-separated cipher suites allowed on the client and peer ports (default: the Node.js defaults)',
     { default: [], etcd: '--cipher-suites' },
   ),
   peerTlsCertFile: setting(
     'QUORATE_PEER_TLS_CERT_FILE',
     file,
-    'certificate of this member for the others, in PEM; valid for servers and clients',
+    'TLS certificate file (PEM) for peer connections; must be valid for both server and client authentication',
     { etcd: '--peer-cert-file' },
   ),
-  peerTlsKeyFile: setting('QUORATE_PEER_TLS_KEY_FILE', file, 'private key of that certificate', {
+  peerTlsKeyFile: setting('QUORATE_PEER_TLS_KEY_FILE', file, 'TLS private key file for peer connections', {
     etcd: '--peer-key-file',
   }),
   peerTlsCaFile: setting(
     'QUORATE_PEER_TLS_CA_FILE',
     file,
-    'CAs of members; needs CAs of its own, because each certificate of them has full access',
+    'trusted CA file for peer connections; use dedicated CAs, because any certificate they sign grants full access',
     { etcd: '--peer-trusted-ca-file' },
   ),
-  peerTlsCrlFile: setting('QUORATE_PEER_TLS_CRL_FILE', file, 'revoked certificates of members, in PEM or DER', {
+  peerTlsCrlFile: setting('QUORATE_PEER_TLS_CRL_FILE', file, 'revocation list (PEM or DER) for peer certificates', {
     etcd: '--peer-crl-file',
   }),
   peerTlsAllowedNames: setting(
     'QUORATE_PEER_TLS_ALLOWED_NAMES',
     listOf('common names'),
-    "common names, one of which a member's certificate must have",
+    'accept only peer certificates with one of these common names',
     { default: [], etcd: '--peer-cert-allowed-cn' },
   ),
   peerTlsAllowedHosts: setting(
     'QUORATE_PEER_TLS_ALLOWED_HOSTS',
     hostList,
-    "host names, for one of which a member's certificate must be valid",
+    'accept only peer certificates that are valid for one of these host names',
     { default: [], etcd: '--peer-cert-allowed-hostname' },
   ),
   peerTlsPlain: setting(
     'QUORATE_PEER_TLS_PLAIN',
     choice('refused', 'allowed'),
-    'allowed: members without TLS are served too, while a running cluster changes over',
+    'policy for peer connections without TLS: refused or allowed (while migrating a running cluster to TLS)',
     { default: 'refused', etcd: '--listen-peer-urls' },
   ),
   joinToken: setting(
     'QUORATE_JOIN_TOKEN',
     text('16 to 256 printable characters without spaces', TOKEN),
-    'secret of all members: joining and connecting to the peer port need it, or the certificate of a member',
+    'secret shared by all members; joining the cluster or connecting to the peer port requires this token or ' +
+      'a member certificate',
     { secret: true, mayBeEmpty: true, etcd: 'ignored' },
   ),
   joinTokenProof: setting(
     'QUORATE_JOIN_TOKEN_PROOF',
     choice('required', 'optional'),
-    'optional: the peer port also serves members without this token, while a running cluster changes it',
+    'whether peer connections must authenticate with the join token: ' +
+      'required or optional (while changing the token in a running cluster)',
     { default: 'required', etcd: 'ignored' },
   ),
 };

@@ -32,18 +32,24 @@ export const uiSettings: { readonly [K in keyof UiConfig]: Setting<NonNullable<U
   ui: setting(
     'QUORATE_UI',
     choice('on', 'read-only', 'off'),
-    'the web page at /ui/; default: on if the server listens only on loopback or authentication is enabled, else read-only',
+    'mode of the web page at /ui/: on, read-only or off (default: ' +
+      'on if the server listens only on loopback or authentication is enabled, otherwise read-only)',
   ),
   uiName: setting(
     'QUORATE_UI_NAME',
     text('1 to 40 printable characters', /^\P{Cc}{1,40}$/u),
-    'name of the environment, such as production, which the web page shows to every visitor',
+    'environment name, such as production, shown to every visitor of the web page',
   ),
-  uiColor: setting('QUORATE_UI_COLOR', choice(...NAME_COLORS), 'colour of QUORATE_UI_NAME', { default: 'blue' }),
+  uiColor: setting(
+    'QUORATE_UI_COLOR',
+    choice(...NAME_COLORS),
+    'colour of the environment name (QUORATE_UI_NAME) on the web page',
+    { default: 'blue' },
+  ),
   uiFrameAncestors: setting(
     'QUORATE_UI_FRAME_ANCESTORS',
     ancestorList,
-    'origins that may show the web page in a frame, separated by commas',
+    'comma-separated origins allowed to embed the web page in a frame',
     { default: [] },
   ),
 };

@@ -68,7 +68,7 @@ export function findAssignedName(text: string, names: readonly string[] = VARIAB
 
 /** The end of a sentence about a value in which findAssignedName() has found `name`. */
 export function embeddedAssignmentMessage(name: string): string {
-  return `holds ${name}=, so a line end or a closing quote seems to be missing: give each setting a line of its own`;
+  return `contains ${name}=, so a line break or closing quote is probably missing: put each setting on its own line`;
 }
 
 /**

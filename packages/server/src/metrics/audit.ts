@@ -6,7 +6,7 @@ export const AUDIT_ROWS: readonly MetricRow<Pick<AuditLog, 'linesLost'>>[] = [
   [
     'quorate_audit_lines_lost_total',
     'counter',
-    'Lines that the audit log could not take, because its disk was full or too slow.',
+    'Audit log lines dropped because the disk was full or too slow.',
     ({ linesLost }) => linesLost,
   ],
 ];

@@ -10,7 +10,7 @@ export const BACKUP_ROWS: readonly MetricRow<BackupStatus>[] = [
   [
     'quorate_backup_pending_seconds',
     'gauge',
-    'Age of the oldest write that is not uploaded; 0 if there is none.',
+    'Age of the oldest write not yet uploaded to the backup; 0 if there is none.',
     ({ pendingMs }) => seconds(pendingMs),
   ],
   [
@@ -22,39 +22,39 @@ export const BACKUP_ROWS: readonly MetricRow<BackupStatus>[] = [
   [
     'quorate_backup_last_upload_timestamp_seconds',
     'gauge',
-    'Date of the last upload; 0 if unknown. A cluster without writes uploads nothing.',
+    'Time of the last backup upload; 0 if unknown. A cluster without writes uploads nothing.',
     ({ lastUploadMs }) => seconds(lastUploadMs),
   ],
   [
     'quorate_backup_last_full_timestamp_seconds',
     'gauge',
-    'Date of the newest full backup; 0 if unknown.',
+    'Time of the newest full backup; 0 if unknown.',
     ({ lastFullMs }) => seconds(lastFullMs),
   ],
   [
     'quorate_backup_earliest_timestamp_seconds',
     'gauge',
-    'Earliest date to which the current timeline can be restored; 0 if unknown.',
+    'Earliest time to which the current backup timeline can be restored; 0 if unknown.',
     ({ earliestMs }) => seconds(earliestMs),
   ],
   [
     'quorate_backup_verified_timestamp_seconds',
     'gauge',
-    'Date of the last good `quorate backup verify`, read hourly from the bucket; 0 if there was none.',
+    'Time of the last successful `quorate backup verify`, read hourly from the bucket; 0 if there was none.',
     ({ verifiedMs }) => seconds(verifiedMs),
   ],
-  ['quorate_backup_uploads_total', 'counter', 'Files that this member has uploaded.', ({ uploads }) => uploads],
+  ['quorate_backup_uploads_total', 'counter', 'Backup files uploaded by this member.', ({ uploads }) => uploads],
   [
     'quorate_backup_uploaded_bytes_total',
     'counter',
-    'Bytes that this member has uploaded.',
+    'Backup bytes uploaded by this member.',
     ({ uploadedBytes }) => uploadedBytes,
   ],
   ['quorate_backup_errors_total', 'counter', 'Failed attempts to reach the bucket.', ({ errors }) => errors],
   [
     'quorate_backup_gaps_total',
     'counter',
-    'Times that entries had left memory before their upload, so that a full backup took their place.',
+    'Number of times a full backup was needed because log entries were evicted from memory before being uploaded.',
     ({ gaps }) => gaps,
   ],
 ];

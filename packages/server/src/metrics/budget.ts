@@ -15,19 +15,25 @@ function perResource(field: 'used' | 'limit' | 'refusals' | 'evictions'): (budge
 }
 
 export const BUDGET_ROWS: readonly MetricRow<Budget>[] = [
-  ['quorate_budget_used', 'gauge', 'What the member holds for callers.', perResource('used'), ['resource']],
-  ['quorate_budget_limit', 'gauge', 'What the member may hold for callers.', perResource('limit'), ['resource']],
+  [
+    'quorate_budget_used',
+    'gauge',
+    'Current usage of each resource budgeted for clients.',
+    perResource('used'),
+    ['resource'],
+  ],
+  ['quorate_budget_limit', 'gauge', 'Limit on each resource budgeted for clients.', perResource('limit'), ['resource']],
   [
     'quorate_budget_refusals_total',
     'counter',
-    'Requests and watches refused because the budget was full.',
+    'Requests and watches rejected because the resource budget was exhausted.',
     perResource('refusals'),
     ['resource'],
   ],
   [
     'quorate_budget_evictions_total',
     'counter',
-    'Requests, watches and connections ended to free part of the budget.',
+    'Requests, watches and connections evicted to stay within the resource budget.',
     perResource('evictions'),
     ['resource'],
   ],

@@ -53,35 +53,35 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   [
     'grpc_server_started_total',
     'counter',
-    'Started requests, over gRPC and as JSON.',
+    'gRPC and JSON gateway requests started.',
     byMethod((count) => count.started),
     CALL_LABELS,
   ],
   [
     'grpc_server_handled_total',
     'counter',
-    'Completed requests, over gRPC and as JSON, by code.',
+    'gRPC and JSON gateway requests completed, by status code.',
     ({ counts }) => counts.all().flatMap(samplesByCode),
     [...CALL_LABELS, 'grpc_code'],
   ],
   [
     'grpc_server_msg_received_total',
     'counter',
-    'Messages from clients, over gRPC and as JSON.',
+    'Messages received from gRPC and JSON gateway clients.',
     byMethod((count) => count.messagesReceived),
     CALL_LABELS,
   ],
   [
     'grpc_server_msg_sent_total',
     'counter',
-    'Messages to clients, over gRPC and as JSON.',
+    'Messages sent to gRPC and JSON gateway clients.',
     byMethod((count) => count.messagesSent),
     CALL_LABELS,
   ],
   [
     'etcd_server_client_requests_total',
     'counter',
-    'Started requests, by whether they stream and by the version that the client sends.',
+    'Requests started, by type (unary or stream) and client API version.',
     ({ counts }) =>
       counts.versions.all().flatMap(({ version, unary, streams }) => [
         { value: unary, labels: { type: 'unary', client_api_version: version } },
@@ -95,29 +95,34 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
     'Open watch streams.',
     ({ counts }) => find(counts, 'etcdserverpb.Watch', 'Watch')?.open ?? 0,
   ],
-  ['etcd_debugging_auth_revision', 'gauge', 'Revision of users and roles.', ({ authRevision = 1 }) => authRevision],
+  [
+    'etcd_debugging_auth_revision',
+    'gauge',
+    'Current revision of the authentication data (users and roles).',
+    ({ authRevision = 1 }) => authRevision,
+  ],
   [
     'etcd_disk_defrag_inflight',
     'gauge',
-    'Open calls of Defragment.',
+    'Defragment calls in progress.',
     ({ counts }) => find(counts, MAINTENANCE, 'Defragment')?.open ?? 0,
   ],
   [
     'etcd_network_client_grpc_sent_bytes_total',
     'counter',
-    'Bytes sent on gRPC connections of clients.',
+    'Bytes sent to gRPC clients.',
     ({ grpcBytes }) => grpcBytes.written,
   ],
   [
     'etcd_network_client_grpc_received_bytes_total',
     'counter',
-    'Bytes received on gRPC connections of clients.',
+    'Bytes received from gRPC clients.',
     ({ grpcBytes }) => grpcBytes.read,
   ],
   [
     'grpc_server_handling_seconds',
     'histogram',
-    'How long requests took, over gRPC and as JSON.',
+    'Latency of gRPC and JSON gateway requests.',
     byMethod((count) =>
       addHistograms(
         count.succeeded.histogramFor(CALL_BOUNDS.handling),
@@ -129,7 +134,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   [
     'etcd_server_request_duration_seconds',
     'histogram',
-    'How long requests to the store took, by type.',
+    'Latency of store requests, by type.',
     ({ counts }) =>
       counts.all().flatMap((count) => {
         const type = REQUEST_TYPES.get(count.name);
@@ -140,7 +145,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   [
     'etcd_server_range_duration_seconds',
     'histogram',
-    'How long ranges took.',
+    'Latency of range requests.',
     ({ counts }) => {
       const count = find(counts, 'etcdserverpb.KV', 'Range');
       return count === undefined ? [] : bySuccess(count, CALL_BOUNDS.range, {});
@@ -150,37 +155,37 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   [
     'etcd_debugging_server_watch_send_loop_control_stream_duration_seconds',
     'histogram',
-    'How long responses to requests of watchers took.',
+    'Time spent responding to requests on watch streams.',
     ({ counts }) => counts.watchTimes.control.histogramFor(CALL_BOUNDS.request),
   ],
   [
     'etcd_debugging_server_watch_send_loop_progress_duration_seconds',
     'histogram',
-    'How long sending progress to watchers took.',
+    'Time spent sending progress notifications to watchers.',
     ({ counts }) => counts.watchTimes.progress.histogramFor(CALL_BOUNDS.request),
   ],
   [
     'etcd_mvcc_hash_duration_seconds',
     'histogram',
-    'How long hashing the store took.',
+    'Time spent hashing the store.',
     successDurations(MAINTENANCE, 'Hash', CALL_BOUNDS.hash),
   ],
   [
     'etcd_mvcc_hash_rev_duration_seconds',
     'histogram',
-    'How long hashing the store as of a revision took.',
+    'Time spent hashing the store at a given revision.',
     successDurations(MAINTENANCE, 'HashKV', CALL_BOUNDS.hash),
   ],
   [
     'etcd_disk_backend_snapshot_duration_seconds',
     'histogram',
-    'How long sending a backup to a client took.',
+    'Time spent sending a backup to a client.',
     successDurations(MAINTENANCE, 'Snapshot', CALL_BOUNDS.snapshot),
   ],
   [
     'etcd_disk_backend_defrag_duration_seconds',
     'histogram',
-    'How long calls of Defragment took, which do nothing.',
+    'Latency of Defragment calls, which are no-ops.',
     successDurations(MAINTENANCE, 'Defragment', CALL_BOUNDS.defrag),
   ],
 ];

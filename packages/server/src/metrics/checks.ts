@@ -15,26 +15,27 @@ export const CHECK_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'quorate_checks_total',
     'counter',
-    "Comparisons of all members' data, by result: equal, different or not-checked.",
+    'Data consistency checks across all members, by result: equal, different or not-checked.',
     ({ metrics }) => Object.entries(metrics.checks ?? {}).map(([result, value]) => ({ value, labels: { result } })),
     ['result'],
   ],
   [
     'quorate_check_last_timestamp_seconds',
     'gauge',
-    'Date of the latest comparison. Absent before the first one, and in a cluster of one member.',
+    'Time of the last consistency check. Absent before the first check and in a single-member cluster.',
     fromLatestCheck(({ dateMs }) => dateMs / 1000),
   ],
   [
     'quorate_check_last_equal_timestamp_seconds',
     'gauge',
-    'Date of the latest comparison that found all members equal, or 0 if none has. Absent like the one above.',
+    'Time of the last consistency check in which all members matched, or 0 if none. ' +
+      'Absent before the first check and in a single-member cluster.',
     fromLatestCheck(({ equalDateMs = 0 }) => equalDateMs / 1000),
   ],
   [
     'quorate_check_differing_members',
     'gauge',
-    'Members that a majority has found to differ, and that have not been replaced yet.',
+    "Members whose data differs from the majority's and that have not been replaced yet.",
     ({ status }) => status.check?.differing.length ?? 0,
   ],
 ];

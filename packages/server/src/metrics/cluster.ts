@@ -11,14 +11,14 @@ export const CLUSTER_ROWS: readonly MetricRow<ClusterIdentity>[] = [
   [
     'quorate_cluster_info',
     'gauge',
-    "Id of the member's cluster, as a label.",
+    'Cluster ID, as a label.',
     ({ clusterId }) => [{ value: 1, labels: { cluster_id: memberIdText(clusterId) } }],
     ['cluster_id'],
   ],
   [
     'quorate_second_cluster',
     'gauge',
-    'Whether this member meets a second cluster at a join address or on its peer port.',
+    'Whether this member detects a second cluster at a join address or on its peer port.',
     ({ meetsSecondCluster }) => Number(meetsSecondCluster),
   ],
 ];

@@ -12,7 +12,7 @@ export const DIAGNOSIS_ROWS: readonly MetricRow<Diagnosis>[] = [
   [
     'quorate_slow_requests_total',
     'counter',
-    'Requests beyond QUORATE_SLOW_REQUEST or QUORATE_SLOW_APPLY, logged or not.',
+    'Requests that exceeded QUORATE_SLOW_REQUEST or QUORATE_SLOW_APPLY, whether or not they were logged.',
     ({ slow }) => slow.total,
   ],
   [
@@ -24,7 +24,7 @@ export const DIAGNOSIS_ROWS: readonly MetricRow<Diagnosis>[] = [
   [
     'quorate_settings_reload_failed',
     'gauge',
-    '1 if the settings were wrong at their last reload.',
+    '1 if the last settings reload failed because of invalid settings.',
     ({ settings }) => Number(settings?.hasFailed === true),
   ],
   [

@@ -9,7 +9,7 @@ export const LIMIT_ROWS: readonly MetricRow<Pick<RequestLimits, 'refused'>>[] = 
   [
     'quorate_requests_refused_total',
     'counter',
-    'Requests refused because a user or an address sent too many a second.',
+    'Requests rejected by the per-user or per-address rate limit.',
     ({ refused }) => [
       { value: refused.user, labels: USER },
       { value: refused.address, labels: ADDRESS },

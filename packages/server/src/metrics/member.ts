@@ -17,7 +17,12 @@ export interface MemberReading {
  */
 export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   ['etcd_server_has_leader', 'gauge', 'Whether a leader is known.', ({ status: s }) => Number(s.leaderId !== 0)],
-  ['etcd_server_is_leader', 'gauge', 'Whether this member leads.', ({ status: s }) => Number(s.role === 'leader')],
+  [
+    'etcd_server_is_leader',
+    'gauge',
+    'Whether this member is the leader.',
+    ({ status: s }) => Number(s.role === 'leader'),
+  ],
   [
     'etcd_server_is_learner',
     'gauge',
@@ -30,14 +35,14 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'etcd_server_proposals_pending',
     'gauge',
-    'Proposals that wait to be committed.',
+    'Proposals waiting to be committed.',
     ({ metrics: m }) => m.proposalsPending,
   ],
   ['etcd_server_proposals_failed_total', 'counter', 'Proposals that failed.', ({ metrics: m }) => m.proposalsFailed],
   [
     'etcd_server_read_indexes_failed_total',
     'counter',
-    'Read indexes that failed.',
+    'Failed read index requests.',
     ({ metrics: m }) => m.readIndexesFailed,
   ],
   [
@@ -50,37 +55,33 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'quorate_wal_writes_awaited_total',
     'counter',
-    'Writes to the log that the main thread did itself: see QUORATE_AWAIT_DISK.',
+    'Log writes performed on the main thread; see QUORATE_AWAIT_DISK.',
     ({ metrics: m }) => m.walWritesAwaited,
   ],
   ['etcd_mvcc_put_total', 'counter', 'Puts applied.', ({ metrics: m }) => m.puts],
   ['etcd_mvcc_delete_total', 'counter', 'Deletes applied.', ({ metrics: m }) => m.deletes],
   ['etcd_mvcc_range_total', 'counter', 'Ranges and gets served.', ({ metrics: m }) => m.ranges],
   ['etcd_mvcc_txn_total', 'counter', 'Transactions applied.', ({ metrics: m }) => m.txns],
-  [
-    'etcd_mvcc_db_total_size_in_bytes',
-    'gauge',
-    'Memory that the store takes, estimated.',
-    ({ status: s }) => s.storeBytes,
-  ],
+  ['etcd_mvcc_db_total_size_in_bytes', 'gauge', 'Estimated memory used by the store.', ({ status: s }) => s.storeBytes],
   [
     'etcd_mvcc_db_total_size_in_use_in_bytes',
     'gauge',
-    'The same as etcd_mvcc_db_total_size_in_bytes: history counts as in use, and compaction frees memory by itself.',
+    'The same as etcd_mvcc_db_total_size_in_bytes: history counts as in use, ' +
+      'and compaction frees memory without defragmentation.',
     ({ status: s }) => s.storeBytes,
   ],
-  ['quorate_history_size_bytes', 'gauge', 'Memory that only history takes.', ({ status: s }) => s.historyBytes],
+  ['quorate_history_size_bytes', 'gauge', 'Memory used only by old revisions.', ({ status: s }) => s.historyBytes],
   [
     'etcd_server_quota_backend_bytes',
     'gauge',
-    'Memory that the store may take; 0: no limit.',
+    'Memory quota of the store; 0 means no limit.',
     ({ status: s }) => Math.max(0, s.quotaBytes),
   ],
   ['etcd_debugging_mvcc_watcher_total', 'gauge', 'Watchers.', ({ metrics: m }) => m.watchers],
   [
     'etcd_debugging_mvcc_slow_watcher_total',
     'gauge',
-    'Watchers that have not got the latest events.',
+    'Watchers that have not yet received the latest events.',
     ({ metrics: m }) => m.slowWatchers,
   ],
   [
@@ -93,7 +94,7 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'etcd_debugging_lease_renewed_total',
     'counter',
-    'Renewals of leases, each counted by one member.',
+    'Lease renewals; each renewal is counted by only one member.',
     ({ metrics: m }) => m.leasesRenewed,
   ],
   ['etcd_debugging_lease_revoked_total', 'counter', 'Leases revoked.', ({ metrics: m }) => m.leasesRevoked],
@@ -108,26 +109,36 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
     'Revision of the last compaction.',
     ({ status: s }) => s.compactRevision,
   ],
-  ['quorate_raft_term', 'gauge', 'Current term.', ({ status: s }) => s.term],
+  ['quorate_raft_term', 'gauge', 'Current Raft term.', ({ status: s }) => s.term],
   ['quorate_raft_first_index', 'gauge', 'First index in the log.', ({ status: s }) => s.firstIndex],
-  ['quorate_raft_last_index', 'gauge', 'Last index of the log.', ({ status: s }) => s.lastIndex],
-  ['quorate_raft_persisted_index', 'gauge', 'Last index that is durable here.', ({ status: s }) => s.persistedIndex],
+  ['quorate_raft_last_index', 'gauge', 'Last index in the log.', ({ status: s }) => s.lastIndex],
+  [
+    'quorate_raft_persisted_index',
+    'gauge',
+    'Last log index persisted on this member.',
+    ({ status: s }) => s.persistedIndex,
+  ],
   ['quorate_raft_commit_index', 'gauge', 'Last index known to be committed.', ({ status: s }) => s.commitIndex],
   ['quorate_raft_applied_index', 'gauge', 'Last index applied to the store.', ({ status: s }) => s.appliedIndex],
-  ['quorate_log_size_bytes', 'gauge', 'Bytes of the log on disk.', ({ status: s }) => s.logBytes],
+  ['quorate_log_size_bytes', 'gauge', 'Size of the log on disk, in bytes.', ({ status: s }) => s.logBytes],
   ['quorate_snapshot_index', 'gauge', 'Index of the last snapshot.', ({ status: s }) => s.snapshotIndex],
   ['quorate_snapshots_taken_total', 'counter', 'Snapshots taken.', ({ metrics: m }) => m.snapshotsTaken],
-  ['quorate_slow_turns_total', 'counter', 'Turns that took too long; each is logged.', ({ metrics: m }) => m.slowTurns],
+  [
+    'quorate_slow_turns_total',
+    'counter',
+    "Slow iterations of the member's main loop; each one is logged.",
+    ({ metrics: m }) => m.slowTurns,
+  ],
   [
     'etcd_disk_wal_fsync_duration_seconds',
     'histogram',
-    'How long making the log durable took.',
+    'Latency of syncing the log to disk.',
     ({ metrics: m }) => m.walSyncSeconds,
   ],
   [
     'quorate_turn_duration_seconds',
     'histogram',
-    'How long the turns and ticks of the member took; all other work waits meanwhile.',
+    "Duration of the member's main loop iterations and timer ticks, which block all other work.",
     ({ metrics: m }) => m.turnSeconds,
   ],
   [
@@ -168,14 +179,14 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'etcd_server_id',
     'gauge',
-    'Id of this member, in hexadecimal, as a label.',
+    'ID of this member, in hexadecimal, as a label.',
     ({ status }) => [{ value: 1, labels: { server_id: hexId(status.id) } }],
     ['server_id'],
   ],
   [
     'quorate_raft_match_index',
     'gauge',
-    'At the leader: last index known to be durable at each member.',
+    'Last log index known to be persisted on each member. Reported by the leader.',
     ({ status }) => perMember('member', status.matchIndex),
     ['member'],
   ],
@@ -195,7 +206,7 @@ export const HEALTH_ROWS: readonly MetricRow<HealthChecks>[] = [
   [
     'etcd_server_healthcheck',
     'gauge',
-    'Whether the last check of this kind succeeded.',
+    'Whether the last health check of this type succeeded.',
     ({ checks }) =>
       checks
         .filter(({ successes, failures }) => successes + failures > 0)

@@ -63,7 +63,7 @@ const SCRAPE_ROWS: readonly MetricRow<ScrapeCounts>[] = [
     () => [{ value: 1, labels: { version: QUORATE_VERSION } }],
     ['version'],
   ],
-  ['promhttp_metric_handler_requests_in_flight', 'gauge', 'Scrapes under way.', ({ inFlight: underWay }) => underWay],
+  ['promhttp_metric_handler_requests_in_flight', 'gauge', 'Scrapes in progress.', ({ inFlight: underWay }) => underWay],
   [
     'promhttp_metric_handler_requests_total',
     'counter',

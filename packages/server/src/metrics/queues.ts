@@ -29,7 +29,7 @@ const PER_QUEUE_ROWS: readonly MetricRow<QueueReading>[] = [
   [
     'quorate_queue_jobs',
     'gauge',
-    'Jobs by state. Only finished jobs that are kept count as done.',
+    'Jobs by state. The done state counts only finished jobs that are still retained.',
     (reading) => STATES.flatMap((state) => samplesOf(reading, (queue) => queue[state] ?? 0, { state })),
     ['queue', 'state'],
   ],
@@ -43,7 +43,7 @@ const PER_QUEUE_ROWS: readonly MetricRow<QueueReading>[] = [
   [
     'quorate_queue_oldest_ready_seconds',
     'gauge',
-    'Time since the oldest ready job became ready; 0 without one.',
+    'Time since the oldest ready job became ready; 0 if no job is ready.',
     (reading) => samplesOf(reading, ({ oldestReadyMs = 0 }) => oldestReadyMs / 1000, {}, Math.max),
     ['queue'],
   ],
@@ -60,7 +60,7 @@ const PER_QUEUE_ROWS: readonly MetricRow<QueueReading>[] = [
   [
     'quorate_queue_workers',
     'gauge',
-    'Running calls of work().',
+    'Active workers (running work() calls).',
     (reading) => samplesOf(reading, ({ workers }) => workers),
     ['queue'],
   ],
@@ -77,7 +77,7 @@ const LIST_ROWS: readonly MetricRow<Pick<QueueSample, 'omitted'>>[] = [
   [
     'quorate_queues_omitted',
     'gauge',
-    'Listed queues that these metrics leave out, because of their number, their names or their records.',
+    'Registered queues omitted from these metrics because there are too many, or their names or records are unusable.',
     ({ omitted }) => omitted,
   ],
 ];

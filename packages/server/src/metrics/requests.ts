@@ -90,7 +90,7 @@ export const REQUEST_ROWS: readonly MetricRow<RequestMetrics>[] = [
   [
     'quorate_http_request_duration_seconds',
     'histogram',
-    'Time from the head of an HTTP request to its response.',
+    "Time from receiving an HTTP request's headers to sending its response.",
     (requests) => requests.used().map((stats) => ({ value: stats.durations(), labels: stats.labels })),
     ['route', 'method'],
   ],

@@ -17,39 +17,44 @@ interface MemoryStats {
 }
 
 const ROWS: readonly MetricRow<ProcessReader>[] = [
-  ['go_memstats_alloc_bytes', 'gauge', 'Bytes in use, in the heap and in arrays outside of it.', usedBytes],
+  ['go_memstats_alloc_bytes', 'gauge', 'Bytes in use by the heap and off-heap buffers.', usedBytes],
   ['go_memstats_heap_alloc_bytes', 'gauge', 'The same as go_memstats_alloc_bytes.', usedBytes],
   ['go_memstats_heap_inuse_bytes', 'gauge', 'The same as go_memstats_alloc_bytes.', usedBytes],
   [
     'go_memstats_heap_idle_bytes',
     'gauge',
-    'Unused bytes of the heap.',
+    'Unused heap bytes.',
     ({ reading: { memory } }) => memory.heapTotal - memory.heapUsed,
   ],
   [
     'go_memstats_heap_sys_bytes',
     'gauge',
-    'Bytes that the system gave the heap and arrays outside of it.',
+    'Bytes obtained from the system for the heap and off-heap buffers.',
     ({ reading: { memory } }) => memory.heapTotal + memory.external,
   ],
-  ['go_memstats_sys_bytes', 'gauge', 'Memory of the process in bytes.', ({ reading: { memory } }) => memory.rss],
+  ['go_memstats_sys_bytes', 'gauge', 'Memory used by the process, in bytes.', ({ reading: { memory } }) => memory.rss],
   [
     'go_memstats_other_sys_bytes',
     'gauge',
-    'Memory outside of the heap and of arrays, in bytes.',
+    'Memory used outside the heap and off-heap buffers, in bytes.',
     ({ reading: { memory } }) => Math.max(0, memory.rss - memory.heapTotal - memory.external),
   ],
-  ['go_memstats_next_gc_bytes', 'gauge', "The heap's limit.", ({ reading: { heap } }) => heap.heap_size_limit],
-  ['go_gc_gomemlimit_bytes', 'gauge', "The heap's limit.", ({ reading: { heap } }) => heap.heap_size_limit],
-  ['go_gc_gogc_percent', 'gauge', "Go's default. V8 has no such setting.", () => 100],
+  ['go_memstats_next_gc_bytes', 'gauge', 'Heap size limit.', ({ reading: { heap } }) => heap.heap_size_limit],
+  ['go_gc_gomemlimit_bytes', 'gauge', 'Heap size limit.', ({ reading: { heap } }) => heap.heap_size_limit],
+  [
+    'go_gc_gogc_percent',
+    'gauge',
+    "Always reports Go's default value, because V8 has no equivalent setting.",
+    () => 100,
+  ],
   [
     'go_goroutines',
     'gauge',
-    'Connections, timers and files that the event loop waits for.',
+    'Connections, timers and files that the event loop is waiting on.',
     () => process.getActiveResourcesInfo().length,
   ],
   ['go_sched_gomaxprocs_threads', 'gauge', 'Available CPUs.', () => availableParallelism()],
-  ['go_threads', 'gauge', 'Threads of the process.', threads],
+  ['go_threads', 'gauge', 'Number of threads in the process.', threads],
   ['os_fd_limit', 'gauge', 'Limit on open file handles.', () => finite(handleLimit())],
   ['os_fd_used', 'gauge', 'Open file handles.', openHandles],
   ['process_virtual_memory_max_bytes', 'gauge', 'Limit on virtual memory.', virtualMemoryMax],
@@ -82,7 +87,7 @@ const ROWS: readonly MetricRow<ProcessReader>[] = [
   [
     'go_gc_duration_seconds',
     'summary',
-    'Pauses of the garbage collector; quantiles are those of the latest pauses.',
+    'Garbage collection pause durations; quantiles cover the most recent pauses.',
     ({ pauses }) => pauses.samples(),
   ],
   [
@@ -127,7 +132,7 @@ const MISSING_DURATIONS = [
   'etcd_debugging_disk_backend_commit_spill_duration_seconds',
 ];
 
-const UNSUPPORTED_HELP = 'Always 0: Quorate has nothing like it.';
+const UNSUPPORTED_HELP = 'Always 0: Quorate has no equivalent.';
 
 export const RUNTIME_ROWS: readonly MetricRow<ProcessReader>[] = [
   ...ROWS,

@@ -9,14 +9,15 @@ export function versionProblem(version: string): string | undefined {
   const isGood = major === 20 ? minor >= 19 : major === 22 ? minor >= 2 : major > 22;
   return isGood
     ? undefined
-    : `Quorate needs Node.js 20.19 or a later 20, or 22.2 or anything newer; this is Node.js ${version}`;
+    : `Quorate requires Node.js 20.x (20.19 or later), or 22.2 or later; this is Node.js ${version}`;
 }
 
 /** Returns an error message if the runtime is Bun, which cannot run a server. `versions` is process.versions. */
 export function serverProblem(versions: Readonly<Record<string, string | undefined>>): string | undefined {
   return versions['bun'] === undefined
     ? undefined
-    : `a server does not run on Bun (this is ${versions['bun']}), whose node:http would carry out requests twice: start it with Node.js or Deno`;
+    : `the server does not run on Bun (found ${versions['bun']}), ` +
+        'whose node:http would execute requests twice: start it with Node.js or Deno';
 }
 
 /** Exits with a one-line error if Node.js is too old. */

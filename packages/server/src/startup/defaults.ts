@@ -30,7 +30,7 @@ export async function startWithDefaults(
   etcdOptions?: EtcdOptions,
 ): Promise<RunningServer> {
   if (!isObject(config) || typeof config.serverAddress !== 'string') {
-    throw invalidArgument('startServer() takes the `config` of the result of parseConfig()');
+    throw invalidArgument('startServer() expects the `config` property of the result of parseConfig()');
   }
   const modules = {
     ...given,
@@ -79,7 +79,7 @@ function hasIpv6(): Promise<boolean> {
 
 function refuse(): Promise<JoinResult> {
   const reason =
-    'the data directory is empty, QUORATE_BOOTSTRAP is false and QUORATE_JOIN names nobody: ' +
-    'set one of them to bootstrap or to join a cluster, or give --bootstrap or --join';
+    'the data directory is empty, QUORATE_BOOTSTRAP is false and QUORATE_JOIN is not set: ' +
+    'set one of them to bootstrap or join a cluster, or pass --bootstrap or --join';
   return Promise.reject(new Error(reason));
 }

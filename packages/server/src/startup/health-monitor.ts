@@ -21,18 +21,20 @@ const REPEAT_MS = 60_000;
 const STATUS_TIMEOUT_MS = 2_000;
 
 const COPIED_DIRECTORY_ADVICE =
-  'If not, two processes run on copies of one data directory: stop one of them, and give it an empty directory and a name of its own';
+  'If not, two processes are running on copies of one data directory: stop one of them, ' +
+  'and restart it with an empty directory and a unique name';
 const MOVED_MEMBER_ADVICE = `nothing to do if it has moved. ${COPIED_DIRECTORY_ADVICE}`;
 const MORE_MEMORY = 'raise QUORATE_QUOTA (--quota, or --quota-backend-bytes of quorate-etcd)';
 const MORE_HEAP =
-  'give keys and leases more space in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
+  'increase the JavaScript heap available for keys and leases (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
 /**
  * Fraction of the quota used to guess why the no-space alarm fired. If the store uses less than this fraction, the
  * cause must be a full JavaScript heap and not the quota.
  */
 const HEAP_FULL_QUOTA_FRACTION = 0.8;
 const UNREACHABLE_ADVICE =
-  'check that this address is right, that the other members resolve its name to this machine, and that no firewall blocks connections';
+  'check that this address is correct, that the other members resolve its name to this machine, ' +
+  'and that no firewall blocks connections';
 const LOST_MAJORITY =
   'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/operating/emergencies/lost-majority.md)';
 
@@ -150,7 +152,8 @@ export class HealthMonitor {
         if (known?.isLogged === true) this.#log.info(about, 'a member answers again');
       } else if (id !== own && !known.isLogged && atMs - known.sinceMs >= silentMs) {
         this.#followers.set(id, { ...known, isLogged: true });
-        const advice = 'check that it runs and can be reached; if it is lost for good, use quorate member remove';
+        const advice =
+          'check that the member is running and reachable; if it is lost for good, use quorate member remove';
         this.#log.warn({ ...about, advice }, 'a member does not answer');
       }
     }
@@ -199,7 +202,7 @@ export class HealthMonitor {
     // A member that has just joined learns the list of members from the leader.
     if (status.members.length === 0 || (unheard.length > 0 && isMajority(running.length, status.members))) {
       const { peerAddress } = this.#options;
-      const advice = `other members run but send nothing to this one, and the cluster may be taking writes: ${UNREACHABLE_ADVICE}`;
+      const advice = `other members are running but send nothing to this one, and the cluster may be accepting writes: ${UNREACHABLE_ADVICE}`;
       this.#log.warn({ unheard, peerAddress, advice }, 'no leader has reached this member');
       return;
     }
@@ -212,7 +215,7 @@ export class HealthMonitor {
       syncMs !== undefined && syncMs > electionMs / 2
         ? `this member's disk takes ${syncMs} ms to make a write durable, and an election takes about ten times that: ${SLOW_DISK_REMEDY}`
         : isMajority(answering.length + 1, status.members)
-          ? 'the members reach each other but elect no leader: check the logs of the others, and the speed of their disks'
+          ? "the members can reach each other but cannot elect a leader: check the other members' logs and disk speed"
           : LOST_MAJORITY;
     const seconds = Math.round((sample.atMs - since.atMs) / 1000);
     const seen = { seconds, elections: sample.term - since.term, answering, syncMs };

@@ -31,10 +31,16 @@ export function joinAdvice(
   );
   const peerPorts = unreached.filter((address) => portOf(address) === portOf(peerAddress));
   if (peerPorts.length > 0) {
-    return `--join takes client ports, such as ${clientAddress}, but ${peerPorts[0]} has the number of this member's peer port`;
+    return (
+      `--join expects client addresses, such as ${clientAddress}, ` +
+      `but ${peerPorts[0]} uses the same port number as this member's peer port`
+    );
   }
   if (probeResults.some(({ isTlsMismatch }) => isTlsMismatch)) {
-    return 'give all members --tls-dir, with the files of one run of `quorate certificates`, and name each host of --join there with --host';
+    return (
+      'start all members with --tls-dir, using files from a single `quorate certificates` run that lists every ' +
+      '--join host with --host'
+    );
   }
   if (probeResults.some(({ kind, reason }) => kind === 'member' && reason.includes('no leader'))) {
     return LEADERLESS_ADVICE;
@@ -42,10 +48,12 @@ export function joinAdvice(
   if (has('member')) return undefined;
   if (unreached.length > 0) {
     const own =
-      has('self') || addresses.length !== expect ? '' : 'none of the join addresses has led to this member yet; ';
+      has('self') || addresses.length !== expect ? '' : 'this member has not yet found itself at any join address; ';
     const remote = unreached.find((address) => !isLoopback(address));
     const listen =
-      remote === undefined ? '' : `. If it listens only on another address, give it --listen 0.0.0.0:${portOf(remote)}`;
+      remote === undefined
+        ? ''
+        : `. If it listens only on another address, start it with --listen 0.0.0.0:${portOf(remote)}`;
     const cure = has('silent')
       ? 'check the spelling, that the machine is up, and that no firewall blocks the port'
       : `start that member, or correct --join${listen}`;
@@ -54,6 +62,9 @@ export function joinAdvice(
   if (found || probeResults.some((probeResult) => probeResult.kind === 'empty' && probeResult.isCandidate)) {
     return undefined;
   }
-  if (expect === undefined) return 'to start a new cluster, give every member --bootstrap-expect';
-  return `give every member the same --bootstrap-expect, and in --join the client addresses of ${expect} different members`;
+  if (expect === undefined) return 'to create a new cluster, start every member with --bootstrap-expect';
+  return (
+    'start every member with the same --bootstrap-expect, ' +
+    `and list the client addresses of ${expect} different members in --join`
+  );
 }

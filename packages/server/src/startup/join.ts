@@ -181,7 +181,7 @@ async function joinWithRetries(
     const leftMs = deadlineMs - performance.now();
     if (leftMs <= 0) {
       const advice = options.advice ?? joinAdvice(request, options, responses);
-      const cause = reasons.join('; ') || 'the join addresses lead only to this member';
+      const cause = reasons.join('; ') || 'all join addresses point to this member itself';
       throw new JoinError(
         `could not join within SERVICE_RAFT_TIMEOUT: ${cause}${advice === undefined ? '' : `; ${advice}`}`,
       );

@@ -56,12 +56,11 @@ export async function warnOfLoopbackNames({ serverAddress, raftAddress = '' }: C
   }
 }
 
-const UNKNOWN_HOST =
-  'this host is not known here: give a name or an address of this machine, or 0.0.0.0 for every interface';
+const UNKNOWN_HOST = 'unknown host: use a name or address of this machine, or 0.0.0.0 for all interfaces';
 const LISTEN_ADVICE: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'another process listens there already: stop that one, or choose another port',
-  EADDRNOTAVAIL: 'this machine does not have that address: give one that it has, or 0.0.0.0 for every interface',
-  EACCES: 'permission denied: choose a port from 1024 up, or allow this process to bind lower ports',
+  EADDRINUSE: 'address already in use: stop the process that is using it, or choose another port',
+  EADDRNOTAVAIL: 'address not available: use an address of this machine, or 0.0.0.0 for all interfaces',
+  EACCES: 'permission denied: choose port 1024 or higher, or allow this process to bind lower ports',
   ENOTFOUND: UNKNOWN_HOST,
   EAI_AGAIN: UNKNOWN_HOST,
 };

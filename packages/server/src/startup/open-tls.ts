@@ -85,7 +85,7 @@ function withSettingName(error: Error, plan: TlsPlan, config: Config, hasEtcdFla
     if (hasEtcdFlags || config[key] !== undefined) {
       return new Error(`${settings[key][hasEtcdFlags ? 'etcd' : 'name']}: ${error.message}`);
     }
-    const advice = `Copy the files that \`quorate certificates ${config.raftNodeId}\` makes there, or correct --name`;
+    const advice = `Copy the files created by \`quorate certificates ${config.raftNodeId}\` into that directory, or correct --name`;
     return new Error(`--tls-dir (QUORATE_TLS_DIR): ${error.message}. ${advice}`);
   }
   return error;

@@ -13,7 +13,6 @@ export function warnIfPeerPortIsOpen(member: Member, config: Config, { members }
   const hasToken =
     joinToken !== undefined && joinTokenProof === 'required' && clusterVersionMax >= SINCE.joinTokenProof;
   if (config.debug || runsAlone(config) || hasCertificates || hasToken || !member.door.rights().auth.isEnabled) return;
-  const advice =
-    'give the members certificates with a CA, or a join token that they must prove (docs/operating/security.md)';
+  const advice = 'configure peer certificates with a CA, or require a join token (docs/operating/security.md)';
   log.warn({ address: config.raftAddress, advice }, 'anybody who reaches the peer port can bypass authentication');
 }

@@ -100,7 +100,7 @@ function problemOf(version: number | undefined): string {
   if (version < SINCE.trafficReports) {
     return `needs cluster version ${SINCE.trafficReports}: upgrade it, and remove QUORATE_CLUSTER_VERSION_MAX`;
   }
-  return `gave no result: it hangs, is embedded in an application, or runs ${MEASUREMENTS_MAX} measurements already`;
+  return `returned no result: it is unresponsive, embedded in an application, or already running ${MEASUREMENTS_MAX} measurements`;
 }
 
 function rounded<Amounts extends LoadAmounts>(amounts: Amounts): Amounts {

@@ -38,5 +38,5 @@ test('nothing of a wrongly signed token is parsed', (t) => {
 
 test('a public key is no shared secret', () => {
   const options = { method: 'HS256', ttlMs: 60_000, publicKey: keys().publicKey, privateKey: undefined };
-  assert.throws(() => new Jwt(options), /anybody could sign with a public key/);
+  assert.throws(() => new Jwt(options), /a public key would let anyone sign tokens/);
 });

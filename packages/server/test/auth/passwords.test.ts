@@ -33,5 +33,7 @@ test('a full queue refuses further passwords until it has drained', async () => 
 
 test('the minimum length of a password can be raised', async () => {
   const callers = new Callers(() => EMPTY_PERMISSIONS, { ...CALLER_DEFAULTS, passwordBytesMin: 30 });
-  assert.deepEqual(await callers.hashOf(PASSWORD), { refusal: 'the password is too short: it needs 30 bytes' });
+  assert.deepEqual(await callers.hashOf(PASSWORD), {
+    refusal: 'the password is too short: it must be at least 30 bytes',
+  });
 });

@@ -134,7 +134,7 @@ describe('a JSON Web Token', () => {
   it('needs a secret of 32 bytes', () => {
     assert.throws(
       () => new Jwt({ ...options, publicKey: secret.subarray(1) }),
-      /at least 32 bytes, and this one has 31/u,
+      /at least 32 bytes, but this one has 31/u,
     );
   });
 });

@@ -219,11 +219,11 @@ describe('a JSON Web Token', () => {
   it('needs a key that fits its method', () => {
     const publicKey = Buffer.from(pairs.ES256.publicKey.export({ type: 'spki', format: 'pem' }));
     const options = { publicKey, privateKey: undefined, ttlMs: 1 };
-    assert.throws(() => new Jwt({ ...options, method: 'RS256' }), /needs a key of type rsa/u);
-    assert.throws(() => new Jwt({ ...options, method: 'none' }), /the method none is unknown/u);
-    assert.throws(() => new Jwt({ ...options, method: 'ES384' }), /curve secp384r1, and this one is of prime256v1/u);
+    assert.throws(() => new Jwt({ ...options, method: 'RS256' }), /requires a key of type rsa/u);
+    assert.throws(() => new Jwt({ ...options, method: 'none' }), /unknown signing method none/u);
+    assert.throws(() => new Jwt({ ...options, method: 'ES384' }), /curve secp384r1, but got prime256v1/u);
     // An empty key file must be rejected, because anybody could then forge a token.
-    assert.throws(() => new Jwt({ ...options, publicKey: new Uint8Array(0), method: 'HS256' }), /needs a secret/u);
+    assert.throws(() => new Jwt({ ...options, publicKey: new Uint8Array(0), method: 'HS256' }), /requires a secret/u);
   });
 });
 

@@ -68,7 +68,7 @@ test('the history is kept for days too', () => {
 });
 
 test('settings that cannot work are refused, and those that do nothing cause a warning', () => {
-  assert.match(problemsOf({ QUORATE_BACKUP_URL: 's3://bucket' }), /^a backup to S3 needs QUORATE_BACKUP_KEY_FILE/);
+  assert.match(problemsOf({ QUORATE_BACKUP_URL: 's3://bucket' }), /^a backup to S3 requires QUORATE_BACKUP_KEY_FILE/);
   assert.match(problemsOf({ QUORATE_BACKUP_URL: '/backups' }), /^QUORATE_BACKUP_URL.*file:\/\/\/directory/);
   assert.match(problemsOf({ ...S3, QUORATE_BACKUP_S3_ACCESS_KEY_ID: 'id' }), /^set both/);
   assert.match(problemsOf({ QUORATE_BACKUP_KEY_FILE: 'key' }), /^warned: no backup is taken/);
@@ -88,7 +88,7 @@ test('a secret in the place of a URL or a path is refused, and not repeated', ()
     ['QUORATE_BACKUP_KEY_FILE', `${'hush'.repeat(10)}abc=`],
   ] as const) {
     const problems = problemsOf({ ...S3, [name]: value });
-    assert.ok(problems.startsWith(`${name} (environment): the value is not allowed`), problems);
+    assert.ok(problems.startsWith(`${name} (environment): invalid value`), problems);
     assert.doesNotMatch(problems, /hush|abab/);
   }
 });

@@ -75,7 +75,7 @@ test('a password of root that looks like a comment, or is empty, never leaves th
 test('what a failed template leaves of a protecting setting is named', () => {
   for (const reference of ['{ROOT_PASSWORD}', '{ROOT:-}', '(ROOT)', 'ROOT_PASSWORD']) {
     const errors = refused({ file: `${SEED_FILE}QUORATE_ROOT_PASSWORD=$${reference}` });
-    assert.match(errors.join(), /the value is the name of a variable/);
+    assert.match(errors.join(), /the value is an unexpanded variable reference/);
   }
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '$ecret{1}' } }).rootPassword, '$ecret{1}');
   assert.match(parseWith({ QUORATE_TLS_DIR: '' }).warnings.join(), /^QUORATE_TLS_DIR is empty/);
@@ -125,7 +125,7 @@ test('quotes around a join token in a variable never become part of it, because 
     assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: text } }).joinToken, token);
   }
   assert.deepEqual(refused({ env: { QUORATE_JOIN_TOKEN: `"${token}"` } }), [
-    'QUORATE_JOIN_TOKEN (environment) is valid with and without the quotes, comments and spaces around it: remove them',
+    'QUORATE_JOIN_TOKEN (environment) is ambiguous: remove the quotes, comments and spaces around the value',
   ]);
 });
 
@@ -139,16 +139,16 @@ test('an empty join token counts as not set, with a warning', () => {
 test('a root that could not log in is refused with the cause', () => {
   const fromFile = { QUORATE_ROOT_PASSWORD_FILE: 'root' };
   for (const [env, files, error] of [
-    [fromFile, {}, /^QUORATE_ROOT_PASSWORD_FILE \(environment\): there is no such file$/],
+    [fromFile, {}, /^QUORATE_ROOT_PASSWORD_FILE \(environment\): no such file$/],
     [fromFile, { root: '\n' }, /QUORATE_ROOT_PASSWORD_FILE .*is empty/],
     [fromFile, { root: 'two lines\nof text' }, /QUORATE_ROOT_PASSWORD_FILE .*several lines/],
     [{ ...fromFile, QUORATE_ROOT_PASSWORD: 'a password' }, { root: 'a password' }, /set only one of the two$/],
-    [{ QUORATE_ROOT_PASSWORD: 'short' }, {}, /too short: at least 8 bytes/],
-    [{ QUORATE_ROOT_CERTIFICATE: 'true' }, {}, /needs the CA of the clients/],
+    [{ QUORATE_ROOT_PASSWORD: 'short' }, {}, /too short: it must be at least 8 bytes/],
+    [{ QUORATE_ROOT_CERTIFICATE: 'true' }, {}, /requires a client CA/],
     [
       { QUORATE_ROOT_CERTIFICATE: 'true', QUORATE_TLS_DIR: 'tls', QUORATE_TLS_CLIENT_CERT_AUTH: 'false' },
       {},
-      /needs certificates to name users/,
+      /requires client certificate authentication/,
     ],
   ] as const) {
     const result = parseWith(env, files);
@@ -214,7 +214,7 @@ test('without --env-file a missing .env is no error; a named file that is missin
   const env = { SERVER_ADDRESS: 'localhost:1', SERVICE_DEBUG: 'true' };
   assert.ok(parseConfig({ flags: {}, env, readFile: () => undefined }).ok);
   const missing = parseConfig({ flags: {}, env, envFile: '.env9', readFile: () => undefined });
-  assert.deepEqual(!missing.ok && missing.errors, ['--env-file .env9: there is no such file']);
+  assert.deepEqual(!missing.ok && missing.errors, ['--env-file .env9: no such file']);
   const broken = parseConfig({
     flags: {},
     env,
@@ -232,7 +232,7 @@ test('missing settings are named with their flags, all at once', () => {
     errors.map((error) => error.split(' ')[0]),
     ['QUORATE_LISTEN', 'QUORATE_DATA_DIR', 'QUORATE_NAME'],
   );
-  assert.match(errors[0] ?? '', /^QUORATE_LISTEN is required: set it, or give --listen; allowed: host:port/);
+  assert.match(errors[0] ?? '', /^QUORATE_LISTEN is required: set it, or pass --listen; allowed: host:port/);
 });
 
 test('SERVICE_DEBUG needs none of the settings of Raft', () => {
@@ -245,7 +245,7 @@ const WRONG: readonly (readonly [SettingKey, string, string])[] = [
   ['serverAddress', 'http://localhost:1', 'host:port'],
   ['serverAddress', '::1:8888', 'host:port'],
   ['raftAddress', 'localhost:0', 'a port from 1 to 65535'],
-  ['shutdownTimeoutMs', '5', 'a duration such as 500ms, 5s, 1m30s from 0s to 1h'],
+  ['shutdownTimeoutMs', '5', 'a duration from 0s to 1h, written like 500ms, 5s or 1m30s'],
   ['shutdownTimeoutMs', '-1s', 'a duration'],
   ['requestTimeoutMs', '5 s', 'a duration'],
   ['requestTimeoutMs', '25h', 'to 1h'],
@@ -284,14 +284,14 @@ test('all errors are reported together', () => {
   assert.equal(errors.length, 7);
   assert.match(
     errors[1] ?? '',
-    /^SERVICE_KEY_MAX_LEN \(\.env line 3\): the value is not allowed; allowed: a size from 1 to 64KiB/,
+    /^SERVICE_KEY_MAX_LEN \(\.env line 3\): invalid value; allowed: a size from 1 to 64KiB/,
   );
 });
 
 test('relations between settings are checked', () => {
   assert.match(
     refused({ flags: { electionTimeoutMs: '400ms' } }).join(),
-    /QUORATE_ELECTION_TIMEOUT 400ms is too short: at least 5 times QUORATE_HEARTBEAT_INTERVAL, that is 500ms/,
+    /QUORATE_ELECTION_TIMEOUT 400ms is too short: it must be at least 500ms, or 5 times QUORATE_HEARTBEAT_INTERVAL/,
   );
   assert.match(
     refused({ flags: { valueBytesMax: '1000000' } }).join(),
@@ -335,7 +335,7 @@ test('a misspelt protecting variable refuses the start, unless the setting is gi
     ['QUORATE_ROOT_PW', 'QUORATE_ROOT_PASSWORD'],
     ['quorate_join_tokn', 'QUORATE_JOIN_TOKEN'],
   ] as const) {
-    const error = `${name} is not set, but a variable with almost that name is: correct that name, or remove the variable`;
+    const error = `${name} is not set, but a similarly named variable is: correct the spelling, or remove the variable`;
     const results = [parse({ env: { [typo]: 'a secret' } }), parse({ file: `${SEED_FILE}${typo}=secret\n` })];
     assert.deepEqual(
       results.map((result) => !result.ok && result.errors),
@@ -376,14 +376,14 @@ test('unknown variables in the environment are warned of where they can only be 
 });
 
 test('a line of an env file that is malformed is an error with its number, and nothing is said to be missing', () => {
-  const allowed = 'allowed: NAME=value, NAME="value", a comment that begins with #, or nothing';
+  const allowed = 'allowed: NAME=value, NAME="value", a # comment, or a blank line';
   const unclosed = (quote: string): string =>
-    `.env line 2: the value of SERVER_ADDRESS begins with ${quote} and does not end with it; ${allowed}`;
+    `.env line 2: the value of SERVER_ADDRESS begins with ${quote} but does not end with a matching quote; ${allowed}`;
   const cases: readonly (readonly [string, string])[] = [
-    ['garbage line', `.env line 2 is not allowed; ${allowed}`],
-    ['SERVER_ADDRESS: localhost:9901', `.env line 2 is not allowed; ${allowed}`],
-    ['=5', `.env line 2 is not allowed; ${allowed}`],
-    ['SERVER ADDRESS=localhost:9901', `.env line 2 is not allowed; ${allowed}`],
+    ['garbage line', `.env line 2 is malformed; ${allowed}`],
+    ['SERVER_ADDRESS: localhost:9901', `.env line 2 is malformed; ${allowed}`],
+    ['=5', `.env line 2 is malformed; ${allowed}`],
+    ['SERVER ADDRESS=localhost:9901', `.env line 2 is malformed; ${allowed}`],
     ['SERVER_ADDRESS="localhost:9901', unclosed('"')],
     ["SERVER_ADDRESS='localhost:9901", unclosed("'")],
     ['SERVER_ADDRESS="localhost:9901" x', unclosed('"')],
@@ -441,7 +441,7 @@ test("members that bootstrap a cluster together need no designated bootstrap mem
   const [missing] = refused({ file, flags: { expect: '3' } });
   assert.match(
     missing ?? '',
-    /^QUORATE_BOOTSTRAP_EXPECT 3 needs the client addresses of all 3 members .* 1 are there$/,
+    /^QUORATE_BOOTSTRAP_EXPECT 3 requires the client addresses of all 3 members .* but got 1$/,
   );
   const [contradiction] = refused({ flags: { expect: '3', raftJoinAddresses, raftLeader: 'true' } });
   assert.match(contradiction ?? '', /set only one of the two$/);
@@ -551,10 +551,7 @@ test('a value that programs read differently is taken where only one reading is 
   });
   assert.deepEqual([config.keyBytesMax, config.raftStoreDir], [50, 'C:\\new\\data']);
   const [error] = refused({ file: `${SEED_FILE}SERVICE_RAFT_NODE_ID=node#1\n` });
-  assert.match(
-    error ?? '',
-    /^SERVICE_RAFT_NODE_ID \(\.env line 10\) is valid with and without the part from # on: put quotes/,
-  );
+  assert.match(error ?? '', /^SERVICE_RAFT_NODE_ID \(\.env line 10\) is ambiguous: quote the value if # is part of it/);
   assert.equal(accepted({ file: `${SEED_FILE}SERVICE_RAFT_NODE_ID="node#1"\n` }).raftNodeId, 'node#1');
 });
 
@@ -606,7 +603,7 @@ test('a setting inside the value of another is refused, in a file and in the env
     { env: { SERVICE_RAFT_STORE_DIR: joined } },
     { env: { QUORATE_SETTINGS_FILE: joined } },
   ]) {
-    assert.match(refused(given).join(), /^(?!.*hush).* holds QUORATE_ROOT_PASSWORD=, so a line end/);
+    assert.match(refused(given).join(), /^(?!.*hush).* contains QUORATE_ROOT_PASSWORD=, so a line break/);
   }
   const meant = 'OPTIONS="-e QUORATE_LOG_LEVEL=debug"\n# QUORATE_TLS_DIR=tls\nA=1 # or QUORATE_LOG_LEVEL=debug\n';
   const { ok, warnings } = parse({ file: SEED_FILE + meant });

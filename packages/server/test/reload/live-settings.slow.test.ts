@@ -42,7 +42,7 @@ describe('the settings file', () => {
   it('must exist, and cannot empty the password of root', () => {
     assert.deepEqual(read(undefined), {
       ok: false,
-      errors: ['QUORATE_SETTINGS_FILE live.env: there is no such file'],
+      errors: ['QUORATE_SETTINGS_FILE live.env: no such file'],
       warnings: [],
     });
     assert.equal(read('QUORATE_ROOT_PASSWORD=').ok, false);

@@ -15,7 +15,7 @@ test('unsupported versions of Node.js are refused with a sentence', () => {
     assert.equal(versionProblem(good), undefined, good);
   }
   for (const bad of ['18.20.8', '20.18.3', '21.7.3', '22.0.0', '22.1.0']) {
-    assert.match(versionProblem(bad) ?? '', new RegExp(`^Quorate needs Node\\.js .*; this is Node\\.js ${bad}$`));
+    assert.match(versionProblem(bad) ?? '', new RegExp(`^Quorate requires Node\\.js .*; this is Node\\.js ${bad}$`));
   }
 });
 

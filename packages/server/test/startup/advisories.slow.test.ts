@@ -85,7 +85,7 @@ test('advisories of etcd', async (t) => {
 
   await t.test('GHSA-4993-m7g5-r9hh: a new password needs eight characters by default', async () => {
     assert.equal(authSettings.passwordBytesMin.default, 8);
-    const tooShort = { details: 'etcdserver: the password is too short: it needs 8 bytes' };
+    const tooShort = { details: 'etcdserver: the password is too short: it must be at least 8 bytes' };
     for (const password of ['', '1234567']) {
       await assert.rejects(call(server, AUTH.UserAdd, { name: 'anna', password }, root), tooShort);
       await assert.rejects(call(server, AUTH.UserChangePassword, { name: 'outsider', password }, root), tooShort);

@@ -94,7 +94,7 @@ test('a full store is reported once, and again when it has free space', () => {
   scene.member.quotaBytes = 100_000;
   scene.member.alarms = [{ member: 1, alarm: 'no-space' }];
   scene.pass(3, 2, 3);
-  assert.match(String(scene.lines[0]?.['advice']), /more space in the JavaScript heap/);
+  assert.match(String(scene.lines[0]?.['advice']), /increase the JavaScript heap/);
 });
 
 test('the leader reports a follower that does not answer, and its return', () => {
@@ -138,15 +138,15 @@ test('a missing leader is reported with the reason and advice', async () => {
   assert.match(await adviceWithout(slow, 2, 3), /disk takes 1500 ms to make a write durable, and an election takes/);
 
   const puzzled = new Scene();
-  assert.match(await adviceWithout(puzzled, 2), /the members reach each other but elect no leader/);
+  assert.match(await adviceWithout(puzzled, 2), /the members can reach each other but cannot elect a leader/);
 });
 
 test('a member that has no leader although the others have one gets the reason', async () => {
   const cases = [
-    ['a:1', /^the other members have a leader and do not reach this member: check that this address is right/],
+    ['a:1', /^the other members have a leader and do not reach this member: check that this address is correct/],
     [
       'x:1',
-      /^the others know this member at another address: .*etcdctl member update [0-9a-f]+ --peer-urls=http:\/\/a:1\. .*two processes run on copies of one data directory/,
+      /^the others know this member at another address: .*etcdctl member update [0-9a-f]+ --peer-urls=http:\/\/a:1\. .*two processes are running on copies of one data directory/,
     ],
     ['', /^this member was removed from its cluster/],
   ] as const;

@@ -98,7 +98,7 @@ export async function openMember(
   }
   const { raftStoreDir, raftNodeId, raftAddress = '', raftAdvertiseAddress, raftJoinAddresses: addresses } = config;
   if (raftStoreDir === undefined || raftNodeId === undefined) {
-    throw new Error('a configuration without Raft needs SERVICE_DEBUG');
+    throw new Error('a configuration without Raft requires SERVICE_DEBUG');
   }
   const { expect, raftTimeoutMs: timeoutMs, joinToken: token } = config;
   const { calls: security } = tls;
@@ -181,5 +181,5 @@ async function requireSoleMember(member: Member): Promise<void> {
   const { length } = member.cluster.status().members;
   if (length <= 1) return;
   await member.close();
-  throw new Error(`the data directory belongs to a cluster of ${length} members: give --peer-listen and --join`);
+  throw new Error(`the data directory belongs to a cluster of ${length} members: specify --peer-listen and --join`);
 }
