@@ -37,7 +37,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
 function kindOf(field: protobuf.Field): Kind {
   const marks = ['bigint', 'exact'].filter((mark) => isMarked(field, mark));
   const kind = KINDS[[field.type, ...marks].join(' ')];
-  if (kind === undefined) throw new Error(`${field.fullName}: the generator does not know ${field.type}`);
+  if (kind === undefined) throw new Error(`${field.fullName}: unsupported field type ${field.type}`);
   return kind;
 }
 
@@ -235,7 +235,7 @@ function writeLines(code: FieldCode): string[] {
   const { field, property, wireType } = code;
   if (field.repeated && wireType === WIRE_VARINT) {
     if (!(field.resolvedType instanceof protobuf.Enum)) {
-      throw new Error(`${field.fullName}: only enumerations are packed`);
+      throw new Error(`${field.fullName}: packed encoding is only supported for enums`);
     }
     const names = `${lowerFirst(enumType(field.resolvedType))}Names`;
     return [

@@ -12,7 +12,7 @@ export const CODECS: ReadonlyMap<string, Codec<unknown>> = new Map(
 /** Returns the codec of the message with this full name. */
 export function codecOf<Name extends keyof messages.MessageTypes>(name: Name): Codec<messages.MessageTypes[Name]> {
   const codec = CODECS.get(name);
-  if (codec === undefined) throw new RangeError(`there is no message ${name}`);
+  if (codec === undefined) throw new RangeError(`unknown message type ${name}`);
   return codec as Codec<messages.MessageTypes[Name]>;
 }
 

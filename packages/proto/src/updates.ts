@@ -32,8 +32,8 @@ export type UpdateRefusal = 'not-a-number' | 'not-json';
 /** Error message for each UpdateRefusal. */
 export const UPDATE_REFUSALS: Readonly<Record<UpdateRefusal, string>> = {
   'not-a-number':
-    'an increment needs whole numbers between -2^53 and 2^53, stored as text: the present value, the addition and the sum',
-  'not-json': `a merge needs JSON, nested at most ${PATCH_DEPTH_MAX} deep: the present value and the patch`,
+    'cannot increment: the current value, the amount and the sum must be integers between -2^53 and 2^53, stored as text',
+  'not-json': `cannot merge: the current value and the patch must be JSON, nested at most ${PATCH_DEPTH_MAX} levels deep`,
 };
 
 const NUMBER_CHARS_MAX = 17;

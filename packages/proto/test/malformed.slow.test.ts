@@ -31,21 +31,21 @@ const refused = (codec: Codec<unknown>, hex: string, reason: RegExp): void => {
 
 test('a message that ends within a field is refused', () => {
   for (const hex of ['0a', '0a 05 61', '18', '18 80', '0a ff ff ff ff 0f 61', '80', '39 00 00', '3d 00', '3a 7f']) {
-    refused(PutRequest, hex, /^the message ends at byte \d+, within a field$/);
+    refused(PutRequest, hex, /^the message is truncated at byte \d+, in the middle of a field$/);
   }
 });
 
 test('a nested message that is longer than its outer one is refused', () => {
   // The bytes encode a transaction: success { request_put { key: "abc" } }. The `success` field wrongly declares a
   // length of 4, although its content takes 7 bytes.
-  refused(TxnRequest, '12 04 12 05 0a 03 61 62 63', /ends at byte 6/);
-  refused(TxnRequest, '12 03 12 03 0a', /ends/);
+  refused(TxnRequest, '12 04 12 05 0a 03 61 62 63', /truncated at byte 6/);
+  refused(TxnRequest, '12 03 12 03 0a', /truncated/);
 });
 
 test('a varint of more than ten bytes or 64 bits is refused', () => {
-  refused(PutRequest, '18 ff ff ff ff ff ff ff ff ff ff 01', /longer than/);
-  refused(PutRequest, '18 ff ff ff ff ff ff ff ff ff 02', /longer than 64 bits/);
-  refused(PutRequest, '18 80 80 80 80 80 80 80 80 80 80 00', /longer than 64 bits/);
+  refused(PutRequest, '18 ff ff ff ff ff ff ff ff ff ff 01', /varint exceeds/);
+  refused(PutRequest, '18 ff ff ff ff ff ff ff ff ff 02', /varint exceeds 64 bits/);
+  refused(PutRequest, '18 80 80 80 80 80 80 80 80 80 80 00', /varint exceeds 64 bits/);
 });
 
 test('varints with more bytes than they need are read', () => {
@@ -55,18 +55,18 @@ test('varints with more bytes than they need are read', () => {
 });
 
 test('a known field with a wrong wire type is refused', () => {
-  refused(PutRequest, '08 01', /^field 1 has wire type 0, which is not its own$/);
-  refused(PutRequest, '1a 00', /^field 3 has wire type 2, which is not its own$/);
-  refused(RequestOp, '08 01', /^field 1 has wire type 0/);
+  refused(PutRequest, '08 01', /^wrong wire type 0 for field 1$/);
+  refused(PutRequest, '1a 00', /^wrong wire type 2 for field 3$/);
+  refused(RequestOp, '08 01', /^wrong wire type 0 for field 1/);
 });
 
 test('groups, unknown wire types and the field number 0 are refused', () => {
-  refused(PutRequest, '3b 3c', /^field 7 has wire type 3, which is a group or none at all$/);
+  refused(PutRequest, '3b 3c', /^field 7 has unsupported wire type 3 \(group or unknown\)$/);
   refused(PutRequest, '3c', /wire type 4/);
   refused(PutRequest, '3e', /wire type 6/);
   refused(PutRequest, '3f', /wire type 7/);
   refused(PutRequest, '02 00', /number 0/);
-  refused(PutRequest, '80 80 80 80 10 00', /field number is above/);
+  refused(PutRequest, '80 80 80 80 10 00', /field number exceeds/);
 });
 
 test('a string that is not UTF-8 is refused', () => {
@@ -106,7 +106,7 @@ test('transactions nested up to the limit are read, deeper ones are refused', ()
 });
 
 test('an error does not affect the next message', () => {
-  refused(TxnRequest, '12 03 12 03 0a', /ends/);
+  refused(TxnRequest, '12 03 12 03 0a', /truncated/);
   assert.throws(() => TxnRequest.encode({ success: [{ requestPut: { lease: 2n ** 64n } }] }), RangeError);
   assert.equal(LeaseKeepAliveRequest.decode(LeaseKeepAliveRequest.encode({ ID: 5n })).ID, 5n);
 });
@@ -122,7 +122,7 @@ test('packed and single enumerations are read', () => {
     WatchCreateRequest.encode({ filters: ['NODELETE', -1] }),
     bytes('2a 0b 01 ff ff ff ff ff ff ff ff ff 01'),
   );
-  refused(WatchCreateRequest, '2a 01 80', /ends/);
+  refused(WatchCreateRequest, '2a 01 80', /truncated/);
 });
 
 test('the last member of a oneof counts, and the same member twice is merged', () => {

@@ -19,7 +19,7 @@ export class EnumNames<Name extends string> {
   number(value: Name | number): number {
     if (typeof value === 'number') return value;
     const number = this.#numbers.get(value);
-    if (number === undefined) throw new RangeError(`${value} is none of ${this.list()}`);
+    if (number === undefined) throw new RangeError(`invalid enum value ${value}: expected one of ${this.list()}`);
     return number;
   }
 

@@ -12,7 +12,7 @@ export class MessageTooLargeError extends RangeError {
   readonly lengthMax: number;
 
   constructor(length: number, lengthMax: number) {
-    super(`a message of ${length} or more is larger than the ${lengthMax} that it may have`);
+    super(`message too large: its length is at least ${length} (max ${lengthMax})`);
     this.length = length;
     this.lengthMax = lengthMax;
   }

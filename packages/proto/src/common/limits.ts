@@ -17,7 +17,7 @@ export class TooManyPartsError extends ProtoError {
   readonly width: number;
 
   constructor({ messagesMax, fieldsMax }: DecodeLimits, width: number) {
-    super(`the request has too many parts; allowed: ${messagesMax} objects and ${fieldsMax} fields`);
+    super(`the request is too complex: the limit is ${messagesMax} objects and ${fieldsMax} fields`);
     this.width = width;
   }
 }

@@ -53,5 +53,5 @@ export function writeMessage<T>(
 
 /** The error for a oneof with more than one field set, which the wire format cannot express. */
 export function ambiguous(message: string, oneof: string): RangeError {
-  return new RangeError(`${message} has more than one member of its oneof ${oneof} set`);
+  return new RangeError(`${message} sets more than one field of oneof ${oneof}`);
 }

@@ -78,8 +78,8 @@ export class ProtoReader {
       return byte;
     }
     this.#varint();
-    if (this.#high !== 0) throw new ProtoError('a field number is above 536870911');
-    if (this.#low >>> 3 === 0) throw new ProtoError('a field has the number 0');
+    if (this.#high !== 0) throw new ProtoError('field number exceeds 536870911');
+    if (this.#low >>> 3 === 0) throw new ProtoError('invalid field number 0');
     return this.#low >>> 0;
   }
 
@@ -179,14 +179,14 @@ export class ProtoReader {
   skip(tag: number, known: readonly number[]): void {
     const number = tag >>> 3;
     const wireType = tag & 7;
-    if (known.includes(number)) throw new ProtoError(`field ${number} has wire type ${wireType}, which is not its own`);
+    if (known.includes(number)) throw new ProtoError(`wrong wire type ${wireType} for field ${number}`);
     if (wireType === WIRE_VARINT) this.#varint();
     else if (wireType === WIRE_BYTES) {
       const length = this.#length();
       this.position += length;
     } else if (wireType === WIRE_FIXED64) this.#advance(8);
     else if (wireType === WIRE_FIXED32) this.#advance(4);
-    else throw new ProtoError(`field ${number} has wire type ${wireType}, which is a group or none at all`);
+    else throw new ProtoError(`field ${number} has unsupported wire type ${wireType} (group or unknown)`);
   }
 
   /** Reads a length prefix and checks that it does not exceed the remaining input. */
@@ -249,7 +249,7 @@ export class ProtoReader {
       if (position >= end) throw this.#truncated();
       byte = bytes[position] as number;
       position += 1;
-      if (shift === 31 && byte > 1) throw new ProtoError('a varint is longer than 64 bits, which take 10 bytes');
+      if (shift === 31 && byte > 1) throw new ProtoError('varint exceeds 64 bits (10 bytes)');
       high |= (byte & 0x7f) << shift;
     }
     this.#high = high;
@@ -261,6 +261,6 @@ export class ProtoReader {
   }
 
   #truncated(): ProtoError {
-    return new ProtoError(`the message ends at byte ${this.end}, within a field`);
+    return new ProtoError(`the message is truncated at byte ${this.end}, in the middle of a field`);
   }
 }

@@ -119,7 +119,7 @@ export class Writer {
 
   /** Discards the bytes after `length` and abandons any unfinished nested messages. */
   truncate(length: number): void {
-    if (length > this.#position) throw new RangeError('a writer cannot be truncated to more than its length');
+    if (length > this.#position) throw new RangeError('cannot truncate a writer beyond its current length');
     this.#position = length;
     this.#depth = 0;
     // A reference is a byte string that was not copied into the buffer; `at` is the offset where the string belongs.
