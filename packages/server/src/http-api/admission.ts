@@ -72,7 +72,7 @@ export class Admission {
 
 const REFUSED = 'join-refused';
 const REASON =
-  'joining this cluster needs the certificate of a member, or the same QUORATE_JOIN_TOKEN as the members have';
+  'joining this cluster requires a member certificate, or the same QUORATE_JOIN_TOKEN as the existing members';
 
 /** Hashes a token, because timingSafeEqual() needs inputs of equal length. */
 function digest(text: string): Buffer {

@@ -301,13 +301,13 @@ export class HttpApi implements RequestHandler {
     return responses.jsonError(
       503,
       'no-leader',
-      `this member refuses requests because of a second cluster: ${misplaced}`,
+      `this member is refusing requests because it detected a second cluster: ${misplaced}`,
     );
   }
 
   #withoutMember(): HttpResponse {
     if (this.#phase === 'starting') return responses.jsonError(503, 'starting', 'this member is starting');
-    return responses.jsonError(503, 'no-cluster', 'this member belongs to no cluster yet', this.#joiningIdentity);
+    return responses.jsonError(503, 'no-cluster', 'this member has not joined a cluster yet', this.#joiningIdentity);
   }
 }
 
@@ -339,7 +339,10 @@ function routeSingleKey(
 /** Each group of routes has its own format for errors. The probes and /version use etcd's. */
 function wrongMethod(path: string, allow: string): HttpResponse {
   if (path.startsWith('/cluster/')) {
-    return { ...responses.jsonError(405, 'method-not-allowed', `only ${allow} here`), headers: { allow } };
+    return {
+      ...responses.jsonError(405, 'method-not-allowed', `method not allowed: use ${allow}`),
+      headers: { allow },
+    };
   }
   if (path === '/hello' || path === '/register-follower') return responses.methodNotAllowed(allow);
   return responses.textError(405, 'Method Not Allowed', { allow });
@@ -347,7 +350,7 @@ function wrongMethod(path: string, allow: string): HttpResponse {
 
 function unknownPath(path: string): HttpResponse {
   if (!path.startsWith('/cluster/')) return responses.PAGE_NOT_FOUND;
-  return responses.jsonError(404, 'unknown-path', `there is nothing at ${path}`);
+  return responses.jsonError(404, 'unknown-path', `path not found: ${path}`);
 }
 
 async function orNotFound(response: Promise<HttpResponse | undefined>): Promise<HttpResponse> {
@@ -363,7 +366,7 @@ function withDecodedSegment(
   try {
     text = decodeURIComponent(segment ?? '');
   } catch {
-    return responses.jsonError(400, 'invalid-argument', 'the path is not valid percent-encoding');
+    return responses.jsonError(400, 'invalid-argument', 'the path has invalid percent-encoding');
   }
   return act(text);
 }

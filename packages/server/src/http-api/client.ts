@@ -138,13 +138,13 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
   });
 }
 
-const NEEDS_TLS = 'this server needs TLS: set QUORATE_TLS_DIR, or give --cacert or an endpoint with https://';
+const NEEDS_TLS = 'this server requires TLS: set QUORATE_TLS_DIR, pass --cacert, or use an https:// endpoint';
 
 /** Replacements for OpenSSL's unhelpful error messages. */
 const TLS_REASONS: ReadonlyMap<string, string> = new Map([
   ['ERR_SSL_WRONG_VERSION_NUMBER', 'it does not speak TLS'],
-  ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', 'it needs a certificate'],
-  ['INVALID_PURPOSE', 'its certificate is not for servers: its extended key usage lacks serverAuth'],
+  ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', 'the server requires a client certificate'],
+  ['INVALID_PURPOSE', 'the certificate is not valid for a server: its extended key usage lacks serverAuth'],
   ['SELF_SIGNED_CERT_IN_CHAIN', 'its certificate is signed by an unknown CA'],
   ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', 'its certificate is signed by an unknown CA'],
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', 'its certificate is signed by an unknown CA'],
@@ -155,9 +155,9 @@ const TLS_REASONS: ReadonlyMap<string, string> = new Map([
  * finishes its handshake before the server verifies the certificate, so the rejection may not show up as a handshake
  * error.
  */
-const TLS_RESET_MESSAGE = 'it closed the connection: it may need a certificate, or another one';
+const TLS_RESET_MESSAGE = 'the server closed the connection: the client certificate may be missing or not accepted';
 const PLAINTEXT_RESET_MESSAGE =
-  'it closed the connection: the member may have stopped, or this is its peer port, not its client port';
+  'the server closed the connection: the member may have stopped, or this is its peer port, not its client port';
 
 function failureOf(address: string, error: Error, connected: boolean, isSecure: boolean): RequestFailure {
   const code = 'code' in error ? String(error.code) : '';

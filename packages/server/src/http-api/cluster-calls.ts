@@ -193,7 +193,8 @@ export class ClusterRoutes {
   async check(): Promise<HttpResponse> {
     try {
       const status = await this.#cluster.check?.();
-      if (status === undefined) return responses.jsonError(501, 'unsupported', 'this member has no checks');
+      if (status === undefined)
+        return responses.jsonError(501, 'unsupported', 'this member does not support consistency checks');
       return responses.jsonOfState(status);
     } catch (error) {
       return this.#errorResponse(error);
@@ -207,7 +208,7 @@ export class ClusterRoutes {
   async raiseRevision(body: Uint8Array | undefined): Promise<HttpResponse> {
     const above = decodeObject(body)?.['above'];
     if (typeof above !== 'number' || !Number.isSafeInteger(above) || above < 0) {
-      return badRequest(bodyLimitMessage(body) ?? 'above must be a revision: an integer from 0');
+      return badRequest(bodyLimitMessage(body) ?? '"above" must be a revision (a non-negative integer)');
     }
     try {
       const operation = { kind: 'raise-revision', revision: above } as const;

@@ -201,7 +201,7 @@ export class HealthChecks {
   #diskFailure(query: string): string | undefined {
     const hang = this.diskHang();
     if (hang === undefined || new URLSearchParams(query).getAll('exclude').includes('disk')) return undefined;
-    return `the disk hangs: a ${hang.operation} has not ended after ${hang.milliseconds} ms`;
+    return `the disk is stalled: a ${hang.operation} has not completed after ${hang.milliseconds} ms`;
   }
 
   async #run(

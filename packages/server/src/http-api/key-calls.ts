@@ -221,7 +221,7 @@ export class KeyCalls {
   async revisionAt(query: string, forces: () => MemberStatus['forces']): Promise<HttpResponse> {
     const at = queryParameter(query, 'at') ?? '';
     if (!/^\d{1,15}$/.test(at)) {
-      return responses.jsonError(400, 'invalid-argument', 'at must be milliseconds since 1970');
+      return responses.jsonError(400, 'invalid-argument', '"at" must be a Unix timestamp in milliseconds');
     }
     try {
       await waitUntilReadable(this.#door, 'linearizable');

@@ -7,7 +7,7 @@ import { type HttpRequest, type HttpResponse, JSON_TYPE } from '../http/types.js
 
 const TAG = /(?:W\/)?"[^"]*"/g;
 const FAILED = textError(412, 'precondition failed');
-const MALFORMED = textError(400, 'If-Match and If-None-Match take * or entity tags in quotes, such as "17"');
+const MALFORMED = textError(400, 'If-Match and If-None-Match must be * or quoted entity tags, such as "17"');
 
 export function entityTagOf(modRevision: number): string {
   return `"${modRevision}"`;

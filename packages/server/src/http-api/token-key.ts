@@ -24,6 +24,6 @@ export async function rotateTokenKey(door: ServedDoor): Promise<HttpResponse> {
   return responses.jsonError(
     409,
     'configuration-refused',
-    'authentication is disabled, and enabling it creates a new key',
+    'cannot rotate the token key: authentication is disabled, and enabling it creates a new key',
   );
 }

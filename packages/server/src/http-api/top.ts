@@ -14,20 +14,25 @@ const DEPTH_MAX = 16;
 const activeMeasurements = new WeakMap<LoadSource, number>();
 
 export async function top(reports: LoadSource | undefined, query: string): Promise<HttpResponse> {
-  if (reports === undefined) return responses.jsonError(501, 'unsupported', 'this member gives no reports');
+  if (reports === undefined)
+    return responses.jsonError(501, 'unsupported', 'this member does not provide load reports');
   const parameters = new URLSearchParams(query);
   const seconds = Number(parameters.get('seconds') ?? 2);
   const depth = Number(parameters.get('depth') ?? 2);
   const secondsMax = MEASUREMENT_MS_MAX / 1000;
   if (!(seconds >= SECONDS_MIN && seconds <= secondsMax)) {
-    return responses.jsonError(400, 'invalid-argument', `seconds is not a number from ${SECONDS_MIN} to ${secondsMax}`);
+    return responses.jsonError(
+      400,
+      'invalid-argument',
+      `seconds must be a number from ${SECONDS_MIN} to ${secondsMax}`,
+    );
   }
   if (!(Number.isInteger(depth) && depth >= 1 && depth <= DEPTH_MAX)) {
-    return responses.jsonError(400, 'invalid-argument', `depth is not a whole number from 1 to ${DEPTH_MAX}`);
+    return responses.jsonError(400, 'invalid-argument', `depth must be an integer from 1 to ${DEPTH_MAX}`);
   }
   const count = activeMeasurements.get(reports) ?? 0;
   if (count >= MEASUREMENTS_MAX) {
-    return responses.jsonError(503, 'busy', `this member runs ${MEASUREMENTS_MAX} measurements already`);
+    return responses.jsonError(503, 'busy', `this member is already running ${MEASUREMENTS_MAX} measurements`);
   }
   activeMeasurements.set(reports, count + 1);
   try {

@@ -75,7 +75,7 @@ export const BODY_NOT_UTF8: HttpResponse = textError(400, 'Unable to decode body
 export const BAD_REGISTRATION_BODY: HttpResponse = textError(400, 'unable to decode body');
 export const REGISTRATION_FAILED: HttpResponse = textError(500, 'Registration of Follower failed');
 export const KEY_NOT_FOUND: HttpResponse = textError(404, 'key not found');
-export const BAD_KEY_ENCODING: HttpResponse = textError(400, 'key is not valid percent-encoding');
+export const BAD_KEY_ENCODING: HttpResponse = textError(400, 'key has invalid percent-encoding');
 export const BAD_CONSISTENCY: HttpResponse = textError(400, 'consistency must be linearizable or serializable');
 export const BAD_HISTORY: HttpResponse = textError(400, 'history must be true or false');
 /** The response to an unknown path, with the text of Go's http.NotFound. */
@@ -87,13 +87,17 @@ export const HTTPS_ONLY: HttpResponse = textError(400, HTTPS_ONLY_TEXT, {
  * A proxy that connected while the member was starting got HTTP/1.1. The status makes its client retry, and the proxy
  * reconnects.
  */
-export const GRPC_NEEDS_HTTP2: HttpResponse = textError(503, 'gRPC needs HTTP/2, but this connection has HTTP/1.1', {
-  connection: 'close',
-});
+export const GRPC_NEEDS_HTTP2: HttpResponse = textError(
+  503,
+  'gRPC requires HTTP/2, but this connection uses HTTP/1.1',
+  {
+    connection: 'close',
+  },
+);
 export const NO_LEADER: HttpResponse = textError(503, 'no leader', RETRY_SOON);
 export const STARTING: HttpResponse = textError(503, 'starting', RETRY_SOON);
 export const STOPPING: HttpResponse = textError(503, 'this member is stopping', RETRY_SOON);
-export const TOO_MANY_PIPELINED: HttpResponse = textError(503, 'too many requests wait on this connection', {
+export const TOO_MANY_PIPELINED: HttpResponse = textError(503, 'too many pending requests on this connection', {
   ...RETRY_SOON,
   connection: 'close',
 });
@@ -142,12 +146,12 @@ export function redirect(location: string): HttpResponse {
 }
 
 export function forbiddenOrigin(origin: string): HttpResponse {
-  return textError(403, `a web page of ${origin} may not call this server: QUORATE_HTTP_ORIGINS does not list it`);
+  return textError(403, `origin ${origin} is not allowed: QUORATE_HTTP_ORIGINS does not list it`);
 }
 
 export function forbiddenHost(host: string): HttpResponse {
   const name = JSON.stringify(host.slice(0, HOST_CHARS_SHOWN));
-  return textError(421, `this server is not known as ${name}: QUORATE_HTTP_HOSTS does not list it`);
+  return textError(421, `host ${name} is not allowed: QUORATE_HTTP_HOSTS does not list it`);
 }
 
 const HOST_CHARS_SHOWN = 253;

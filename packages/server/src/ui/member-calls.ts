@@ -78,7 +78,7 @@ export class MemberCalls {
     const access = await this.#options.access(exchange.incoming);
     const call = this.#calls.get(name);
     if (call === undefined) {
-      throw new CallError(404, 'unknown-call', `there is no call ${JSON.stringify(name.slice(0, 100))}`);
+      throw new CallError(404, 'unknown-call', `unknown call ${JSON.stringify(name.slice(0, 100))}`);
     }
     const pageCaller = new PageCaller(exchange.incoming, callers, access.isOwner === true);
     const active: ActiveCall = { call, exchange, pageCaller, access };

@@ -33,7 +33,8 @@ const OPTIONS: OptionChecks<PageOptions<never>> = {
   onError: checks.callback(),
 };
 
-const NO_MEMBER = 'needs a store from open(). For a store from connect(), open /ui/ of a member, or run `quorate ui`';
+const NO_MEMBER =
+  'requires a store from open(). For a store from connect(), visit /ui/ on a member, or run `quorate ui`';
 
 interface Mount<Request> {
   /** `path` is relative to the mount point, and begins with a slash. */

@@ -16,14 +16,14 @@ import { type AccessDecision, MemberCalls } from './member-calls.js';
 import type { PageOptions } from './mount-options.js';
 import { Relay } from './relay.js';
 
-const READ_ONLY_BY_APPLICATION = 'this page is read-only: the application allows no changes here';
+const READ_ONLY_BY_APPLICATION = 'this page is read-only: the application does not allow changes';
 const READ_ONLY_BY_DEFAULT =
   'this page is read-only until the application passes the option `authorize`, or the store has users';
 const REFUSED = new CallError(403, 'permission-denied', 'the application does not let you use this page');
 const ACCESS_NOT_CONFIGURED = new CallError(
   403,
   'permission-denied',
-  'the application has not said who may use this page: pass the option `authorize`, or open the store with users',
+  'access to this page is not configured: pass the option `authorize`, or open the store with users',
 );
 const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.*|x-real-ip)$/;
 

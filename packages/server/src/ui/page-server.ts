@@ -50,7 +50,7 @@ export async function startPageServer(options: PageServerOptions): Promise<PageS
   const server = onDemand.http().createServer((incoming, outgoing) => {
     const given = Buffer.from(/^\/[^/?]*/.exec(incoming.url ?? '')?.[0] ?? '');
     if (given.length === expected.length && timingSafeEqual(given, expected)) handler.handle(incoming, outgoing, base);
-    else sendText(outgoing, 403, 'open the whole address that the command has printed', { connection: 'close' });
+    else sendText(outgoing, 403, 'open the full URL that the command printed', { connection: 'close' });
   });
   await once(server.listen(port, HOST), 'listening');
   return {

@@ -75,7 +75,7 @@ export class Relay {
     exchange: PageExchange,
     readOnlyReason: string | undefined = this.#readOnlyReason,
   ): Promise<void> => {
-    if (!/^[a-z][a-z\d/-]{0,99}$/i.test(name)) throw new CallError(404, 'unknown-call', 'there is no such call');
+    if (!/^[a-z][a-z\d/-]{0,99}$/i.test(name)) throw new CallError(404, 'unknown-call', 'unknown call');
     const kind = kindOf(name);
     if (kind === 'write' && readOnlyReason !== undefined) throw new CallError(403, 'read-only', readOnlyReason);
     const { signal, incoming } = exchange;
@@ -223,7 +223,7 @@ function parseResponse(status: number, body: string): unknown {
   throw new CallError(
     503,
     'unavailable',
-    'it serves no web page: QUORATE_UI is off, or it is not Quorate 0.5 or later',
+    'the server has no web page: QUORATE_UI is off, or the server is not Quorate 0.5 or later',
   );
 }
 

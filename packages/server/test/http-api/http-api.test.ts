@@ -84,8 +84,8 @@ const LETTER: readonly (readonly [
   ['GET', '/key/', undefined, 404, '404 page not found\n'],
   ['GET', '/key/a/b', undefined, 404, '404 page not found\n'],
   ['GET', '/hello/', undefined, 404, '404 page not found\n'],
-  ['GET', '/key/%', undefined, 400, 'key is not valid percent-encoding\n'],
-  ['GET', '/key/%zz', undefined, 400, 'key is not valid percent-encoding\n'],
+  ['GET', '/key/%', undefined, 400, 'key has invalid percent-encoding\n'],
+  ['GET', '/key/%zz', undefined, 400, 'key has invalid percent-encoding\n'],
   ['GET', '/key/a?consistency=serializable', undefined, 200, '{ "a" : "b" }'],
   ['GET', '/key/a?consistency=linearizable', undefined, 200, '{ "a" : "b" }'],
   ['GET', '/key/a?consistency=maybe', undefined, 400, 'consistency must be linearizable or serializable\n'],
@@ -449,7 +449,7 @@ test('the revision is raised above a number, and other values are refused', asyn
   assert.deepEqual([raised.status, JSON.parse(raised.body)], [200, { revision: 1001 }]);
   for (const body of ['', '{}', '{"above":-1}', '{"above":"5"}', '{"above":1.5}']) {
     const refused = await call(api, 'POST', '/cluster/raise-revision', body);
-    assert.deepEqual([refused.status, /an integer from 0/.test(refused.body)], [400, true], body);
+    assert.deepEqual([refused.status, /a non-negative integer/.test(refused.body)], [400, true], body);
   }
 });
 

@@ -67,7 +67,7 @@ test('requests that wait behind another are bounded: one more is refused, and th
   // node:http would keep the later requests until the socket has closed.
   assert.equal(entered.mock.callCount(), PIPELINED_MAX + 2);
   assert.deepEqual([statuses.at(0), statuses.at(1), statuses.at(-1)], ['HTTP/1.1 201', 'HTTP/1.1 200', 'HTTP/1.1 503']);
-  assert.match(connection.received, /too many requests wait on this connection\n$/);
+  assert.match(connection.received, /too many pending requests on this connection\n$/);
 });
 
 test('requests that wait on a connection that is gone are not carried out', async (t) => {

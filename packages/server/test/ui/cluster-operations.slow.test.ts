@@ -46,7 +46,7 @@ test('the overview lists the problems of operations, and only present ones chang
   assert.equal(verdict({ backup: { ...BACKUP, earliestMs: Date.now() } }), 'healthy');
   const failing = { ...BACKUP, state: 'failing', problem: 'no access' } as const;
   assert.match(verdict({ backup: failing }), /^degraded; backups: .*failing$/);
-  assert.match(verdict({ backup: { ...BACKUP, earliestMs: 1 } }), /^healthy; backups: no rehearsal/);
+  assert.match(verdict({ backup: { ...BACKUP, earliestMs: 1 } }), /^healthy; backups: no test restore/);
   assert.equal(verdict({ backup: { ...BACKUP, earliestMs: 1, verifiedMs: Date.now() } }), 'healthy');
 
   const { id } = reports.status();
@@ -55,7 +55,7 @@ test('the overview lists the problems of operations, and only present ones chang
   assert.match(verdict({ check }), /^degraded; checks: node1 has data that differs/);
   assert.equal(verdict({ check: { ...check, differing: [] } }), 'healthy');
   const diskHang = { operation: 'sync', milliseconds: 12_000 };
-  assert.match(verdict({}, { diskHang }), /^degraded; .*the disk of node1 hangs$/);
+  assert.match(verdict({}, { diskHang }), /^degraded; .*the disk on node1 is stalled$/);
 
   assert.equal(verdict({}, slowAt(61_000)), 'healthy');
   assert.match(verdict({}, slowAt(1_000)), /^healthy; slow-requests: /);

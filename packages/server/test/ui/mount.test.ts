@@ -118,7 +118,7 @@ test('a store without a member in this process, or a wrong option, is refused at
   const remote = new ClientStore(new Client({ endpoints: ['127.0.0.1:1'] }));
   t.after(() => remote.close());
   const store = storeFor(t);
-  assert.throws(() => expressPage(remote as never), /expressPage\(\) needs a store from open\(\)/);
+  assert.throws(() => expressPage(remote as never), /expressPage\(\) requires a store from open\(\)/);
   assert.throws(() => fastifyPage(Promise.resolve(store) as never), /await open\(\) first/);
   assert.throws(() => expressPage(store, { authorise: () => true } as never), /no option 'authorise'.*authorize/);
   assert.throws(() => expressPage(store, { frameAncestors: ['*'] }), /frameAncestors\[0\]/);

@@ -58,7 +58,7 @@ test('schedules with bad records say so, beside the sound ones', async (t) => {
     ['years', false, true],
   ]);
   assert.equal(total, 11);
-  assert.match((await page.call('schedule', { name: 'heavy' })).schedule.problem, /too large to show; allowed/);
+  assert.match((await page.call('schedule', { name: 'heavy' })).schedule.problem, /too large to show; the limit is/);
   assert.match((await store.scheduled('heavy').status())?.problem ?? '', /heavy\/.schedule\/processes\/1 is too large/);
 });
 
@@ -79,15 +79,15 @@ test('a key that is no name is left out of the queues, and bad workers and jobs 
   await store.kv.put('q/.queue/workers/2', 'null');
   const shown = await page.call('queue', { name: 'q' });
   assert.deepEqual([shown.workers, shown.queue.waiting], [[{ process: 'p' }], 1]);
-  assert.match(shown.queue.problem, /not the record of a worker/);
+  assert.match(shown.queue.problem, /not a valid worker record/);
   await store.kv.put('q/.queue/workers/3', HEAVY);
-  assert.match((await page.call('queue', { name: 'q' })).queue.problem, /not the record of a worker/);
+  assert.match((await page.call('queue', { name: 'q' })).queue.problem, /not a valid worker record/);
 
   await store.kv.put('q/failed/', 'no id');
   await store.kv.put('q/failed/fields', `{"value":1,"failures":1,"more":${HEAVY}}`);
   await store.kv.put('q/failed/large', `{"priority":"high","value":${HEAVY},"failures":1,"error":"a \\"value\\": ,"}`);
   const { rows } = await page.call('jobs', { queue: 'q', state: 'failed' });
-  const noJob = 'this record is not a job, so no worker runs it';
+  const noJob = 'this record is not a valid job, so no worker will run it';
   assert.deepEqual(
     rows.map(({ id, error }: Row) => [id, error]),
     [
@@ -105,7 +105,7 @@ test('a list of jobs copies no more than its limit', async (t) => {
   await store.queue('q').add(0);
   for (let id = 0; id < 5; id += 1) await store.kv.put(`q/claims/${id}`, HEAVY);
   const refusal = await page.call('jobs', { queue: 'q', state: 'waiting' }).catch(String);
-  assert.match(refusal, /too large to show; allowed/);
+  assert.match(refusal, /too large to show; the limit is/);
   assert.equal((await page.call('queues')).rows[0].running, 5);
 });
 
@@ -133,6 +133,9 @@ test('calls that read records run one at a time, and JSON of too many parts is n
   });
   await Promise.all(Array.from({ length: 16 }, () => page.call('keys/get', { key: 'a' })));
   assert.equal(views.most, 1);
-  await assert.rejects(page.call('job/add', { queue: 'q', json: HEAVY }), /too many parts; allowed: 100000/);
-  await assert.rejects(page.call('job/add', { queue: 'q', more: JSON.parse(HEAVY) }), /too many parts; allowed: 20000/);
+  await assert.rejects(page.call('job/add', { queue: 'q', json: HEAVY }), /too complex: the limit is 100000/);
+  await assert.rejects(
+    page.call('job/add', { queue: 'q', more: JSON.parse(HEAVY) }),
+    /too complex: the limit is 20000/,
+  );
 });

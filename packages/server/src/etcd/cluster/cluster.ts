@@ -86,7 +86,7 @@ export class ClusterService {
     // Look up the member first, so that "member not found" takes precedence over errors about invalid URLs.
     const changed = cluster.members({ consistency: 'serializable' }).then((members) => {
       const exists = members.some(({ id }) => BigInt(id) === request.ID);
-      if (!exists) throw new QuorateError('member-not-found', 'invalid', 'there is no such member');
+      if (!exists) throw new QuorateError('member-not-found', 'invalid', 'member not found');
       return cluster.update(memberIdOf(request.ID), request.peerURLs);
     });
     this.#change(changed, reply);

@@ -80,7 +80,7 @@ export function standaloneRangeOperation(request: RangeRequest): RangeOperation 
 export function putOperation(request: PutRequest, leaseIds?: LeaseIdGenerator): PutOperation {
   requireKey(request.key);
   if ((request.min !== '' || request.max !== '') && request.change !== 'BOUNDED_INCREMENT') {
-    throw new InvalidRequestError(invalidArgument('min and max need the change BOUNDED_INCREMENT'));
+    throw new InvalidRequestError(invalidArgument('min and max require change to be BOUNDED_INCREMENT'));
   }
   if (request.change !== 'SET' || request.ttlMs !== 0) return extendedPutOperation(request, leaseIds);
   if (request.ignoreValue && request.value.length > 0) throw new InvalidRequestError(etcdFailure('ValueProvided'));
@@ -91,25 +91,30 @@ export function putOperation(request: PutRequest, leaseIds?: LeaseIdGenerator): 
 /** Translates a put request that uses a Quorate extension (`change` or `ttl_ms`). */
 function extendedPutOperation(request: PutRequest, leaseIds: LeaseIdGenerator | undefined): PutOperation {
   const { change, ttlMs, ignoreValue, lease, ignoreLease } = request;
-  if (ignoreValue) throw new InvalidRequestError(invalidArgument('ignore_value excludes change and ttl_ms'));
+  if (ignoreValue)
+    throw new InvalidRequestError(invalidArgument('ignore_value cannot be combined with change or ttl_ms'));
   // Allow `lease` together with `ignore_lease`, although etcd rejects that combination. Quorate's clients set both
   // fields to provoke etcd's rejection. Without it, etcd would accept the put and silently ignore `change` and
   // `ttl_ms`.
-  if (lease !== 0n && !ignoreLease) throw new InvalidRequestError(invalidArgument('lease excludes change and ttl_ms'));
-  if (ttlMs < 0) throw new InvalidRequestError(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
+  if (lease !== 0n && !ignoreLease)
+    throw new InvalidRequestError(invalidArgument('lease cannot be combined with change or ttl_ms'));
+  if (ttlMs < 0)
+    throw new InvalidRequestError(invalidArgument(`invalid ttl_ms ${ttlMs}: expected 0 or more milliseconds`));
   const put = requests.putOperation({ ...request, ttlMs: requests.safeInteger(ttlMs) }, leaseIds);
   if (put.update !== undefined) return put;
   if (change === 'BOUNDED_INCREMENT') {
     throw new InvalidRequestError(
-      invalidArgument('min and max are whole numbers between -2^53 and 2^53 as text, or empty'),
+      invalidArgument('min and max must be empty, or integers between -2^53 and 2^53 written as text'),
     );
   }
   if (change === 'TAKE_SLOT') {
-    throw new InvalidRequestError(invalidArgument('TAKE_SLOT needs ttl_ms, and a number of slots from 1 as its value'));
+    throw new InvalidRequestError(
+      invalidArgument('TAKE_SLOT requires ttl_ms, and a slot count of at least 1 as the value'),
+    );
   }
   if (change === 'TAKE_TOKEN') {
     throw new InvalidRequestError(
-      invalidArgument('TAKE_TOKEN needs ttl_ms, and a number of tokens from 1 as its value'),
+      invalidArgument('TAKE_TOKEN requires ttl_ms, and a token count of at least 1 as the value'),
     );
   }
   throw new InvalidRequestError(

@@ -158,7 +158,7 @@ export class KvService {
     });
     hasWaited = true;
     if (fits) return;
-    const message = `etcdserver: a request may sort at most ${lists.keysMax} keys with this member's heap: ask for fewer`;
+    const message = `etcdserver: this member's heap allows sorting at most ${lists.keysMax} keys per request: request fewer keys`;
     reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message });
   }
 

@@ -9,13 +9,13 @@ import type { SortReservation } from '../common/sorted-lists.js';
 export const TOO_SLOW: RpcFailure = {
   code: GRPC_CODES.UNAVAILABLE,
   refusal: 'Interrupted',
-  message: 'etcdserver: the list was read too slowly',
+  message: 'etcdserver: the client read the list too slowly',
 };
 
 const NO_SORT_CAPACITY: RpcFailure = {
   code: GRPC_CODES.RESOURCE_EXHAUSTED,
   refusal: 'Rejected',
-  message: 'etcdserver: the list has more keys to sort than this member has memory for: ask for fewer',
+  message: 'etcdserver: this member does not have enough memory to sort the list: request fewer keys',
 };
 
 /**
@@ -31,7 +31,9 @@ function appliedWriteFailure(reason: string): RpcFailure {
 }
 
 const WRITE_TOO_SLOW = appliedWriteFailure('been read too slowly');
-const WRITE_NO_SORT_CAPACITY = appliedWriteFailure('more keys to sort than this member has memory for: ask for fewer');
+const WRITE_NO_SORT_CAPACITY = appliedWriteFailure(
+  'more keys to sort than this member has memory for: request fewer keys',
+);
 
 export class PendingListResponse implements ListResponse {
   readonly header: ResponseHeader;
@@ -69,7 +71,7 @@ export class PendingListResponse implements ListResponse {
 
   tooLarge(bytes: number, bytesMax: number): RpcFailure {
     return this.#isWrite
-      ? appliedWriteFailure(`more than ${bytesMax} bytes: ask for less`)
+      ? appliedWriteFailure(`more than ${bytesMax} bytes: request less data`)
       : messageTooLarge(bytes, bytesMax);
   }
 

@@ -40,7 +40,11 @@ export class QueueService {
     };
     let onRequest = ({ queue, lease, permits, periodMs }: DispatchRequest): void => {
       if (queue === '' || queue.length > NAME_LENGTH_MAX || permits < 0) {
-        return end(invalidArgument(`name a queue of 1 to ${NAME_LENGTH_MAX} characters, and 0 or more permits`));
+        return end(
+          invalidArgument(
+            `the queue name must be 1 to ${NAME_LENGTH_MAX} characters long, and permits must not be negative`,
+          ),
+        );
       }
       // The dispatcher reads and deletes the queue's keys on the worker's behalf, so the worker must be allowed to do
       // both.

@@ -130,7 +130,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
         this.#refuse({
           code: GRPC_CODES.INVALID_ARGUMENT,
           refusal: 'Invalid',
-          message: 'the body ends within a message',
+          message: 'the request body ends in the middle of a message',
         });
         return;
       }

@@ -99,7 +99,11 @@ const UNARY_MALFORMED = 'grpc: error unmarshalling request';
 const STREAM_MALFORMED = 'grpc: failed to unmarshal the received message';
 
 /** Only the metrics see this failure, because the memory budget has already failed the call. */
-const BUDGET_EXHAUSTED: RpcFailure = { code: GrpcStatus.resourceExhausted, refusal: 'NoRoom', message: 'no room' };
+const BUDGET_EXHAUSTED: RpcFailure = {
+  code: GrpcStatus.resourceExhausted,
+  refusal: 'NoRoom',
+  message: 'memory budget exhausted',
+};
 
 /** Decodes a message. If it is malformed or has too many parts, calls `refuse` and returns undefined. */
 function decodeOrFail<Message>(

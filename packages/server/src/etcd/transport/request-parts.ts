@@ -61,7 +61,7 @@ export class RequestDecodeLimits {
   #tooMany(isRefusedByEtcd: boolean): RpcFailure {
     const failure = etcdFailure('TooManyOps');
     if (isRefusedByEtcd) return failure;
-    const allowed = `${this.#totalMax} comparisons and operations, with those of nested transactions`;
+    const allowed = `${this.#totalMax} comparisons and operations, including those in nested transactions`;
     return { ...failure, message: `${failure.message}; allowed: ${allowed}` };
   }
 }

@@ -44,7 +44,7 @@ function describeEvent(
     case 'certificates-changed':
       return ['info', `${self} loaded new certificates`];
     case 'certificates-refused':
-      return ['warn', `${self} refused new certificates, and keeps the old ones`];
+      return ['warn', `${self} rejected the new certificates and kept the old ones`];
     case 'network.disconnected':
       return ['warn', `${self} lost its connection to ${nameOf(event.data.peer)}`];
     default:

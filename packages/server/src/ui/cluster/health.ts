@@ -107,7 +107,7 @@ function unreachableProblems(members: readonly MemberView[], self: string): read
   return [
     warning(
       `${names} cannot be reached from ${self}`,
-      `check that ${unreachable.length === 1 ? 'it runs' : 'they run'}, and the network to ${addresses}. Replace a member whose machine is lost for good (docs/operating/membership.md)`,
+      `check that ${unreachable.length === 1 ? 'it is' : 'they are'} running, and check the network path to ${addresses}. If a machine is permanently lost, replace its member (docs/operating/membership.md)`,
     ),
   ];
 }
@@ -116,14 +116,14 @@ function memberProblem({ name, contact, lag = 0, figures }: MemberView): Problem
   if (contact === 'silent') {
     return warning(
       `${name} is connected, but does not respond`,
-      'its process is paused or overloaded, or the network drops packets. Look at its machine and its log, and restart it if it hangs',
+      'the member is paused or overloaded, or the network is dropping packets. Check its machine and its log, and restart it if it is stuck',
     );
   }
   if (lag < LAG_WARNING || contact === 'unreachable') return undefined;
   return warning(
     `${name} is ${lag.toLocaleString('en-US')} entries behind`,
     figures?.isReceivingSnapshot === true
-      ? 'it is receiving a snapshot, and will then catch up by itself'
+      ? 'the member is receiving a snapshot, and will then catch up automatically'
       : 'a member that has just started catches up by itself. If the lag grows, check its disk, its CPU and its network',
   );
 }
@@ -131,6 +131,6 @@ function memberProblem({ name, contact, lag = 0, figures }: MemberView): Problem
 function quotaProblems({ status: { storeBytes, historyBytes, quotaBytes, alarms } }: PollRound): readonly Problem[] {
   const share = (storeBytes - historyBytes) / quotaBytes;
   if (quotaBytes <= 0 || share < QUOTA_WARNING || alarms.length > 0) return [];
-  const title = `keys and values take ${Math.floor(100 * share)} % of the quota`;
+  const title = `keys and values use ${Math.floor(100 * share)} % of the quota`;
   return [warning(title, `a full store refuses writes: ${QUOTA_REMEDY}`)];
 }

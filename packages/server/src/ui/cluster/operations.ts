@@ -111,12 +111,12 @@ export function dataProblems({ status, members }: PollRound): readonly Problem[]
   }
   for (const { status: own, diskHang, files } of reports) {
     if (diskHang !== undefined) {
-      const title = `the disk of ${own.name} hangs`;
-      const remedy = `a ${diskHang.operation} began ${Math.round(diskHang.milliseconds / 1000)} s ago, and the member stores nothing until it ends. Check the volume, or replace it (docs/operating/monitoring.md, "A disk that hangs")`;
+      const title = `the disk on ${own.name} is stalled`;
+      const remedy = `a ${diskHang.operation} began ${Math.round(diskHang.milliseconds / 1000)} s ago, and the member cannot store data until it completes. Check the volume, or replace it (docs/operating/monitoring.md, "A disk that hangs")`;
       problems.push({ level: 'bad', title, remedy });
     }
     if (files !== undefined && files.damaged > 0) {
-      const remedy = `it replaces the file with a new snapshot. If this message stays, read its log (${MEMBER_DIFFERS_PAGE})`;
+      const remedy = `the member is replacing the file with a new snapshot. If this message persists, check its log (${MEMBER_DIFFERS_PAGE})`;
       problems.push({ level: 'warn', title: `${own.name} has a damaged file`, remedy, page: 'checks' });
     }
   }
@@ -130,7 +130,7 @@ export function advisories({ status, members }: PollRound, dateMs: number = Date
     problems.push(...checkProblems(status.check).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));
   }
   if (dateMs - (status.backup?.verifiedMs ?? status.backup?.earliestMs ?? dateMs) > UNVERIFIED_WARNING_MS) {
-    const title = 'no rehearsal of a restore has succeeded for two days';
+    const title = 'no test restore has succeeded in the last two days';
     problems.push({ level: 'warn', title, remedy: 'run `quorate backup verify` each day', page: 'backups' });
   }
   const healed = members.flatMap(({ report }) => (report?.status.fileDamage?.isReplaced === true ? report.status : []));
@@ -139,7 +139,7 @@ export function advisories({ status, members }: PollRound, dateMs: number = Date
     .flatMap(({ report }) => report?.server?.slowRequests ?? [])
     .filter(({ agoMs }) => agoMs < SLOW_PERIOD_MS);
   if (slow.length >= SLOW_WARNING) {
-    const remedy = `they spent the most time ${SLOW_CAUSES[longestPhaseOf(slow)]}. \`quorate top\` shows who loads the cluster`;
+    const remedy = `the requests spent the most time ${SLOW_CAUSES[longestPhaseOf(slow)]}. \`quorate top\` shows where the load comes from`;
     problems.push({ level: 'warn', title: 'requests were slow in the last minute', remedy, page: 'slow-requests' });
   }
   return problems;

@@ -28,7 +28,7 @@ export async function streamOverview(
   send: SendMessage<StreamMessage>,
 ): Promise<void> {
   const { reports } = door;
-  if (reports === undefined) throw new CallError(501, 'unsupported', 'this member gives no reports');
+  if (reports === undefined) throw new CallError(501, 'unsupported', 'this member does not provide status reports');
   let unsent: PollRound | undefined;
   let wake: (() => void) | undefined;
   const stop = ReportPoller.of(reports).listen({

@@ -7,7 +7,7 @@ import { invalid } from './errors.js';
  */
 export function parsedJson(what: string, text: string, partsMax: number, advice = ''): unknown {
   if (text.length > partsMax && outlineOf(text, '').parts > partsMax) {
-    throw invalid(`${what} has too many parts; allowed: ${partsMax} arrays, objects and commas`);
+    throw invalid(`${what} is too complex: the limit is ${partsMax} arrays, objects and commas in total`);
   }
   try {
     return JSON.parse(text) as unknown;

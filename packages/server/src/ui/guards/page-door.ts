@@ -21,7 +21,7 @@ export interface AccessRules {
   fail(error: Error): void;
 }
 
-export const READ_ONLY_ERROR: CallError = new CallError(403, 'read-only', 'this call may not change anything');
+export const READ_ONLY_ERROR: CallError = new CallError(403, 'read-only', 'this call is read-only');
 const AUDIT_FULL = failure('busy', 'rejected', 'the audit log has no space for this change');
 
 export class PageDoor extends UserDoor {
@@ -82,11 +82,11 @@ export class PageDoor extends UserDoor {
   }
 
   override put(): never {
-    throw new Error('a call of the web page writes with execute(), which the audit log can describe');
+    throw new Error('web page calls must write through execute(), so that the audit log can record them');
   }
 
   override snapshot(): never {
-    throw new Error('the web page serves no backups');
+    throw new Error('backups are not available through the web page');
   }
 
   override store(): ServedStore {
@@ -122,7 +122,7 @@ export class PageDoor extends UserDoor {
 
   #requireServing(): void {
     if (!this.#rules.isOpen()) {
-      throw new CallError(503, 'no-leader', 'this member serves no keys yet: /readyz says why');
+      throw new CallError(503, 'no-leader', 'this member is not serving keys yet: see /readyz for the reason');
     }
   }
 }

@@ -20,7 +20,7 @@ export class PageCallLimiter {
   async run(caller: string, work: () => Promise<void>): Promise<void> {
     const isOverShare = (this.#runningByCaller.get(caller) ?? 0) >= this.#perCaller;
     if (isOverShare || this.#count >= this.#total) {
-      const limit = isOverShare ? `${this.#perCaller} ${this.#label} of one visitor` : `${this.#total} ${this.#label}`;
+      const limit = isOverShare ? `${this.#perCaller} ${this.#label} per caller` : `${this.#total} ${this.#label}`;
       throw new CallError(429, 'too-many-requests', `a member serves at most ${limit} at once`, { retryAfterMs: 1000 });
     }
     this.#add(caller, 1);

@@ -38,8 +38,8 @@ const STREAM_HEADERS = {
 } as const;
 
 export const STOPPING: CallError = new CallError(503, 'stopped', 'this server is stopping');
-const CALL_ENDED = new CallError(503, 'cancelled', 'the call is over');
-const INTERNAL = new CallError(500, 'internal', "internal error: the server's log has the cause");
+const CALL_ENDED = new CallError(503, 'cancelled', 'the call has already ended');
+const INTERNAL = new CallError(500, 'internal', 'internal error: see the server log for details');
 
 /** Parses a request's body as JSON. Until then, the body stays off the heap. */
 export type BodyParser = () => unknown;

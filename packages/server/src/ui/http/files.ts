@@ -21,8 +21,9 @@ export async function sendFile(
 ): Promise<void> {
   const { PAGE_FILES } = await import('@quorate/ui/files');
   const file = Object.hasOwn(PAGE_FILES, name) ? PAGE_FILES[name] : undefined;
-  if (file === undefined) return sendText(outgoing, 404, 'the web page has no such file');
-  if (method !== 'GET' && method !== 'HEAD') return sendText(outgoing, 405, 'only GET here', { allow: 'GET, HEAD' });
+  if (file === undefined) return sendText(outgoing, 404, 'file not found');
+  if (method !== 'GET' && method !== 'HEAD')
+    return sendText(outgoing, 405, 'method not allowed: use GET', { allow: 'GET, HEAD' });
   const encoding = ['br', 'gzip'].find((one) => accepts(headers['accept-encoding'] ?? '', one));
   const packed = Buffer.from(encoding === 'br' ? file.brotli : file.gzip, 'base64');
   const body = encoding === undefined ? gunzipSync(packed) : packed;

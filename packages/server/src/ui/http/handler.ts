@@ -87,7 +87,7 @@ export class PageHandler {
         onForeign?.(incoming, 'Host', host);
         const advice = hostsSetting === undefined ? '' : `: ${hostsSetting} does not list it`;
         const shown = JSON.stringify(host.slice(0, 253));
-        throw new CallError(421, 'foreign-host', `this server is not known as ${shown}${advice}`);
+        throw new CallError(421, 'foreign-host', `host ${shown} is not allowed${advice}`);
       }
       const reason = crossOriginReason(incoming.headers);
       if (reason !== undefined) {
@@ -96,7 +96,7 @@ export class PageHandler {
       }
       if (incoming.method !== 'POST') {
         outgoing.setHeader('allow', 'POST');
-        throw new CallError(405, 'method-not-allowed', 'a call is a POST');
+        throw new CallError(405, 'method-not-allowed', 'method not allowed: use POST');
       }
       if (this.#isClosed) {
         outgoing.setHeader('connection', 'close');

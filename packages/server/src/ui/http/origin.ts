@@ -25,8 +25,8 @@ export function crossOriginReason(headers: IncomingHttpHeaders): string | undefi
   // Sec-Fetch-Site stays right behind a proxy that changes the Host header. Browsers send it only over HTTPS and to
   // loopback.
   const isOwn = site === undefined ? origin === undefined || isOriginOf(host, origin) : site === 'same-origin';
-  if (!isOwn) return 'a page of another origin may not call the web page';
-  return headers['quorate-ui'] === '1' ? undefined : 'a call needs the header quorate-ui: 1';
+  if (!isOwn) return 'cross-origin requests to the web page are not allowed';
+  return headers['quorate-ui'] === '1' ? undefined : 'missing required header quorate-ui: 1';
 }
 
 function isOriginOf(host: string, origin: string): boolean {

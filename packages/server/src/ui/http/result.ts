@@ -21,7 +21,7 @@ export function encodeResult(result: unknown, bytesMax: number = RESULT_BYTES_MA
     bytes += piece.length;
     pieces.push(piece);
     if (bytes <= bytesMax) return;
-    throw new CallError(400, 'answer-too-large', `the result is too large to show; allowed: ${bytesMax} bytes`);
+    throw new CallError(400, 'answer-too-large', `the result is too large to show: the limit is ${bytesMax} bytes`);
   };
   const write = (given: unknown): void => {
     const value = (given as { toJSON?: () => unknown } | null | undefined)?.toJSON?.() ?? given;

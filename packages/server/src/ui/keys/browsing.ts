@@ -36,7 +36,7 @@ export async function browse<Response extends object>(
     const deadlineMs = performance.now() + SOFT_DEADLINE_MS;
     const advance = (): boolean => {
       signal.throwIfAborted();
-      if (view.isAborted) throw new CallError(503, 'busy', 'the member ended this read to free memory; try again');
+      if (view.isAborted) throw new CallError(503, 'busy', 'the member aborted this read to free memory; try again');
       view.isPastDeadline = ++count > SLICES_MIN && performance.now() > deadlineMs;
       step = slices.next();
       if (door.header.revision !== revision) busyUntilMs = performance.now() + BUSY_MS;

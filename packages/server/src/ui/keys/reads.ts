@@ -21,7 +21,7 @@ const REVISION_ARGUMENT = { revision: checks.optional(revision) };
 const text: Check<string> = (name, value) => {
   const given = checks.text(name, value);
   if (given !== '' && Buffer.byteLength(given) <= TEXT_BYTES_MAX && !/\p{Surrogate}/u.test(given)) return given;
-  throw invalid(`${name} cannot be searched for; allowed: whole characters of 1 to ${TEXT_BYTES_MAX} bytes in all`);
+  throw invalid(`cannot search: ${name} must be a valid Unicode string of 1 to ${TEXT_BYTES_MAX} bytes`);
 };
 
 const prefixes: Check<readonly string[]> = (name, value) => {
@@ -29,7 +29,7 @@ const prefixes: Check<readonly string[]> = (name, value) => {
   const isWrong = (one: string, at: number): boolean =>
     one <= (list[at] as string) || one.startsWith(list[at] as string);
   if (list.slice(1).some(isWrong)) {
-    throw invalid(`${name} overlap or are out of order; allowed: the folders of one list`);
+    throw invalid(`${name} overlap or are out of order: expected folders from a single listing`);
   }
   return list;
 };

@@ -168,7 +168,7 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
       return { ...step, next: following, operations: step.changes.map(operationOf) };
     });
     const compares = changes.map(({ key, left }) => modRevisionEquals(key, left?.modRevision ?? 0));
-    const otherwise = 'a key has changed since, and that change would be lost';
+    const otherwise = 'a key was modified in the meantime, and that change would be lost';
     const done = changes.length === 0 ? latest : (await transact(context, compares, operations, otherwise)).revision;
     return {
       revision: done,

@@ -46,7 +46,7 @@ export const WRITE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/put' | 'keys/delet
   'keys/put': write(shape({ key, value: bytesArgument, ifRevision: checks.count }), async (given, context) => {
     const exists = given.ifRevision > 0;
     const put = putOf(given.key, given.value, { ignoreLease: exists });
-    const otherwise = exists ? 'the key has changed since it was read' : 'this key exists already';
+    const otherwise = exists ? 'the key has changed since it was read' : 'this key already exists';
     return {
       revision: (await transact(context, [modRevisionEquals(given.key, given.ifRevision)], [put], otherwise)).revision,
     };
@@ -75,7 +75,7 @@ export const WRITE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/put' | 'keys/delet
           context,
           [isUnchanged],
           [deletion],
-          'a key in this folder was written meanwhile, so nothing was deleted',
+          'a key in this folder was modified in the meantime, so nothing was deleted',
         ),
       );
     },

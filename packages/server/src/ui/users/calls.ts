@@ -41,7 +41,7 @@ function roleOf({ roles }: AuthState, role: string, shownMax: number): Role {
 function accountOf(user: string, { door, requirePermission }: PageCallContext): Account {
   requirePermission({ kind: 'show-user', user });
   const account = door.rights().auth.users.get(user);
-  if (account === undefined) throw notFound('there is no user of this name');
+  if (account === undefined) throw notFound('user not found');
   return account;
 }
 
@@ -74,7 +74,7 @@ export const USERS_CALLS: PageCallTable<UsersCalls> = {
     requirePermission({ kind: 'show-role', role });
     const { auth } = door.rights();
     // The root role can be granted without having been added.
-    if (role !== ROOT && !auth.roles.has(role)) throw notFound('there is no role of this name');
+    if (role !== ROOT && !auth.roles.has(role)) throw notFound('role not found');
     return roleOf(auth, role, PERMISSIONS_MAX);
   }),
   'user/may': read(

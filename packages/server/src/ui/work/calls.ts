@@ -19,7 +19,7 @@ import { changeSchedule, listSchedules, showSchedule } from './schedules.js';
 const { name } = checks;
 const after = checks.optional(checks.text);
 const state = checks.oneOf(...JOB_STATES, 'done');
-const group: Check<string> = checks.kind(`a string of 1 to ${GROUP_LENGTH_MAX} whole characters`, isGroup);
+const group: Check<string> = checks.kind(`a valid Unicode string of 1 to ${GROUP_LENGTH_MAX} characters`, isGroup);
 const seenRevision = checks.integer(1);
 
 const leaseId: Check<LeaseId> = (field, value) => {
@@ -32,7 +32,7 @@ const leaseId: Check<LeaseId> = (field, value) => {
 const JOB_PARTS_MAX = 100_000;
 
 const json: Check<unknown> = (field, value) =>
-  parsedJson(field, checks.text(field, value), JOB_PARTS_MAX, '; write a text in double quotes, such as "hello"');
+  parsedJson(field, checks.text(field, value), JOB_PARTS_MAX, '; put strings in double quotes, such as "hello"');
 
 async function emptyResponseAfter(change: Promise<void>): Promise<EmptyObject> {
   await change;

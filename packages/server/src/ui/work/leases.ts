@@ -108,7 +108,7 @@ export function showLease(id: LeaseId, context: PageCallContext): Lease | undefi
  */
 export async function revokeLease(id: LeaseId, keyCount: number, context: PageCallContext): Promise<void> {
   const lease = showLease(id, context);
-  if (lease === undefined) throw notFound('there is no such lease; it may have ended');
-  if (lease.keyCount !== keyCount) throw conflict('the keys of the lease have changed, so it was not revoked');
+  if (lease === undefined) throw notFound('lease not found; it may have expired or been revoked');
+  if (lease.keyCount !== keyCount) throw conflict('the lease was not revoked because its keys have changed');
   await context.store.leases.revoke(id, { signal: context.signal });
 }

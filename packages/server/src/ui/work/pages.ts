@@ -87,7 +87,8 @@ export async function listRows<Row>(
   const page = await namesOf(request, context, registry);
   const read = async (name: string): Promise<Row | undefined> => {
     const bad = (problem: string): Row => registry.errorRowOf(name, problem);
-    if (name.length > NAME_CHARS_MAX) return bad(`the name is too long to show; allowed: ${NAME_CHARS_MAX} characters`);
+    if (name.length > NAME_CHARS_MAX)
+      return bad(`the name is too long to show: the limit is ${NAME_CHARS_MAX} characters`);
     return await readOrFallback(registry.rowOf(name), bad);
   };
   const rows = await rowsOf(page.rows, read, registry.batchSize);

@@ -39,7 +39,7 @@ const WORKERS_MAX = 100;
 export const READ_BYTES_MAX: number = 4 * 1024 * 1024;
 /** Max bytes of the records of a queue's workers, which are all parsed. */
 const WORKERS_BYTES_MAX = 512 * 1024;
-const NOT_A_JOB_MESSAGE = 'this record is not a job, so no worker runs it';
+const NOT_A_JOB_MESSAGE = 'this record is not a valid job, so no worker will run it';
 
 /** Prefix of a sorted list's cursor, which is an offset. The cursor of any other list is `>` and the last id. */
 const OFFSET_CURSOR_PREFIX = '#';
@@ -78,7 +78,7 @@ export async function showQueue({ name }: RequestOf<'queue'>, context: PageCallC
   const read = workerRecordsOf(boundedStore(context, WORKERS_BYTES_MAX), new QueueKeys(name), { signal });
   const records = await readOrFallback(read, () => [undefined]);
   const workers = records.filter((worker) => worker !== undefined).slice(0, WORKERS_MAX);
-  const problem = `a value below ${name}/.queue/workers/ is too large or is not the record of a worker`;
+  const problem = `a value under ${name}/.queue/workers/ is too large or is not a valid worker record`;
   return {
     queue: records.includes(undefined) ? { problem, ...queue } : queue,
     revision,
@@ -238,7 +238,7 @@ export async function addJob(request: NewJob, { store, signal }: PageCallContext
   const { queue, json, id, group, delayMs = 0, priority = 0 } = request;
   const names = { ...(id !== undefined && { id }), ...(group !== undefined && { group }) };
   const job = await store.queue(queue).add(json, { ...names, delayMs, priority, signal });
-  if (!job.added) throw conflict('a job with this id exists, or was done a short while ago');
+  if (!job.added) throw conflict('a job with this id already exists or was recently completed');
   return { id: job.id };
 }
 
@@ -250,5 +250,5 @@ export async function changeJob(
 ): Promise<void> {
   const { store, signal } = context;
   const isChanged = await store.queue(queue)[change](id, { signal });
-  if (!isChanged) throw notFound(`the queue has no ${STATE_FOR[change]}job with this id any more`);
+  if (!isChanged) throw notFound(`the queue no longer has a ${STATE_FOR[change]}job with this id`);
 }

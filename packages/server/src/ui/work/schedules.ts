@@ -49,6 +49,6 @@ export async function changeSchedule(
   { store, signal }: PageCallContext,
 ): Promise<void> {
   if ((await store.scheduled(name)[change]({ signal })) === false) {
-    throw notFound('no process of release 0.5.0 or later has recorded a schedule of this name');
+    throw notFound('schedule not found: no process running release 0.5.0 or later has recorded it');
   }
 }

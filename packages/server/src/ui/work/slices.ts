@@ -18,7 +18,7 @@ export async function inSlices<Result>(
     if (step.done !== true) {
       await slicedWork.run(() => {
         context.signal.throwIfAborted();
-        if (view.isAborted) throw new CallError(503, 'busy', 'the member has ended this read; try again');
+        if (view.isAborted) throw new CallError(503, 'busy', 'the member aborted this read; try again');
         step = slices.next();
         return step.done !== true;
       }, 'web page');

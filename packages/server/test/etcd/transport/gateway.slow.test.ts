@@ -64,16 +64,16 @@ test("Quorate's extensions of puts: computed values and times to live", async (t
   assert.equal(await put({ value: base64('0'), change: 'APPEND' }), base64('420'));
   assert.deepEqual(await put({ value: base64('one'), change: 'INCREMENT' }), [
     400,
-    'etcdserver: an increment needs whole numbers between -2^53 and 2^53, stored as text: the present value, the addition and the sum',
+    'etcdserver: cannot increment: the current value, the amount and the sum must be integers between -2^53 and 2^53, stored as text',
   ]);
   assert.deepEqual(await put({ change: 7 }), [
     400,
     'etcdserver: change is 7; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT, TAKE_TOKEN and BOUNDED_INCREMENT',
   ]);
   const leased = { change: 'APPEND', lease: 7 };
-  assert.deepEqual(await put(leased), [400, 'etcdserver: lease excludes change and ttl_ms']);
+  assert.deepEqual(await put(leased), [400, 'etcdserver: lease cannot be combined with change or ttl_ms']);
   assert.equal(await put({ ...leased, ignore_lease: true }), base64('420'));
-  assert.deepEqual(await put({ ttl_ms: -1 }), [400, 'etcdserver: ttl_ms is -1; allowed: milliseconds from 0']);
+  assert.deepEqual(await put({ ttl_ms: -1 }), [400, 'etcdserver: invalid ttl_ms -1: expected 0 or more milliseconds']);
   assert.deepEqual(await put({ ttl_ms: '9223372036854775807' }), [400, 'etcdserver: too large lease TTL']);
   assert.equal(await put({ ttl_ms: 60_000, value: base64('x') }), undefined);
   const { body } = await postJson(server, '/v3/kv/range', { key: FOO });

@@ -9,8 +9,8 @@ import { bodyLimitMessage, decodeStringFields } from '../../../src/http-api/json
 
 const KV = SERVICES['etcdserverpb.KV'];
 const ETCD_TEXT = 'etcdserver: too many operations in txn request';
-const TOTAL_TEXT = `${ETCD_TEXT}; allowed: 16384 comparisons and operations, with those of nested transactions`;
-const PARTS_TEXT = 'the request has too many parts; allowed: 20000 objects and 20000 fields';
+const TOTAL_TEXT = `${ETCD_TEXT}; allowed: 16384 comparisons and operations, including those in nested transactions`;
+const PARTS_TEXT = 'the request is too complex: the limit is 20000 objects and 20000 fields';
 const RANGE = { requestRange: { key: bytes('a') } };
 
 const asIs = (buffer: Buffer): Buffer => buffer;
