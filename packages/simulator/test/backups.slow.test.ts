@@ -18,14 +18,14 @@ function shortRun(seed: number, plant?: (archive: Archive) => void): Promise<Run
 /** Seeds with crashes. The later ones serve if a change of the simulator makes the first miss a bug. */
 const SEEDS = [16, 15, 20, 5, 12, 10, 21, 4, 14, 17] as const;
 
-test("each revision in the bucket equals the model's, and the run repeats event for event", async () => {
+test('every revision restored from the bucket matches the model, and the run is deterministic', async () => {
   const [one, other] = [await shortRun(SEEDS[0]), await shortRun(SEEDS[0])];
   assert.equal(one.failure?.stack, undefined);
   assert.match(one.lines.findLast((line) => line.includes('the bucket restores')) ?? '', /restores [1-9]\d* revisions/);
   assert.deepEqual([other.hash, other.events], [one.hash, one.events]);
 });
 
-test("a second write of a timeline's record is no violation", async () => {
+test('a rejected overwrite of a backup timeline record is not a violation', async () => {
   let rewrites = 0;
   const plant = (archive: Archive): void => {
     const ensureTimeline = archive.ensureTimeline.bind(archive);
@@ -83,7 +83,7 @@ function inUploaders(plant: (archive: Archive) => void): (archive: Archive) => v
 }
 
 for (const [name, [plant, message]] of Object.entries(BUGS)) {
-  test(`an uploader that ${name} is found`, async () => {
+  test(`the simulator detects an uploader that ${name}`, async () => {
     for (const seed of SEEDS) {
       const { failure } = await shortRun(seed, inUploaders(plant));
       if (failure !== undefined && message.test(failure.message)) return;

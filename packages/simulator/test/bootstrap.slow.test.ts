@@ -28,19 +28,19 @@ function linesWith({ lines }: RunResult, text: string): readonly string[] {
   return lines.filter((line) => line.includes(text));
 }
 
-test('members that are there from the beginning bootstrap themselves, each once, and none joins', () => {
+test('each initial member bootstraps exactly once instead of joining', () => {
   const result = together(3, {});
   assert.equal(linesWith(result, 'bootstraps itself').length, 3);
   assert.equal(linesWith(result, 'joins by').length, 0);
 });
 
-test('a member that is added to them joins', () => {
+test('a member added after bootstrap joins the cluster', () => {
   const result = together(3, { add: 1 });
   assert.equal(linesWith(result, 'bootstraps itself').length, 3);
   assert.ok(linesWith(result, 'joins by').length > 0);
 });
 
-test('a bootstrap member that has lost its disk must not bootstrap itself again: it is added anew', () => {
+test('an initial member that lost its disk is re-added instead of bootstrapping again', () => {
   const results = SEEDS.map((seed) => together(seed, { wipe: 1 }));
   const refused = results.flatMap((result) => linesWith(result, 'must not bootstrap itself'));
   assert.ok(refused.length > 0);
@@ -48,7 +48,7 @@ test('a bootstrap member that has lost its disk must not bootstrap itself again:
   for (const result of results) assert.equal(linesWith(result, 'bootstraps itself').length, 3);
 });
 
-test('a bootstrap member alone on its list that has lost its disk bootstraps its cluster again, stops when it meets the others, and is added anew', () => {
+test('a wiped member that lists only itself bootstraps, halts on meeting its old cluster, and is re-added', () => {
   const change = {
     members: 3,
     founding: 'listed',

@@ -24,7 +24,7 @@ async function simulate(...args: readonly string[]): Promise<Ran> {
   return { code, out, err };
 }
 
-test('a number of runs from a seed ends with a line of totals', async () => {
+test('--runs simulates the given number of seeds and prints a summary', async () => {
   const { code, out, err } = await simulate('--seed', '5', '--runs', '2');
   assert.equal(code, 0);
   // stderr need not be empty: on a slow machine, the command prints progress lines there.
@@ -35,7 +35,7 @@ test('a number of runs from a seed ends with a line of totals', async () => {
   );
 });
 
-test('as many runs as fit into the minutes are made, at least one', async () => {
+test('--minutes completes at least one run, however short the time limit', async () => {
   const { code, out } = await simulate('--seed', '11', '--minutes', '0.001', '--json');
   assert.equal(code, 0);
   assert.equal((JSON.parse(out.split('\n')[0] ?? '') as { hash: string }).hash, run({ seed: 11 }).hash);
@@ -44,7 +44,7 @@ test('as many runs as fit into the minutes are made, at least one', async () => 
 /** Invalid settings that make every run fail: the heartbeat interval is longer than the election timeout. */
 const IMPOSSIBLE = ['--set', '{"heartbeatTicks":5,"electionTicks":1}'];
 
-test('a failing run is reported as a timeline with the one line that replays it; exit code 1', async () => {
+test('a failing run prints its timeline and replay command, and exits with code 1', async () => {
   const { code, out, err } = await simulate('--seed', '3', '--runs', '5', '--lines', '3', ...IMPOSSIBLE);
   assert.deepEqual([code, err], [1, '']);
   const lines = out.trim().split('\n');
@@ -60,7 +60,7 @@ test('a failing run is reported as a timeline with the one line that replays it;
   assert.deepEqual(again.out.split('\n').slice(0, 4), lines.slice(0, 4));
 });
 
-test('--json keeps standard output to one line a run; --keep-going goes on', async () => {
+test('--json prints one line per run, and --keep-going continues after a failure', async () => {
   const { code, out, err } = await simulate(
     '--seed',
     '3',
@@ -93,7 +93,7 @@ function line(fields: object): string {
   return `${JSON.stringify({ key: 'k', outcome: 'ok', ...fields })}\n`;
 }
 
-test('a history in a file is judged; exit code 0, 1 if it is not linearizable, 2 if it is none', async () => {
+test('--check-history exits with 0 if linearizable, 1 if not, and 2 for an invalid file', async () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-history-'));
   const file = path.join(folder, 'history.jsonl');
   const written = line({ kind: 'put', value: 'a', invokedMs: 1, endedMs: 2 });
@@ -125,7 +125,7 @@ test('a history in a file is judged; exit code 0, 1 if it is not linearizable, 2
   }
 });
 
-test('any scenario that a seed draws, or that was printed, may be given with --set', async () => {
+test('--set accepts every generated scenario', async () => {
   for (let seed = 1; seed <= 2_000; seed += 1) {
     const scenario = scenarioOf(seed);
     validateOverrides(scenario);
@@ -134,7 +134,7 @@ test('any scenario that a seed draws, or that was printed, may be given with --s
   assert.equal((await simulate('--seed', '3', '--set', JSON.stringify(scenarioOf(3)))).code, 0);
 });
 
-test('wrong arguments are refused with exit code 2, the reason and the usage; help is none', async () => {
+test('invalid arguments print the reason and usage and exit with code 2, while -h succeeds', async () => {
   for (const [args, reason] of [
     [['--recipe', 'soup'], '--recipe: unknown recipe "soup"; allowed: lock,'],
     [['--runs', 'many'], '--runs: invalid value "many": expected an integer'],

@@ -10,7 +10,7 @@ import { EventQueue } from '../src/world/schedule.js';
 
 const bytes = (...values: readonly number[]): Uint8Array => Uint8Array.from(values);
 
-test('frames pass, wait until they are let go, and come again in their order', () => {
+test('the frame inbox can delay, release and replay frames in order', () => {
   const delivered: number[] = [];
   const inbox = new FrameInbox((_from, _channel, frame) => void delivered.push(frame[0] ?? -1));
   inbox.frame(1, 'append', bytes(1));
@@ -61,7 +61,7 @@ function diskOfAMember(): MemoryDisk {
   return disk;
 }
 
-test('a lost log leaves the identity; a lost segment is never the last one that was begun', () => {
+test('simulated log loss spares the identity file, and segment loss spares the active segment', () => {
   const random = new SeededRandom(1).stream('damage');
   const disk = diskOfAMember();
   assert.deepEqual(damageDisk(disk, 'lost-segment', random)?.mustBeRefused, false);
@@ -73,7 +73,7 @@ test('a lost log leaves the identity; a lost segment is never the last one that 
   assert.equal(damageDisk(disk, 'bit-rot', random), undefined);
 });
 
-test('bits rot in what was written, and a sector is lost nowhere in the last segment', () => {
+test('simulated bit rot affects only written data, and never zeroes a sector of the last segment', () => {
   const random = new SeededRandom(2).stream('damage');
   for (let i = 0; i < 50; i += 1) {
     const what = damageDisk(diskOfAMember(), 'bit-rot', random)?.description ?? '';
@@ -85,7 +85,7 @@ test('bits rot in what was written, and a sector is lost nowhere in the last seg
 });
 
 for (const plan of PLAN_NAMES) {
-  test(`the plan ${plan} runs, and breaks nothing`, () => {
+  test(`fault plan ${plan} runs without a violation`, () => {
     const { failure, faults } = run({
       seed: 1,
       change: { plan, members: 3, clients: 2, keys: 2, clockSkew: 0, stormMs: 3_000 },

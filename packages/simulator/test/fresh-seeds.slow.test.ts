@@ -21,7 +21,7 @@ for (const [what, args] of [
   ['clusters', []],
   ['recipes', ['--recipe', 'all']],
 ] as const) {
-  test(`${what}: seeds from ${FIRST_SEED} on run for ${SECONDS} s without a violation`, async (t) => {
+  test(`${what}: seeds starting at ${FIRST_SEED} run for ${SECONDS} s without a violation`, async (t) => {
     let report = '';
     const code = await main(['--seed', `${FIRST_SEED}`, '--minutes', `${SECONDS / 60}`, ...args], {
       command: 'quorate simulate',

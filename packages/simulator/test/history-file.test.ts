@@ -17,14 +17,14 @@ function violations(...lines: readonly string[]): readonly string[] {
   return judgeHistory(readHistory(lines.join('\n'))).violations;
 }
 
-test('a history is judged key by key, whatever the order of its lines', () => {
+test('a history file is checked per key, regardless of line order', () => {
   const read = line({ kind: 'get', found: 'a', invokedMs: 3, endedMs: 4 });
   const other = line({ kind: 'get', key: 'other', found: null, invokedMs: 3, endedMs: 4 });
   const judged = judgeHistory(readHistory(`${read}\n\n${other}\n${WRITTEN}\n`));
   assert.deepEqual(judged, { operations: 3, keys: 2, violations: [] });
 });
 
-test('a stale read, a lost write, a value from nowhere and a swap that cannot have been are found', () => {
+test('the checker detects stale reads, lost writes, unwritten values and impossible swaps', () => {
   const later = line({ kind: 'put', value: 'b', invokedMs: 3, endedMs: 4, existed: true });
   const at = { invokedMs: 5, endedMs: 6 };
   assert.match(
@@ -38,7 +38,7 @@ test('a stale read, a lost write, a value from nowhere and a swap that cannot ha
   assert.deepEqual(violations(WRITTEN, line({ kind: 'swap', expected: null, value: 'c', swapped: false, ...at })), []);
 });
 
-test('a response that tells only whether there was a key is held to that', () => {
+test('the checker validates responses that only report whether the key existed', () => {
   const at = { invokedMs: 3, endedMs: 4 };
   assert.deepEqual(violations(WRITTEN, line({ kind: 'delete', existed: true, ...at })), []);
   assert.equal(violations(WRITTEN, line({ kind: 'delete', existed: false, ...at })).length, 1);
@@ -49,7 +49,7 @@ test('a response that tells only whether there was a key is held to that', () =>
   assert.deepEqual(violations(unknown, line({ kind: 'delete', existed: true, ...at })), []);
 });
 
-test('revisions are judged where responses have them', () => {
+test('revisions are checked only for responses that include them', () => {
   const write = line({ kind: 'put', value: 'a', revision: 7, invokedMs: 1, endedMs: 2 });
   const read = { kind: 'get', key: 'other', found: null, invokedMs: 3, endedMs: 4 };
   assert.deepEqual(violations(write, line(read)), []);
@@ -60,7 +60,7 @@ test('revisions are judged where responses have them', () => {
   );
 });
 
-test('a file that is no history is refused with the line and the reason', () => {
+test('a malformed history file is rejected with the line number and reason', () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ['{', /^line 2: invalid JSON/],
     ['5', /^line 2: expected a JSON object/],
@@ -87,7 +87,7 @@ test('a file that is no history is refused with the line and the reason', () => 
   }
 });
 
-test('the deletion of a key that did not exist needs no new revision', () => {
+test('deleting a missing key does not require a new revision', () => {
   const deletion = { key: 'a', kind: 'delete', outcome: 'ok', existed: false, revision: 5 };
   const lines = [1, 3].map((invokedMs) => JSON.stringify({ ...deletion, invokedMs, endedMs: invokedMs + 1 }));
   assert.deepEqual(judgeHistory(readHistory(lines.join('\n'))).violations, []);

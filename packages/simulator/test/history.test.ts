@@ -12,14 +12,14 @@ function verdict(...history: Operation[]): string {
   return checkKey(history).kind;
 }
 
-test('one operation after the other is linearizable if each sees the one before', () => {
+test('sequential operations are linearizable if each sees the previous one', () => {
   assert.equal(
     verdict(get(null), put('a'), get('a'), swap('a', 'b'), get('b'), remove({ found: 'b' }), get(null)),
     'linearizable',
   );
 });
 
-test('a stale read is a violation, and the verdict names it', () => {
+test('a stale read is reported as the violating operation', () => {
   const stale = get('a');
   const history = [put('a'), put('b'), { ...stale, invokedMs: stale.invokedMs + 10, endedMs: stale.endedMs + 10 }];
   const found = checkKey(history);
@@ -31,46 +31,46 @@ function during(found: string | null, ms: number): Operation {
   return get(found, { invokedMs: ms, endedMs: ms + 1 });
 }
 
-test('reads that overlap a write may see it or not, but not go back', () => {
+test('reads concurrent with a write may see either value, but never the old one after the new', () => {
   const write = put('a', { invokedMs: 1000, endedMs: 1100 });
   assert.equal(verdict(write, during(null, 1010), during('a', 1020)), 'linearizable');
   assert.equal(verdict(write, during('a', 1010), during(null, 1020)), 'violation');
 });
 
-test('an acknowledged write that is not there is a violation', () => {
+test('losing an acknowledged write is a violation', () => {
   assert.equal(verdict(put('a'), get(null)), 'violation');
 });
 
-test('a value that nobody wrote is a violation', () => {
+test('reading a value that was never written is a violation', () => {
   assert.equal(verdict(put('a'), get('b')), 'violation');
 });
 
-test('a refused write that is seen is a violation', () => {
+test('reading the value of a rejected write is a violation', () => {
   assert.equal(verdict(put('a', { outcome: 'rejected' }), get('a')), 'violation');
 });
 
-test('a write of unknown outcome may take effect at any later time, once, or never', () => {
+test('a write with an unknown outcome may take effect at any later time, but at most once', () => {
   const unknown = put('a', { outcome: 'unknown', invokedMs: 0, endedMs: 1 });
   assert.equal(verdict(unknown, get(null), get(null)), 'linearizable');
   assert.equal(verdict(unknown, get(null), put('b'), get('a')), 'linearizable');
   assert.equal(verdict(unknown, get('a'), put('b'), get('a')), 'violation');
 });
 
-test('only one of two swaps that expect the same value takes place', () => {
+test('only one of two swaps that expect the same value can succeed', () => {
   assert.equal(verdict(put('a'), swap('a', 'b'), swap('a', 'c', { swapped: false, found: 'b' })), 'linearizable');
   assert.equal(verdict(put('a'), swap('a', 'b'), swap('a', 'c')), 'violation');
   assert.equal(verdict(swap(null, 'a'), swap(null, 'b')), 'violation');
 });
 
-test('a swap that did not take place although it should have is a violation', () => {
+test('a swap that fails although the value matched is a violation', () => {
   assert.equal(verdict(put('a'), swap('a', 'b', { swapped: false, found: 'a' })), 'violation');
 });
 
-test('a delete that found a value took that value away', () => {
+test('a delete that returns a value must have removed it', () => {
   assert.equal(verdict(put('a'), remove({ found: 'a' }), remove({ found: 'a' })), 'violation');
 });
 
-test('thousands of operations with many unknown ones are judged at once', () => {
+test('the checker handles thousands of operations with many unknown outcomes', () => {
   const history: Operation[] = [];
   let ms = 10_000;
   let last: string | null = null;
@@ -88,7 +88,7 @@ test('thousands of operations with many unknown ones are judged at once', () => 
   assert.equal(checkKey(history).kind, 'linearizable');
 });
 
-test('writes of unknown outcome that are seen, or may have been, do not add up', () => {
+test('possibly observed writes with unknown outcomes do not exhaust the search limit', () => {
   const history: Operation[] = [];
   for (let i = 0; i < 60; i += 1) {
     const ms = 100_000 + 10 * i;
@@ -103,7 +103,7 @@ test('writes of unknown outcome that are seen, or may have been, do not add up',
   assert.equal(checkKey(history).kind, 'linearizable');
 });
 
-test('a response with an older revision than one that was known before is stale', () => {
+test('a response is stale if its revision is older than one returned earlier', () => {
   const newer = put('a', { revision: 5 });
   const older = operation({
     key: 'other',
@@ -138,7 +138,7 @@ function isLinearizableNaively(history: readonly Operation[], value: string | nu
   });
 }
 
-test('the search agrees with one that tries every order', () => {
+test('the linearizability checker agrees with a brute-force search', () => {
   const values = ['a', 'b', 'c'];
   const some = fc.record({
     kind: fc.constantFrom<Operation['kind']>('get', 'put', 'delete', 'swap'),

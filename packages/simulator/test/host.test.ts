@@ -6,7 +6,7 @@ import { type HostDependencies, MachineHost, type ProposalResult } from '../src/
 
 function nothing(): void {}
 
-test('a proposal is not refused when a later one takes its index, because another leader may still commit it', () => {
+test('an overwritten proposal is not rejected, because another leader may still commit it', () => {
   const owner = {
     scenario: { tickMs: 1, clockSkew: 0 },
     underTest: { machine: nothing },

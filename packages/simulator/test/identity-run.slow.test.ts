@@ -5,7 +5,7 @@ import { runIdentities } from './runs/swarm/identity-run.js';
 
 const SEEDS = 25;
 
-test('[M9] at most one cluster is ready, whatever joins, leaves, is wiped or restored', () => {
+test('[M9] at most one cluster is ready while members join, leave, are wiped or are restored', () => {
   const split = new Set<string>();
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const { failure, episode, histories } = runIdentities(seed);
@@ -17,6 +17,6 @@ test('[M9] at most one cluster is ready, whatever joins, leaves, is wiped or res
   assert.deepEqual([...split].toSorted(), ['force', 'restore-each', 'restore-twice', 'wipe']);
 });
 
-test('a seed gives the same run again', () => {
+test('the same seed reproduces the same run', () => {
   assert.deepEqual(runIdentities(1, 1000), runIdentities(1, 1000));
 });

@@ -19,17 +19,17 @@ function runExample(part: string, by: string): string {
   return execFileSync(process.execPath, args, { cwd: PACKAGE, encoding: 'utf8' });
 }
 
-test('the example runs without a violation, and meets crashes on its way', () => {
+test('the example state machine survives crashes without a violation', () => {
   assert.match(runExample('runs: 100', 'runs: 20'), /^20 runs, \d{3,} calls, \d+ crashes: all right\n$/);
 });
 
-test('the manual shows the example as it is, in 30 lines', () => {
+test('the manual shows the example verbatim, within 30 lines', () => {
   const manual = readFileSync(`${PACKAGE}/../../docs/internals/simulation.md`, 'utf8');
   assert.equal(/```js\n(?<code>import \{ simulate \}.*?)```/s.exec(manual)?.groups?.['code'], EXAMPLE);
   assert.ok(EXAMPLE.trim().split('\n').length <= 30);
 });
 
-test('a repeated request that gets another ticket is found by the check of the example', () => {
+test("the example's check detects a retried request that gets a second ticket", () => {
   assert.match(runExample('if (!this.given.has(request)) ', ''), /\ncheck: \d+ tickets for \d+ requests\nreplay: /);
 });
 
@@ -59,7 +59,7 @@ const COUNTER: MachineUnderTest<Counter> = {
   workload: ({ number, calls }) => bytes(`${number}.${calls.length}`),
 };
 
-test('a seed repeats its run event for event, with and without a timeline; another seed is another run', () => {
+test('a run depends only on its seed, whether or not a timeline is recorded', () => {
   const hashes = new Set<string>();
   for (const seed of [1, 2, 3, 4]) {
     const first = runMachine({ ...COUNTER, seed });
@@ -99,7 +99,7 @@ test('clients learn the outcome of their commands', () => {
   assert.ok(crashes > 25);
 });
 
-test('members come back from their snapshots, and are sent those of others', () => {
+test('members recover from their own snapshots and receive snapshots from peers', () => {
   let restores = 0;
   class Restored extends Counter {
     override restore(snapshot: Uint8Array): void {
@@ -118,7 +118,7 @@ test('members come back from their snapshots, and are sent those of others', () 
   assert.ok(restoresWith({ partition: 1 }) > 10);
 });
 
-test('a state that differs where no response shows it is found', () => {
+test('diverging state is detected even if no response reveals it', () => {
   let made = 0;
   class Different extends Counter {
     readonly #number = ++made;
@@ -130,7 +130,7 @@ test('a state that differs where no response shows it is found', () => {
   assert.equal(failed?.rule, 'equal state');
 });
 
-test('a failure is made smaller and reported with the arguments that repeat it', () => {
+test('a failing run is shrunk and reported with the arguments to replay it', () => {
   class Forgetful extends Counter {
     override restore(): void {}
   }
@@ -148,7 +148,7 @@ test('a failure is made smaller and reported with the arguments that repeat it',
   assert.equal(again.failed?.message, failed.message);
 });
 
-test('a machine that throws, a workload with nothing to ask and one that is not repeatable are reported', () => {
+test('state machine exceptions, empty commands and nondeterministic workloads are reported', () => {
   class Throwing extends Counter {
     override apply(): Uint8Array {
       throw new Error('no such thing');

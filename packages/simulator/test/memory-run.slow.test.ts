@@ -12,7 +12,7 @@ function passed(seed: number, hasBursts = false): MemoryRunResult {
   return result;
 }
 
-test('[K6] with little live data no reader causes NOSPACE, and memory stays below the quota plus a constant', () => {
+test('[K6] with little live data, readers never cause NOSPACE and memory stays bounded', () => {
   const results = SEEDS.map((seed) => passed(seed));
   // The runs must write the quota many times over and end readers, or the test would prove nothing.
   const isTelling = results.some(
@@ -21,7 +21,7 @@ test('[K6] with little live data no reader causes NOSPACE, and memory stays belo
   assert.ok(isTelling, JSON.stringify(results));
 });
 
-test('[K6] bursts of small requests that store whole values stop at the quota', () => {
+test('[K6] bursts of small requests that rewrite whole values are stopped by the quota', () => {
   const results = [2, 3].map((seed) => passed(seed, true));
   assert.ok(
     results.some(({ refusedWrites }) => refusedWrites > 0),
@@ -29,4 +29,4 @@ test('[K6] bursts of small requests that store whole values stop at the quota', 
   );
 });
 
-test(`fresh seed ${FRESH_SEED} breaks no rule about memory`, () => void passed(FRESH_SEED));
+test(`fresh seed ${FRESH_SEED} causes no memory limit violation`, () => void passed(FRESH_SEED));

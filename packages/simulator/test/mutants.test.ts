@@ -17,7 +17,7 @@ const PARSE_ALL = `
   console.log(texts.length + ' parsed');
 `;
 
-test('every mutant applies to the compiled code, at exactly one place for each of its edits', () => {
+test('every edit of a mutant matches exactly one place in the compiled code', () => {
   const problems: string[] = [];
   for (const mutant of mutants) {
     try {
@@ -48,7 +48,7 @@ test('mutants have unique names, and those that the simulator cannot detect name
   }
 });
 
-test('every bug of mutants/bugs.md has a mutant, or a reason why it has none', () => {
+test('every bug in mutants/bugs.md has a mutant or a documented exemption', () => {
   const document = readFileSync(path.join(ROOT, 'packages', 'simulator', 'mutants', 'bugs.md'), 'utf8');
   const known = [...document.matchAll(/^- \*\*\[(B\d+)\]\*\*/gm)].map(([, id]) => id);
   const planted = mutants.flatMap(({ bug }) => (bug === 'own' ? [] : [bug]));

@@ -15,7 +15,7 @@ const FIRST = Number(process.env['TEST_SEED'] ?? 1);
 const USUAL = [...Array.from({ length: 20 }, (_, at) => at + 1), 23, 28];
 const SEEDS = RUNS === undefined ? USUAL : Array.from({ length: Number(RUNS) }, (_, at) => FIRST + at);
 
-test('whatever an operator does, reported moments stay restorable, and no restore gives a wrong state', async (t) => {
+test('reported restore points stay restorable and correct under random operator actions', async (t) => {
   const sum = { given: 0, refused: 0, kept: 0, pruned: 0 };
   for (const seed of SEEDS) {
     const { failure, counts } = await runOperator(seed);
@@ -29,12 +29,12 @@ test('whatever an operator does, reported moments stay restorable, and no restor
   assert.ok(sum.kept > SEEDS.length && sum.pruned > 0, 'reports are checked, and timelines are pruned');
 });
 
-test('a seed gives the same run again', async () => {
+test('the same seed reproduces the same run', async () => {
   assert.equal((await runOperator(1)).hash, (await runOperator(1)).hash);
 });
 
 // Most restores of these runs are rightly refused, so they do not count for the totals above.
-test('the rules also hold where plain and encrypted files mix, or a listing sees a bare mount point', async () => {
+test('backups stay correct with mixed plain and encrypted files, or an unmounted volume', async () => {
   for (const seed of [51, 425, 1104, 1123, 1810]) {
     assert.equal((await runOperator(seed, 0)).failure?.message, undefined);
   }

@@ -21,7 +21,7 @@ function look(past: PastReads, store: Store, at: number): void {
   past.recordHistoricalRead('n1', 'k', at, store, store.range(rangeOf('k', undefined, { revision: at })));
 }
 
-test('members that are at different revisions agree about the past', () => {
+test('members at different revisions agree on historical reads', () => {
   const past = new PastReads(new ValueGenerator());
   const [ahead, behind] = [storeWith('a', 'b', 'c'), storeWith('a', 'b')];
   past.recordCurrentRead('n1', 'k', ahead, 0);
@@ -31,7 +31,7 @@ test('members that are at different revisions agree about the past', () => {
   past.verify(['a', 'b', 'c'].map((value) => operation({ kind: 'put', value })));
 });
 
-test('another value at the same revision, in the past or the present, is found', () => {
+test('the checker detects reads that return different values for the same revision', () => {
   const past = new PastReads(new ValueGenerator());
   look(past, storeWith('a', 'b', 'c'), 3);
   assert.throws(
@@ -41,7 +41,7 @@ test('another value at the same revision, in the past or the present, is found',
   assert.throws(() => past.recordCurrentRead('n2', 'k', storeWith('a', 'z'), 0), /past read/);
 });
 
-test('a state that goes back, a value that nobody wrote, and a response that should be a refusal are found', () => {
+test('the checker detects decreasing revisions, unwritten values and reads that should have failed', () => {
   const past = new PastReads(new ValueGenerator());
   assert.throws(() => past.recordCurrentRead('n1', 'k', storeWith('a'), 3), /went back to revision 2 from revision 3/);
   past.recordCurrentRead('n1', 'k', storeWith('a'), 2);

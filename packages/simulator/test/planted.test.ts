@@ -24,7 +24,7 @@ function detect(
 
 const STORMY: Partial<Scenario> = { members: 3, faults: { crash: 2, partition: 1 }, powerLoss: 1, clients: 4, keys: 2 };
 
-test('a disk that confirms syncs without syncing is found', () => {
+test('the simulator detects a disk that acknowledges syncs without syncing', () => {
   const { failure } = detect(
     {
       disk: (disk) => ({
@@ -47,7 +47,7 @@ test('a disk that confirms syncs without syncing is found', () => {
   assert.match(failure.rule, /kept promises|recovery/);
 });
 
-test('a network that tells one sender for another is found', () => {
+test('the simulator detects a network that attributes frames to the wrong sender', () => {
   const seen = new Map<number, number[]>();
   const { failure } = detect(
     {
@@ -71,7 +71,7 @@ test('a network that tells one sender for another is found', () => {
   );
 });
 
-test('a network that changes frames is found', () => {
+test('the simulator detects a network that corrupts frames', () => {
   const { failure } = detect(
     {
       input: (input, _to, random) => ({
@@ -90,7 +90,7 @@ test('a network that changes frames is found', () => {
   assert.equal(failure.rule, 'state machine safety');
 });
 
-test('a read that sees the value before the last one is found', () => {
+test('the simulator detects a stale read', () => {
   const before = new Map<string, string | null>();
   const { failure } = detect(
     {
@@ -106,7 +106,7 @@ test('a read that sees the value before the last one is found', () => {
   assert.equal(failure.rule, 'linearizability');
 });
 
-test('a write that is acknowledged and was refused is found', () => {
+test('the simulator detects a rejected write that is reported as successful', () => {
   const { failure } = detect(
     {
       operation: (operation, random) => {
@@ -120,7 +120,7 @@ test('a write that is acknowledged and was refused is found', () => {
   assert.match(failure.rule, /linearizability|stale revision/);
 });
 
-test('a refusal of a write that took place is found', () => {
+test('the simulator detects an applied write that is reported as rejected', () => {
   const { failure } = detect(
     {
       operation: (operation, random) => {

@@ -10,13 +10,13 @@ function draw(seed: number, name: string): readonly number[] {
   return Array.from({ length: 5 }, () => stream.integer(1_000_000));
 }
 
-test('random streams: equal by seed and name, different otherwise, and one does not shift another', () => {
+test('random streams are determined by seed and name, and are independent of each other', () => {
   assert.deepEqual(draw(1, 'a'), draw(1, 'a'));
   assert.notDeepEqual(draw(1, 'a'), draw(1, 'b'));
   assert.notDeepEqual(draw(1, 'a'), draw(2, 'a'));
 });
 
-test('random integers cover their range evenly, also beyond 32 bits', () => {
+test('random integers are evenly distributed, even for ranges beyond 32 bits', () => {
   const stream = new SeededRandom(1).stream('a');
   const counts = Array.from({ length: 10 }, () => 0);
   for (let i = 0; i < 100_000; i += 1) counts[stream.integer(10)]! += 1;

@@ -5,7 +5,7 @@ import { lockWithoutFence } from '../src/recipes/locks.js';
 import { RECIPE_NAMES, runRecipe, runWorkload } from '../src/recipes/run.js';
 
 for (const name of RECIPE_NAMES) {
-  test(`${name}: seed 1 breaks no rule`, async () => {
+  test(`${name}: seed 1 runs without a violation`, async () => {
     const { failure, operations } = await runRecipe(name, { seed: 1 });
     assert.equal(failure?.stack, undefined, `quorate simulate --recipe ${name} --seed 1`);
     assert.ok(operations.ok > 20);
@@ -18,7 +18,7 @@ for (const name of RECIPE_NAMES) {
  */
 const FIRST_UNFENCED_SEED = 10;
 
-test('a lock without a fence is found', async () => {
+test('the simulator detects a lock that is used without fencing', async () => {
   for (let seed = FIRST_UNFENCED_SEED; seed < FIRST_UNFENCED_SEED + 20; seed += 1) {
     const { failure } = await runWorkload(lockWithoutFence, { seed });
     if (failure === undefined) continue;
@@ -32,7 +32,7 @@ test('a lock without a fence is found', async () => {
   assert.fail('no seed shows it');
 });
 
-test('[J1] [J2] [J3] [J4] [J5] [J6] [J7] [J8] [J9] a run of the queue keeps its rules, and repeats event for event', async () => {
+test('[J1] [J2] [J3] [J4] [J5] [J6] [J7] [J8] [J9] a queue simulation is deterministic and has no violations', async () => {
   const [one, other] = [await runRecipe('queue', { seed: 3 }), await runRecipe('queue', { seed: 3 })];
   assert.equal(one.failure?.stack, undefined, 'quorate simulate --recipe queue --seed 3');
   assert.deepEqual([other.hash, other.events], [one.hash, one.events]);

@@ -20,7 +20,7 @@ const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 
 const results: RunResult[] = [];
 
-test(`seeds 1 to ${SEEDS} run without a violation, and are different runs`, () => {
+test(`seeds 1 to ${SEEDS} produce distinct runs without a violation`, () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const result = run({ seed });
     assert.equal(result.failure, undefined, `seed ${seed}: ${result.failure?.message}`);
@@ -29,7 +29,7 @@ test(`seeds 1 to ${SEEDS} run without a violation, and are different runs`, () =
   assert.equal(new Set(results.map(({ hash }) => hash)).size, SEEDS);
 });
 
-test('in those runs, clients repeat writes, duplicates come late, and sessions end', () => {
+test('the fixed seeds cover retried writes, late duplicates and ended sessions', () => {
   const occurred = new Set(results.flatMap(({ sessions }) => Object.keys(sessions)));
   const wanted = ['repetitions recognised', 'duplicates after the session', 'sessions expired', 'tickets unsupported'];
   assert.deepEqual(
@@ -38,12 +38,12 @@ test('in those runs, clients repeat writes, duplicates come late, and sessions e
   );
 });
 
-test('no member is forced while a learner that is being promoted still takes that member for the only voter', () => {
+test('a member is not forced into a new cluster while a learner being promoted sees it as the only voter', () => {
   const { scenario, failure } = run({ seed: 1_798_231_190 });
   assert.deepEqual([scenario.plan, failure], ['forced-member', undefined]);
 });
 
-test('a seed repeats its run event for event, with and without a timeline', () => {
+test('a seed reproduces the same events with and without a timeline', () => {
   for (const seed of REPEATED) {
     const { hash, events, operations, lines } = run({ seed, linesMax: 50 });
     const first = results[seed - 1];
@@ -52,7 +52,7 @@ test('a seed repeats its run event for event, with and without a timeline', () =
   }
 });
 
-test('a seed is the same run in another process, on another Node.js', async (t) => {
+test('a seed reproduces the same run in another process and Node.js version', async (t) => {
   const other = await otherNode();
   const isThere = 'program' in other;
   assert.ok(isThere || process.env['CI'] !== 'true', isThere ? '' : other.missing);

@@ -5,7 +5,7 @@ import { ValueGenerator } from '../src/checks/values.js';
 
 const encoder = new TextEncoder();
 
-test('a text stands for each written value', () => {
+test('written values round-trip through their abbreviated form', () => {
   const values = new ValueGenerator();
   const texts = [values.make(1, 1, 0), values.make(1, 2, 40), values.make(12, 345, 200)];
   const written = ['1.1.', `1.2.${'x'.repeat(36)}`, `12.345.${'x'.repeat(193)}`];
@@ -16,7 +16,7 @@ test('a text stands for each written value', () => {
   }
 });
 
-test('a value that nobody has written is shown as it is', () => {
+test('a value that no client wrote is not abbreviated', () => {
   const values = new ValueGenerator();
   const written = new TextDecoder().decode(values.bytesOf(values.make(3, 7, 30)));
   for (const other of [
