@@ -10,7 +10,7 @@ import { EventQueue } from '../src/world/schedule.js';
 randomContract('seeded', () => new SeededRandom(5));
 
 for (const ownTickMs of [10, 7, 13]) {
-  clockContract(`virtual, a tick of 10 ms takes ${ownTickMs} ms`, () => {
+  clockContract(`virtual clock whose 10 ms tick takes ${ownTickMs} ms`, () => {
     const schedule = new EventQueue();
     const pass = async (): Promise<void> => {
       schedule.after(2, () => {});

@@ -10,11 +10,11 @@ const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
 const RUNS = Number(process.env['TEST_RUNS'] ?? 6);
 const TIMELINE_LINES = 400;
 const TITLES: Readonly<Record<SlowKind, string>> = {
-  'equal disks': '[C6] members with equally slow disks serve, keep their leader, and replace a dead one',
-  'mixed disks': 'members with slow and fast disks find a leader that stays',
-  log: 'the log crosses a narrow link once',
-  snapshot: 'a snapshot crosses a narrow link once',
-  'hung leader': 'a leader whose disk alone hangs is soon replaced',
+  'equal disks': '[C6] members with equally slow disks serve requests, keep their leader, and replace a dead one',
+  'mixed disks': 'members with slow and fast disks elect a stable leader',
+  log: 'the log is sent only once over a low-bandwidth link',
+  snapshot: 'a snapshot is sent only once over a low-bandwidth link',
+  'hung leader': 'the leader is replaced quickly if only its disk hangs',
   'long trouble': 'a leader is elected soon after a minute of lost messages or stalled disks',
 };
 
