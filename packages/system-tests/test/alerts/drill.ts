@@ -110,7 +110,7 @@ async function rehearse(t: TestContext, query: Query, failure: Failure, team: Te
   pager.alerts.clear();
 }
 
-test(`each failure reaches its own team, at ${SPEED} times the rules' speed`, async (t) => {
+test(`each failure alerts only the affected team, with rules running at ${SPEED}x speed`, async (t) => {
   assert.ok(MAY_MOUNT, 'the drill needs user namespaces, but `unshare -rm` fails');
   const teams = [await startTeam(t, 'shop'), await startTeam(t, 'bank')] as const;
   const [shop, bank] = teams;
@@ -121,13 +121,13 @@ test(`each failure reaches its own team, at ${SPEED} times the rules' speed`, as
     await t.test(failure.name, (step) => rehearse(step, query, failure, team, other));
   }
   for (const team of teams) {
-    await t.test(`the dashboard's ${DASHBOARD_QUERIES.length} queries show ${team.namespace} alone`, (step) =>
+    await t.test(`the dashboard's ${DASHBOARD_QUERIES.length} queries return data only for ${team.namespace}`, (step) =>
       showDashboard(step, query, team.namespace, team.cluster),
     );
   }
 });
 
-test("the dashboard's values follow a busy cluster into an outage", async (t) => {
+test("the dashboard's values reflect a busy cluster and then its outage", async (t) => {
   const team = await startTeam(t, 'shop');
   await checkValues(t, await monitor(t, [team]), team.namespace, team.cluster);
 });

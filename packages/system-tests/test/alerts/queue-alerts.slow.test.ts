@@ -35,7 +35,7 @@ function monitor(t: TestContext, targets: readonly string[]): Promise<Query> {
   return startPrometheus(t, config, [rules]);
 }
 
-test('no alert fires for a postponed group or a pause, but one does without workers', {
+test('an alert fires for a queue without workers, but not for a postponed group or a pause', {
   skip: skipWithout('prometheus'),
 }, async (t) => {
   const servers = await EtcdServers.start({ command: QUORATE_ETCD, members: 3 });

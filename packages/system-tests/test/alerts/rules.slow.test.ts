@@ -80,22 +80,22 @@ async function evaluate(
   }
 }
 
-test("the chart's rules, beside a release of the same name", { skip: skip || skipWithout('helm') }, async (t) => {
+test("the chart's alert rules work alongside another release with the same name", { skip: skip || skipWithout('helm') }, async (t) => {
   const rules = await rulesOfChart('shop');
   assert.deepEqual(parse(rulesOfManual()), parse(rules), "the manual's command makes the same rules");
   await evaluate(t, rules, 'job="store",namespace="shop"', 'job="store",namespace="bank"');
 });
 
-test('the plain rules, for targets without a namespace', { skip }, (t) =>
+test('the standalone alert rules work for targets without a namespace', { skip }, (t) =>
   evaluate(t, RULES, 'job="quorate"', 'job="etcd"'),
 );
 
-test('the plain rules, for two namespaces at once', { skip }, (t) => {
+test('the standalone alert rules work for two namespaces at once', { skip }, (t) => {
   const scenarios = SCENARIOS.filter(({ needsOwnRules }) => !needsOwnRules);
   return evaluate(t, RULES, 'job="quorate",namespace="shop"', 'job="quorate",namespace="bank"', scenarios);
 });
 
-test('each rule has a scenario, selects its job, and names the page that the manual links for it', () => {
+test('every alert rule has a test scenario, a job selector and the documented runbook link', () => {
   const raised = new Set(SCENARIOS.flatMap(({ critical = [], warnings = [] }) => [...critical, ...warnings]));
   const rows = readFileSync(path.join(ROOT, 'docs/operating/alerts.md'), 'utf8').split('\n');
   for (const { alert, expr, annotations } of parse(RULES).groups[0].rules) {
@@ -111,14 +111,14 @@ test('each rule has a scenario, selects its job, and names the page that the man
   }
 });
 
-test('each query of the dashboard selects one cluster', () => {
+test('every dashboard query selects a single cluster', () => {
   for (const selector of DASHBOARD_QUERIES.flatMap(selectorsOf)) {
     assert.match(selector, /\{job="\$job",namespace="\$namespace"/);
   }
 });
 
 // Grafana's defaults are the last value of the time range, in green below 80.
-test('each single figure of the dashboard shows the present, in colours of its own', () => {
+test('every stat panel in the dashboard uses an instant query and explicit colours', () => {
   for (const { title, targets, fieldConfig } of PANELS.filter(({ type }) => type === 'stat')) {
     assert.ok(targets[0]?.instant && fieldConfig.defaults.color, title);
   }

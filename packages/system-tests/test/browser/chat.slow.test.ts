@@ -25,7 +25,7 @@ function installChat(): string {
   return folder;
 }
 
-test('the chat shows each message at both servers, as text', { skip: skipWithout('chromium') }, async (t) => {
+test('the chat example shows each message on both servers as plain text', { skip: skipWithout('chromium') }, async (t) => {
   const browser = await launch();
   t.after(() => browser.close());
   const cwd = installChat();

@@ -17,7 +17,7 @@ const [FIRST, SECOND, THIRD] = ['01', '02', '03'].map((day) => `quorate-2026-01-
 ];
 const NEW = 'a new backup';
 
-describe('a backup of 400 KiB on a volume of 1 MiB', { skip: !mayMount && 'needs a mount namespace' }, () => {
+describe('a 400 KiB backup on a 1 MiB volume', { skip: !mayMount && 'needs a mount namespace' }, () => {
   let cluster: ProcessCluster;
   let place: Place;
   before(async () => {
@@ -49,16 +49,16 @@ describe('a backup of 400 KiB on a volume of 1 MiB', { skip: !mayMount && 'needs
     return [code, ...files.map((file) => (file in sizes ? file : NEW))];
   }
 
-  it('replaces the oldest file of a full volume', async () => {
+  it('replaces the oldest file when the volume is full', async () => {
     assert.deepEqual(await job({ [FIRST]: 410, [SECOND]: 410 }), ['0', SECOND, NEW]);
   });
 
-  it('makes more room when the data has grown, and removes what a killed job has left', async () => {
+  it('frees more space when the data has grown, and cleans up after a killed job', async () => {
     const sizes = { [FIRST]: 300, [SECOND]: 300, [THIRD]: 100, [`.${THIRD}.7.part`]: 100 };
     assert.deepEqual(await job(sizes), ['0', SECOND, THIRD, NEW]);
   });
 
-  it('is the first backup only on a volume without any', async () => {
+  it('is skipped with --first if the volume already has a backup', async () => {
     assert.deepEqual(await job({}, undefined, '--first'), ['0', NEW]);
     assert.deepEqual(await job({ [FIRST]: 100 }, undefined, '--first'), ['0', FIRST]);
   });
@@ -67,7 +67,7 @@ describe('a backup of 400 KiB on a volume of 1 MiB', { skip: !mayMount && 'needs
     assert.deepEqual(await job({ [FIRST]: 100, [SECOND]: 800 }), ['1', SECOND]);
   });
 
-  it('removes nothing when it fails for another reason', async () => {
+  it('removes nothing when it fails for a reason other than disk space', async () => {
     assert.deepEqual(await job({ [FIRST]: 100, [SECOND]: 100 }, 'localhost:none'), ['1', FIRST, SECOND]);
   });
 });

@@ -38,18 +38,18 @@ async function nodesOf(space: Namespace): Promise<readonly number[]> {
 
 function placement(): void {
   for (const zone of ['', 'a']) {
-    it(`gives each member a node, although one node is far emptier, ${zone ? 'in one zone' : 'without zones'}`, async (t) => {
+    it(`puts each member on its own node even if one node is far emptier, ${zone ? 'in one zone' : 'without zones'}`, async (t) => {
       assert.deepEqual(await nodesOf(await installed(t, '', [zone, zone, zone])), [0, 1, 2]);
     });
   }
 
-  it('uses every zone', async (t) => {
+  it('spreads members across all zones', async (t) => {
     const zones = ['a', 'a', 'a', 'b', 'c'];
     const used = (await nodesOf(await installed(t, '', zones))).map((node) => zones[node]);
     assert.deepEqual(used, ['a', 'b', 'c']);
   });
 
-  it('leaves a pod without a node of its own pending, if the rule is hard', async (t) => {
+  it('leaves a pod pending if hard anti-affinity finds no free node', async (t) => {
     const space = await open(t, ['', '']);
     await space.install('podAntiAffinityPreset=hard');
     await space.settle(2);
@@ -60,7 +60,7 @@ function placement(): void {
 }
 
 function scaling(): void {
-  it('restarts no pod that stays', async (t) => {
+  it('does not restart the remaining pods', async (t) => {
     const space = await installed(t);
     const [first] = await space.podIds();
     for (const replicas of [7, 1, 3]) {
@@ -71,7 +71,7 @@ function scaling(): void {
     }
   });
 
-  it('is refused where it would cost the majority', async (t) => {
+  it('is rejected if the cluster would lose its quorum', async (t) => {
     const space = await installed(t, 'replicaCount=5');
     await assert.rejects(space.upgrade(`replicaCount=3,${RESTARTING}`), /would restart while others leave/);
     space.broken.add('quorate-0');
@@ -84,7 +84,7 @@ function scaling(): void {
     await space.upgrade('replicaCount=3');
   });
 
-  it('brings back a lost role, without which the hook would remove no member', async (t) => {
+  it('recreates the deleted RBAC role that the hook needs to remove members', async (t) => {
     const space = await installed(t);
     await space.shell('kubectl delete role,rolebinding quorate');
     await space.upgrade('replicaCount=1');
@@ -92,7 +92,7 @@ function scaling(): void {
     await plane.until(() => space.shell(asPod), 'the pods may read their StatefulSet');
   });
 
-  it('to fewer pods is refused while none is ready', async (t) => {
+  it('down is rejected while no pod is ready', async (t) => {
     const space = await installed(t);
     space.broken.add('quorate-0').add('quorate-1').add('quorate-2');
     await space.settle(0);
@@ -100,7 +100,7 @@ function scaling(): void {
     await space.upgrade('replicaCount=0');
   });
 
-  it('works with Helm again after kubectl has scaled', async (t) => {
+  it('with Helm still works after kubectl scale', async (t) => {
     const space = await installed(t);
     await space.shell('kubectl scale statefulset quorate --replicas 5');
     await space.settle();
@@ -110,7 +110,7 @@ function scaling(): void {
 }
 
 function upgrades(): void {
-  it('that waits can turn the backups on', async (t) => {
+  it('with --wait can enable backups', async (t) => {
     const space = await installed(t);
     await space.follow('Backups', 1);
     assert.equal(await space.field('pvc/quorate-backup', '.status.phase'), 'Bound');
@@ -119,7 +119,7 @@ function upgrades(): void {
     assert.doesNotMatch(await space.shell('kubectl get jobs --output name'), /first-backup/);
   });
 
-  it('restarts no healthy pod while an earlier one is down', async (t) => {
+  it('does not restart a healthy pod while a previously restarted one is down', async (t) => {
     const space = await installed(t);
     const [, ...healthy] = await space.podIds();
     space.broken.add('quorate-0');
@@ -135,7 +135,7 @@ function upgrades(): void {
     assert.equal(await space.field('pod/quorate-1', '.spec.containers[0].resources.limits.memory'), '8Gi');
   });
 
-  it('can undo a change that has broken the first restarted pod', async (t) => {
+  it('can revert a change that broke the first restarted pod', async (t) => {
     const space = await installed(t);
     await space.upgrade('resources.requests.cpu=1000');
     await space.settle(2);
@@ -143,7 +143,7 @@ function upgrades(): void {
     await space.settle();
   });
 
-  it('of the volumes is refused with steps that restart no pod', async (t) => {
+  it('that changes volumes is rejected, and the documented alternative restarts no pods', async (t) => {
     const space = await installed(t, 'persistence.size=8192Mi');
     const ids = await space.podIds();
     await space.upgrade('');
@@ -157,7 +157,7 @@ function upgrades(): void {
   });
 
   for (const version of frozenVersions('chart')) {
-    it(`from the chart of ${version} reuses its values, volumes and secrets`, async (t) => {
+    it(`from chart ${version} reuses its values, volumes and secrets`, async (t) => {
       const space = await open(t);
       unpack('chart', version, path.join(folder, version));
       await space.install('tls.generate=true,auth.enabled=true,backup.enabled=true', path.join(folder, version));
@@ -265,9 +265,9 @@ describe('the chart in Kubernetes', { skip, concurrency: 2 }, () => {
   describe('the scheduler', placement);
   describe('scaling', scaling);
   describe('an upgrade', upgrades);
-  it('blocks a drain only to protect a majority', drains);
-  it("is restored into a volume of the release's size", restores);
-  it('serves as a dependency', servesAsDependency);
-  it('takes the values that other charts have', takesUsualValues);
-  it('is uninstalled without a failed hook', uninstallsQuietly);
+  it('blocks a node drain only to protect the quorum', drains);
+  it('restores a backup into a volume of the configured size', restores);
+  it('works as a dependency of another chart', servesAsDependency);
+  it('accepts the conventional Helm chart values', takesUsualValues);
+  it('uninstalls without a failed hook', uninstallsQuietly);
 });

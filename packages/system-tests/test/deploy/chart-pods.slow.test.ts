@@ -158,28 +158,28 @@ async function survivesEverything(installed: Installed): Promise<void> {
 }
 
 for (const mode of MODES) {
-  test(`${mode}: a release is monitored, backed up and restored`, ON_LINUX, (t) =>
+  test(`${mode}: a Helm release can be monitored, backed up and restored`, ON_LINUX, (t) =>
     withRelease(t, [...VALUES[mode], ...BACKUPS, ...SOONER, ...STEADY], async (installed) => {
-      await t.test('no pod needs a restart or warns of its settings', () => {
+      await t.test('pods start without restarts or configuration warnings', () => {
         const lines = installed.pods.cluster.members.flatMap((member) => member.logLines());
         assert.deepEqual(
           lines.filter((line) => /^--- ended|"source":"settings"/.test(line)),
           [],
         );
       });
-      await t.test('every metric of the alerts and the dashboard is served', () => servesMetrics(installed, false));
+      await t.test('every metric used by the alerts and the dashboard is exported', () => servesMetrics(installed, false));
       await t.test('a pod that cannot remove its member is removed by the others', () => removesAbsentPod(installed));
-      await t.test('the job keeps the given number of backups, and one is restored', () =>
+      await t.test('the backup job retains the configured number of backups, and one can be restored', () =>
         restoresScheduledBackup(installed),
       );
-      await t.test('the last member is saved and restored', () => restoresFromSurvivor(installed));
-      if (mode !== 'plain') await t.test('a revoked client is refused', () => revokesCertificate(installed));
+      await t.test('the last surviving member can be backed up and restored', () => restoresFromSurvivor(installed));
+      if (mode !== 'plain') await t.test('a client with a revoked certificate is rejected', () => revokesCertificate(installed));
     }),
   );
 }
 
 test(
-  'a release reloads its settings, rehearses a restore, and comes back after the loss of every volume',
+  'a Helm release reloads its settings, rehearses a restore, and recovers from losing every volume',
   ON_LINUX,
   (t) => {
     const keys = Buffer.from(randomBytes(32).toString('hex')).toString('base64');

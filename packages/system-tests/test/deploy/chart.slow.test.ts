@@ -32,12 +32,12 @@ function variableOf(release: Release, variable: string): string | undefined {
 }
 
 for (const mode of MODES) {
-  test(`${mode}: helm finds no fault with the chart`, async (t) => {
+  test(`${mode}: the chart passes helm lint`, async (t) => {
     await toolFor(t, 'helm')?.run('lint', '--strict', CHART, ...VALUES[mode]);
   });
 }
 
-test('kubernetes.yaml is the output of the chart', async (t) => {
+test('kubernetes.yaml matches the rendered chart', async (t) => {
   const rendered = await toolFor(t, 'helm')?.run(
     'template',
     'quorate',
@@ -51,7 +51,7 @@ test('kubernetes.yaml is the output of the chart', async (t) => {
   assert.equal(readFileSync(RENDERED, 'utf8'), rendered, advice);
 });
 
-test('the files in deploy/ run the version of this repository', () => {
+test('the files in deploy/ use the current version', () => {
   const { version } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as { readonly version: string };
   const files = [
     'helm/quorate/Chart.yaml',
@@ -240,7 +240,7 @@ test('a release that is scaled to zero has no alert rules', async (t) => {
   if (rendered !== undefined) assert.doesNotMatch(rendered, /kind: PrometheusRule/);
 });
 
-test('the files in deploy/ name only settings that exist, also in their comments', () => {
+test('the files in deploy/ mention only existing settings, even in comments', () => {
   const known = new Set(
     Object.values(SETTINGS).flatMap(({ name, variable, secret }) =>
       secret ? [name, `${name}_FILE`] : [name, variable],

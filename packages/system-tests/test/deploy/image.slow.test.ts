@@ -80,11 +80,11 @@ async function assertLocked(home: string): Promise<void> {
   await run(process.execPath, ['-e', names.map((name) => `import('${name}');`).join('')], home);
 }
 
-test('hadolint finds nothing in the Dockerfile', async (t) => {
+test('the Dockerfile passes hadolint', async (t) => {
   await toolFor(t, 'hadolint')?.run(path.join(DEPLOY, 'Dockerfile'));
 });
 
-describe('the images', { skip: process.platform !== 'linux' && 'they are made on Linux' }, () => {
+describe('the container images', { skip: process.platform !== 'linux' && 'they are made on Linux' }, () => {
   /** The stages of the Dockerfile that are images. */
   const stages = ['quorate', 'etcd'] as const;
   type Stage = (typeof stages)[number];
@@ -130,7 +130,7 @@ describe('the images', { skip: process.platform !== 'linux' && 'they are made on
   }
 
   for (const stage of stages) {
-    it(`have the complete name that a pod asks containerd for: ${stage}`, () => {
+    it(`have the fully qualified name that containerd looks up: ${stage}`, () => {
       const [forDocker, index] = ['manifest.json', 'index.json'].map((name): unknown =>
         JSON.parse(readFileSync(inLayout(stage, name), 'utf8')),
       );
@@ -139,7 +139,7 @@ describe('the images', { skip: process.platform !== 'linux' && 'they are made on
       assert.equal(manifests[0].annotations['io.containerd.image.name'], `docker.io/library/${RepoTags[0]}`);
     });
 
-    it(`have the settings of the Dockerfile: ${stage}`, () => {
+    it(`match the Dockerfile's configuration: ${stage}`, () => {
       const made = config(stage);
       const text = DOCKERFILE.split(/^FROM /m).find((one) => one.startsWith(`programs AS ${stage}\n`)) ?? '';
       const said = (instruction: string): string | undefined =>
@@ -164,11 +164,11 @@ describe('the images', { skip: process.platform !== 'linux' && 'they are made on
     });
   }
 
-  it("have the lockfile's versions: make image", async () => {
+  it('contain the locked dependency versions when built with make image', async () => {
     await assertLocked(path.join(await unpack('quorate'), 'opt', 'quorate'));
   });
 
-  it("have the lockfile's versions: the Dockerfile's build stage", async () => {
+  it('contain the locked dependency versions when built with the Dockerfile', async () => {
     const source = mkdtempSync(path.join(folder, 'source-'));
     symlinkSync(path.join(ROOT, 'tools'), path.join(source, 'tools'));
     symlinkSync(path.dirname(await packedArchive()), path.join(source, 'archives'));
@@ -182,20 +182,20 @@ describe('the images', { skip: process.platform !== 'linux' && 'they are made on
     }
   });
 
-  it('are refused for a Node.js past its end of life', async () => {
+  it('cannot be built with an end-of-life Node.js version', async () => {
     const old = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'20.19.0'})";
     const made = new Tool(process.execPath).run('--import', old, IMAGE_TOOL);
     await assert.rejects(made, /Node\.js 20\.19\.0, which reached its end of life on 2026-04-30\.\n.*make image NODE=/);
   });
 
-  it('can be read by those who carry images', async (t) => {
+  it('can be read by skopeo as OCI and Docker archives', async (t) => {
     const skopeo = toolFor(t, 'skopeo');
     for (const archive of Object.values(archives)) {
       for (const kind of ['oci-archive', 'docker-archive']) await skopeo?.run('inspect', `${kind}:${archive}`);
     }
   });
 
-  it('run quorate as a user that is not root', async (t) => {
+  it('run quorate as a non-root user', async (t) => {
     if (process.getuid?.() !== 0) return t.skip('chroot is for root');
     const chroot = toolFor(t, 'chroot');
     if (chroot === undefined) return;

@@ -49,7 +49,7 @@ async function expectKept(cluster: ProcessCluster, name: string): Promise<void> 
   assert.equal(read.kind === 'answer' && read.body, '{ "a" : "kept" }');
 }
 
-test('docker-compose finds no fault with the Compose files', async (t) => {
+test('the Compose files pass docker-compose validation', async (t) => {
   const compose = toolFor(t, 'docker-compose');
   if (compose === undefined) return;
   await compose.run('-f', COMPOSE_FILE, 'config', '--quiet');
@@ -64,7 +64,7 @@ const SHELLS: Readonly<Record<string, Env>> = {
 };
 
 for (const [mode, shell] of Object.entries(SHELLS)) {
-  test(`${mode}: the containers of the Compose file are one cluster, also after a lost volume`, ON_LINUX, async (t) => {
+  test(`${mode}: the Compose containers form one cluster, even after losing a volume`, ON_LINUX, async (t) => {
     const { cluster, network } = await threeHosts(t);
     const { services } = parse(readFileSync(COMPOSE_FILE, 'utf8'), { merge: true }) as {
       readonly services: Readonly<Record<string, { readonly environment: Readonly<Record<string, string | null>> }>>;
@@ -122,7 +122,7 @@ async function makeCertificates(folder: string, user: number): Promise<Caller> {
 }
 
 for (const mode of MODES) {
-  test(`${mode}: machines with the unit are one cluster, after a lost disk and a restore`, ON_LINUX, async (t) => {
+  test(`${mode}: machines running the systemd unit form one cluster after a disk loss and a restore`, ON_LINUX, async (t) => {
     const python = toolFor(t, 'python3');
     if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
     const { cluster, network } = await threeHosts(t);
@@ -169,7 +169,7 @@ for (const mode of MODES) {
 }
 
 test(
-  'the unit backs up under its restrictions, and the rehearsal reads that backup under its own',
+  'backup and restore rehearsal both work within the restrictions of their systemd units',
   ON_LINUX,
   async (t) => {
     const python = toolFor(t, 'python3');

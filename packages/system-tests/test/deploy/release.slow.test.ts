@@ -42,7 +42,7 @@ function releaseNotes(t: TestContext, tag: string, changed: Readonly<Record<stri
   return [status, stdout, stderr];
 }
 
-test('actionlint finds nothing in the workflows', async (t) => {
+test('the workflows pass actionlint', async (t) => {
   // Without shellcheck, actionlint would silently leave out the workflows' scripts.
   const shellcheck = toolFor(t, 'shellcheck');
   if (shellcheck === undefined) return;
@@ -51,7 +51,7 @@ test('actionlint finds nothing in the workflows', async (t) => {
   await toolFor(t, 'actionlint')?.run('-shellcheck', shellcheck.file, ...workflows);
 });
 
-test('npm gets the package after the tests, and no other job may write before its approval', () => {
+test('the npm release runs after the tests, and no other job has write access before it is approved', () => {
   assert.ok(jobsBefore('npm-stage').includes('test'));
   assert.ok(jobsBefore('npm-approval').includes('npm-stage'));
   const writers = Object.keys(JOBS).filter((name) => Object.values(JOBS[name]?.permissions ?? {}).includes('write'));
@@ -61,7 +61,7 @@ test('npm gets the package after the tests, and no other job may write before it
   );
 });
 
-test('the wait for approval passes only once npm serves the same archive', (t) => {
+test('the approval step succeeds only once npm serves the same archive', (t) => {
   if (process.platform !== 'linux') return t.skip('the job runs on Linux');
   const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-release-'));
   t.after(() => rmSync(cwd, { recursive: true }));
@@ -76,7 +76,7 @@ test('the wait for approval passes only once npm serves the same archive', (t) =
   assert.equal(statusOf('built', 1000), 1);
 });
 
-test('shellcheck finds nothing in the scripts', async (t) => {
+test('the scripts pass shellcheck', async (t) => {
   const guest = 'packages/system-tests/test/guest';
   const names = readdirSync(path.join(ROOT, guest), { recursive: true, encoding: 'utf8' });
   const scripts = [
@@ -93,7 +93,7 @@ test("the release notes are the changelog's first section, with links to the tag
   assert.deepEqual(releaseNotes(t, 'v1.2.3'), [0, notes, '']);
 });
 
-test('a release is refused with every version that differs from the tag', (t) => {
+test('the release check fails and lists every version that differs from the tag', (t) => {
   const changed = {
     'package.json': '{ "version": "1.2.2" }',
     [CHART]: 'version: 1.2.30\n',

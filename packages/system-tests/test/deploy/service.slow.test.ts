@@ -25,13 +25,13 @@ function unitFolder(t: TestContext): string {
   return folder;
 }
 
-test('systemd finds no fault with the units', async (t) => {
+test("the unit files pass systemd's verification", async (t) => {
   const folder = unitFolder(t);
   await toolFor(t, 'systemd-analyze')?.run('verify', ...UNITS.map((name) => path.join(folder, name)));
 });
 
 for (const name of UNITS.filter((unit) => unit.endsWith('.service'))) {
-  test(`${name} may do little besides what it needs`, async (t) => {
+  test(`${name} stays within its systemd-analyze security exposure limit`, async (t) => {
     const file = path.join(unitFolder(t), name);
     const judged = await toolFor(t, 'systemd-analyze')?.run('security', '--offline=true', '--no-pager', file);
     if (judged === undefined) return;

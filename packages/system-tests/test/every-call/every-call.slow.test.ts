@@ -17,7 +17,7 @@ const OPTIONS = {
 };
 const SEED = Number(process.env['QUORATE_CALLS_SEED'] ?? Date.now() % 1_000_000_000);
 
-test(`calls of every kind, from seed ${SEED}: refused, or as a simple model says`, async (t) => {
+test(`random API calls from seed ${SEED} are either rejected or match a reference model`, async (t) => {
   const result = await callEverything({ seed: SEED, ...OPTIONS });
   t.diagnostic(JSON.stringify(summaryOf(result)));
 });

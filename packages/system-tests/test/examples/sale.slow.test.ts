@@ -98,7 +98,7 @@ async function retryDeadLetters({ payments }: Shop): Promise<void> {
   for (const { id } of await payments.failed()) await payments.retry(id);
 }
 
-test('repeated, excessive and malformed orders take no seat', async () => {
+test('duplicate, oversized and malformed orders reserve no seats', async () => {
   const { store, shop } = await opened(CHARGES.succeeds);
   const id = '%/ü '.repeat(50);
   assert.deepEqual(await Promise.all(upTo(3).map(() => shop.buy(id, 'ada', 3))), Array(3).fill('reserved'));
@@ -121,7 +121,7 @@ for (const [charge, state, withinMs] of [
   ['takes the money and hangs', 'cancelled', 6 * MINUTE_MS],
   ['is postponed for ever', 'cancelled', 11 * MINUTE_MS],
 ] as const) {
-  test(`an order whose charge ${charge} is ${state}, also after a retry of the dead letters`, async () => {
+  test(`if the charge ${charge}, the order is ${state}, even after dead letters are retried`, async () => {
     const { store, shop, provider } = await opened(CHARGES[charge]);
     void shop.work(provider);
     await shop.buy('1', 'ada', 4);
@@ -135,7 +135,7 @@ for (const [charge, state, withinMs] of [
   });
 }
 
-test('a charge that ends after the reservation is refunded, even if refunds fail for an hour', async () => {
+test('a charge that completes after the reservation expires is refunded, even if refunds fail for an hour', async () => {
   const { store, shop, provider } = await opened((take): Promise<void> => sleep(store, 20_000).then(take));
   await shop.buy('1', 'ada', 1);
   await store.clock.advance(10 * MINUTE_MS - 5_000);
@@ -152,7 +152,7 @@ for (const [minutes, state] of [
   [5, 'paid'],
   [15, 'cancelled'],
 ] as const) {
-  test(`a backlog is ${state} after payments were paused for ${minutes} minutes`, async () => {
+  test(`backlogged orders are ${state} after payments were paused for ${minutes} minutes`, async () => {
     const { store, shop, provider } = await opened(CHARGES.succeeds);
     void shop.work(provider);
     await shop.payments.pause();
@@ -191,7 +191,7 @@ function insist(shop: Shop, id: string, buyer: string, seats: number): Promise<s
   });
 }
 
-test('stock plus sales stays the first stock through crashes, pauses and lost responses', async () => {
+test('stock plus sales equals the initial stock despite crashes, pauses and lost responses', async () => {
   const charges: Charge[] = Object.values(CHARGES);
   const below = (limit: number): number => Math.floor(store.random() * limit);
   const charge: Charge = async (take, signal, order) => {
@@ -224,7 +224,7 @@ test('stock plus sales stays the first stock through crashes, pauses and lost re
   await settledStates(store, provider);
 });
 
-test('stock plus sales stays the first stock, while the leader of three members is killed', async (t) => {
+test('stock plus sales equals the initial stock when the leader of three members is killed', async (t) => {
   const { store, workers, leader } = await threeMembers(t);
   const hasty = await imported<Example>(FILE, (text) => text.replace(/(RESERVATION_MS =) \w+/, '$1 5_000'));
   const provider = new Provider((take, _, { id }) => {

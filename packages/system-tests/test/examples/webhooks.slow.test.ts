@@ -93,7 +93,7 @@ async function outage(t: TestContext, worker: Example) {
   return { store, p99Ms, postponements, sent, delivered };
 }
 
-test('a tenant whose endpoints hang holds no other up, and catches up in order', async (t) => {
+test('a tenant with hanging endpoints does not block other tenants, and catches up in order', async (t) => {
   const { store, p99Ms, postponements, sent, delivered } = await outage(t, example);
   assert.ok(p99Ms < 1_000, `the p99 wait is ${p99Ms} ms`);
   assert.ok(postponements < 4_000, `${postponements} postponements`);
@@ -101,13 +101,13 @@ test('a tenant whose endpoints hang holds no other up, and catches up in order',
   assert.deepEqual(delivered, sent);
 });
 
-test('without the cap, that tenant holds the others up', async (t) => {
+test('without the per-tenant cap, a tenant with hanging endpoints blocks the others', async (t) => {
   const uncapped = await imported<Example>(FILE, (text) => text.replace(/(RUNNING_PER_TENANT =) \d+/, '$1 Infinity'));
   const { p99Ms } = await outage(t, uncapped);
   assert.ok(p99Ms > MINUTE_MS, `the p99 wait is ${p99Ms} ms`);
 });
 
-test('the backlog of a long pause is delivered without idling, and within the cap', async () => {
+test('the backlog after a long pause is delivered without idling or exceeding the cap', async () => {
   const store = testStore({ seed: SEED });
   const { webhooks, sent, delivered, sendToAll } = serviceAt(store);
   let [running, most] = [0, 0];
@@ -126,7 +126,7 @@ test('the backlog of a long pause is delivered without idling, and within the ca
   assert.deepEqual([delivered, most], [sent, 4]);
 });
 
-test('another worker delivers the webhooks of a crashed one, in order', async () => {
+test("a crashed worker's webhooks are delivered in order by another worker", async () => {
   const store = testStore({ seed: SEED });
   const { webhooks, sent, delivered, sendToAll } = serviceAt(store);
   const post: Post = async (url, event) => {
@@ -144,7 +144,7 @@ test('another worker delivers the webhooks of a crashed one, in order', async ()
   assert.deepEqual(delivered, sent);
 });
 
-test('an event that is sent twice reaches each endpoint once, however long or odd its URL', async (t) => {
+test('an event sent twice reaches each endpoint once, even with a long or unusual URL', async (t) => {
   const { store, webhooks, posted } = serviceWith(t, () => ({ status: 204 }));
   const urls = [HOOK, HOOK.padEnd(8_000, 'a'), `${HOOK}/%/ü \ud800`];
   for (const _ of upTo(2)) {
@@ -154,7 +154,7 @@ test('an event that is sent twice reaches each endpoint once, however long or od
   assert.deepEqual(posted, [0, 1, 2]);
 });
 
-test('a 429 waits for Retry-After, within bounds, and uses up no attempt', async (t) => {
+test('a 429 response is retried after a bounded Retry-After delay without using an attempt', async (t) => {
   t.mock.method(Date, 'now', () => Date.UTC(2030, 0, 1));
   const cases: [retryAfter: string | undefined, seconds: number][] = [
     ['120', 120],
@@ -178,7 +178,7 @@ test('a 429 waits for Retry-After, within bounds, and uses up no attempt', async
   assert.deepEqual([pauses, await errors()], [cases.map(([, seconds]) => seconds), []]);
 });
 
-test('a refused event becomes a dead letter, and the endpoint gets the next one', async (t) => {
+test('a rejected event becomes a dead letter, and the endpoint receives the next one', async (t) => {
   let refused = 1;
   const { store, webhooks, posted, errors } = serviceWith(t, (event) => ({ status: event === refused ? 422 : 200 }));
   for (const event of upTo(4)) await webhooks.send('acme', HOOK, event);
@@ -191,7 +191,7 @@ test('a refused event becomes a dead letter, and the endpoint gets the next one'
 });
 
 for (const failure of [410, 503, 'no response'] as const) {
-  test(`an endpoint that stays at ${failure} is disabled, until redeliver() sends its dead letters in order`, async (t) => {
+  test(`an endpoint that keeps failing with ${failure} is disabled until redeliver() resends its events in order`, async (t) => {
     let status: number | 'no response' = failure;
     const { store, webhooks, posted, errors } = serviceWith(t, (_, signal) =>
       status === 'no response' ? hang(signal) : { status },
@@ -211,7 +211,7 @@ for (const failure of [410, 503, 'no response'] as const) {
   });
 }
 
-test('real endpoints get every webhook in order, while the leader of three members is killed', async (t) => {
+test('real endpoints receive every webhook in order when the leader of three members is killed', async (t) => {
   const { store, workers, leader } = await threeMembers(t);
   const { webhooks, sent, delivered } = serviceAt(store);
   const seenIds = new Set<unknown>();
@@ -244,7 +244,7 @@ test('real endpoints get every webhook in order, while the leader of three membe
   assert.deepEqual([delivered, seenIds], [sent, ids]);
 });
 
-test('an empty event id is refused, and a URL that can never work fails at once, without its password', async (t) => {
+test('an empty event id is rejected, and an invalid URL fails immediately without leaking its password', async (t) => {
   const { store, webhooks, posted, errors } = serviceWith(t, () => ({ status: 200 }));
   for (const id of ['', null, {}]) {
     await assert.rejects(webhooks.send('acme', HOOK, 1, id as string), /event id must be text/);

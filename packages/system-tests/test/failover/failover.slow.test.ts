@@ -93,13 +93,13 @@ const cells = CELLS.filter((cell) => matches(cell, picked === 'sample' ? sample 
 assert.ok(cells.length > 0, `no cell matches "${picked}": table.ts has the values`);
 const valuesOf = (some: readonly Cell[]): Set<unknown> => new Set(some.flatMap((cell) => Object.values(cell)));
 
-it('the sample has each value', () => {
+it('the sampled failover cases cover every value of each parameter', () => {
   assert.deepEqual(valuesOf(CELLS.filter((cell) => matches(cell, sample))), valuesOf(CELLS));
 });
 
 const skip = process.platform !== 'linux' && 'a changing name needs several loopback addresses';
 
-describe('a program does not notice a failed member', { concurrency: Number(AT_ONCE), skip }, () => {
+describe('a member failure is transparent to applications', { concurrency: Number(AT_ONCE), skip }, () => {
   for (const cell of cells) {
     const isSecure = SECURE === '1' || (picked === 'sample' && matches(cell, SAMPLE.secure));
     it(nameOf(cell), { timeout: 180_000 }, async (t) => {

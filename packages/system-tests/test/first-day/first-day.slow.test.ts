@@ -49,8 +49,8 @@ async function writableClusters(machines: Machines, members: readonly Started[])
   return new Set((await Promise.all(ids)).flat());
 }
 
-describe('the first day', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
-  it('runs the single members of the help and the manual', async (t) => {
+describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
+  it('starts a single member with the commands in the help and the manual', async (t) => {
     const machines = await Machines.create(t, NAMES);
     for (const [at, command = ''] of [(await helpsCommands())[0], deploying.commands('A single member')].entries()) {
       const member = machines.start(at, command);
@@ -59,7 +59,7 @@ describe('the first day', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
     }
   });
 
-  it('forms the cluster of the help', async (t) => {
+  it('forms a cluster with the commands in the help', async (t) => {
     const names = ['a', 'b', 'c'];
     const machines = await Machines.create(t, names);
     const [, command = ''] = await helpsCommands();
@@ -67,7 +67,7 @@ describe('the first day', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
     await expectOneCluster(machines, members, 8888);
   });
 
-  it('forms the cluster of the manual', async (t) => {
+  it('forms a cluster with the commands in the manual', async (t) => {
     const machines = await Machines.create(t, NAMES);
     const members = NUMBERS.map((n) => machines.start(n - 1, manualsCommand(n)));
     await expectOneCluster(machines, members);
@@ -78,7 +78,7 @@ describe('the first day', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
     );
   });
 
-  it('repeats what it waits for, and forms a cluster with the flags that it advises', async (t) => {
+  it('keeps logging why members are waiting, and forms a cluster with the suggested flags', async (t) => {
     const machines = await Machines.create(t, NAMES);
     const wrong = NAMES.map((_, at) => machines.start(at, listeningOnName(at)));
     const repeats = /"bound":\["127\.0\.1\.1:2379"\](?:[^]*?"warn".*waiting for 3 members){2}/;
@@ -92,7 +92,7 @@ describe('the first day', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
   });
 
   for (const [name, { typed, before, says, at = NUMBERS }] of Object.entries(MISTAKES)) {
-    it(`${says === undefined ? 'forms one cluster' : 'names the cause'}: ${name}`, async (t) => {
+    it(`${says === undefined ? 'forms one cluster' : 'diagnoses the mistake'}: ${name}`, async (t) => {
       const machines = await Machines.create(t, NAMES);
       for (const n of NUMBERS) await machines.run(n - 1, before?.(n) ?? '');
       const members = NUMBERS.map((n) => machines.start(n - 1, typed(manualsCommand(n), n)));

@@ -15,7 +15,7 @@ function setting(file: string, name: string): string {
   return find(`deploy/systemd/${file}`, new RegExp(`^#?${name}=(.*)$`, 'm'));
 }
 
-test('the guest finds its commands in the manual, and runs all that call systemd or build an image', () => {
+test('the VM test covers every systemd and image build command in the deployment guide', () => {
   const page = new Page('deploying');
   for (const part of GUEST.parts) assert.match(stepsOf(GUEST, part, page)[0]?.title ?? '', /^A new machine/);
   assert.deepEqual(
@@ -24,7 +24,7 @@ test('the guest finds its commands in the manual, and runs all that call systemd
   );
 });
 
-test('the steps under a kubelet find their commands in the manual', () => {
+test('the commands used by the kubelet test exist in the manual', () => {
   for (const part of KUBELET.parts) {
     const steps = stepsOf(KUBELET, part);
     assert.ok(steps.length > 0, part);
@@ -32,17 +32,17 @@ test('the steps under a kubelet find their commands in the manual', () => {
   }
 });
 
-test("the unit may write the manual's audit log", () => {
+test('the systemd unit allows writing to the audit log path from the manual', () => {
   const file = find('docs/operating/audit-log.md', /QUORATE_AUDIT_LOG=(\/[^`\s]+)/);
   assert.equal(path.posix.dirname(file), `/var/log/${setting('quorate.service', 'LogsDirectory')}`);
 });
 
-test('both services run as the user of sysusers.conf', () => {
+test('both services run as the user defined in sysusers.conf', () => {
   const user = find('deploy/systemd/sysusers.conf', /^u (\S+)/m);
   for (const unit of ['quorate.service', 'quorate-verify.service']) assert.equal(setting(unit, 'User'), user);
 });
 
-test('systemd need not touch the backup share to start a member', () => {
+test('systemd can start a member without accessing the backup share', () => {
   const share = find('deploy/systemd/backup.env', /file:\/\/(\S+)/);
   assert.equal(setting('backup.conf', 'ReadWritePaths'), `-${path.posix.dirname(share)}`);
 });

@@ -190,7 +190,7 @@ async function thereAndBack(t: TestContext, size: number): Promise<void> {
   assert.equal(await cluster.first.shell(compare), 'differs\n');
 }
 
-describe('the move of a kubeadm cluster', {
+describe('migrating a kubeadm cluster', {
   skip: skipWithout('kube-apiserver') || skipWithout('go'),
 }, () => {
   it('keeps every object with one control-plane node', (t) => thereAndBack(t, 1));

@@ -127,12 +127,12 @@ describe('the OpenAPI description', { skip: skipWithout('python3') }, () => {
     assert.match(await python(env, '-m', 'openapi_spec_validator', FILE), /OK$/m);
   });
 
-  it("has exactly the server's routes outside /v3/", () => {
+  it("lists exactly the server's routes outside /v3/", () => {
     const served = readFileSync(path.join(ROOT, 'api-report/routes.txt'), 'utf8').match(/^.+(?=: HTTP API)/gm);
     assert.deepEqual([...OPERATIONS.keys()].filter((route) => !route.includes('/v3/')).toSorted(), served?.toSorted());
   });
 
-  it('fits real responses and errors', async () => {
+  it('matches real responses and errors', async () => {
     const http = new Recorder(url, AUTHORIZATION);
     await callKeys(http);
     await callEtcd(http);
@@ -146,7 +146,7 @@ describe('the OpenAPI description', { skip: skipWithout('python3') }, () => {
     assert.equal(await python(env, path.join(SOURCES, 'validate_bodies.py'), recording), '');
   });
 
-  it('gives a generated client that writes and reads a key', async () => {
+  it('can generate a client that writes and reads a key', async () => {
     const output = ['--meta', 'none', '--output-path', path.join(packages, 'quorate_client')];
     await python(env, '-m', 'openapi_python_client', 'generate', '--path', FILE, '--fail-on-warning', ...output);
     assert.equal(

@@ -111,7 +111,7 @@ describe('other languages', { skip: skipWithout('python3') || skipWithout('curl'
       assert.equal(await run('python', 'Add a job'), 'False\n');
     });
 
-    it(`${language} publishes messages, and leaves no key`, async (t) => {
+    it(`${language} publishes messages without leaving keys behind`, async (t) => {
       const messages: string[] = [];
       const subscription = await store
         .channel('orders')
@@ -127,7 +127,7 @@ describe('other languages', { skip: skipWithout('python3') || skipWithout('curl'
     });
   }
 
-  it("Python's lock keeps Node.js out beyond its time to live, and its fence fails after the release", async () => {
+  it('a lock held by Python blocks Node.js for longer than its TTL, and its fence fails once released', async () => {
     const ended = run(
       'python',
       'Mutual exclusion',
@@ -145,7 +145,7 @@ print(call("kv/txn", {"compare": [fence]}).get("succeeded", False))`,
   });
 
   for (const name of Object.keys(CLIENTS)) {
-    it(`${name} reads, writes and watches, but takes a lock that Node.js holds`, async () => {
+    it(`${name} reads, writes and watches, but does not respect a lock held by Node.js`, async () => {
       await store.kv.delete('/locks/report');
       const own = name === 'etcd3' ? { ...env, PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION: 'python' } : env;
       const output = await store.lock('report', () =>

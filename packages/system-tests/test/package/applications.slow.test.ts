@@ -45,7 +45,7 @@ test('a production build of Next.js serves requests from an embedded store', asy
   }
 });
 
-test('Jest in its default setup uses every kind of store', async (t) => {
+test("every kind of store works under Jest's default configuration", async (t) => {
   const application = await installApplication(t, 'jest');
   if (application === undefined) return;
   const report = await application.node(['node_modules/jest/bin/jest.js', '--json'], {
@@ -69,7 +69,7 @@ test("Keyv 5's official suite passes with the adapter", async (t) => {
   assert.match(await application.node(['node_modules/vitest/vitest.mjs', 'run', ...patient]), /Tests +\d\d passed/);
 });
 
-test('the adapter works with Keyv 6, also beside Keyv 5', async (t) => {
+test('the adapter works with Keyv 6, even alongside Keyv 5', async (t) => {
   const application = await installApplication(t, 'keyv-6');
   if (application === undefined) return;
   assert.match(await application.node(['--test-reporter=tap', 'suite.js']), /^# pass 13$/m);
@@ -85,7 +85,7 @@ const BUILDS = [
   ['webpack', 'cjs'],
 ] as const;
 
-test('a program with every kind of store', async (t) => {
+test('a program that uses every kind of store', async (t) => {
   const application = await installApplication(t, 'bundlers');
   if (application === undefined) return;
   for (const [bundler, format, ...mode] of BUILDS) {

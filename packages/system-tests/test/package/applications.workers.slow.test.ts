@@ -51,7 +51,7 @@ class Visitor {
 const pidsOf = (visits: readonly Visit[]): readonly number[] => [...new Set(visits.map(({ pid }) => pid))];
 const hostsOf = (visits: readonly Visit[]): readonly number[] => pidsOf(visits.filter(({ isHost }) => isHost));
 
-test('sessions and a rate limit go on when the worker that hosts the store is killed', async (t) => {
+test('sessions and rate limits survive when the worker that hosts the store is killed', async (t) => {
   const application = await installApplication(t, 'express-workers');
   if (application === undefined) return;
   const server = spawn(process.execPath, ['server.mjs'], {

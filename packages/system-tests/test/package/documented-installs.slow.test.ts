@@ -77,7 +77,7 @@ for (const { version, oldestNode, builds } of NPMS) {
       await assertWorks('new');
     });
 
-    it("installs the archive globally for the unit, and Amazon's SDK beside it", async () => {
+    it('installs the archive and the AWS SDK globally for the systemd unit', async () => {
       for (const page of ['deploying', 'continuous-backup']) {
         await shell('clone/archives', documented(`docs/operating/${page}.md`, '/usr/local', `"${at('global')}"`));
       }

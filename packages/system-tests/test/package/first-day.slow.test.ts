@@ -59,7 +59,7 @@ function script(name: string, code: string): string {
 
 async function embed(day: TestContext, library: { readonly open: typeof open }): Promise<void> {
   await day.test(
-    'a file watcher can open each file of an open directory, and a second open() gets advice that works',
+    'a file watcher can open every file of a running store, and a second open() fails with working advice',
     async (t) => {
       const dir = at('données', 'deep '.repeat(30).trim(), 'deeper '.repeat(20).trim());
       const store = await library.open({ dir });
@@ -92,7 +92,7 @@ async function embed(day: TestContext, library: { readonly open: typeof open }):
     assert.equal(await restored.kv.increment('count'), count + 1);
   });
 
-  await day.test("under Node.js's permission model, open() says what to do", async (t) => {
+  await day.test('open() explains how to run under the Node.js permission model', async (t) => {
     const known = process.allowedNodeEnvironmentFlags;
     const model = known.has('--permission') ? '--permission' : '--experimental-permission';
     const flags = [
@@ -115,7 +115,7 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
   const locked = (t: TestContext, ...command: readonly string[]): NodeProcess =>
     quorate(t, 'lock', 'job', '-e', address, '--', ...command);
 
-  await day.test('dev serves keys, its page, metrics and a snapshot', async (t) => {
+  await day.test('quorate dev serves keys, the web page, metrics and a snapshot', async (t) => {
     await outputOf(quorate(t, 'put', 'café', '☕', '-e', address));
     assert.equal(String((await store.kv.get('café'))?.value), '☕');
     assert.match(await (await fetch(`http://${address}/ui/`)).text(), /<html/);
@@ -123,7 +123,7 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
     await outputOf(quorate(t, 'snapshot', 'save', 'first day.db', '-e', address));
   });
 
-  await day.test('a command that follows changes ends when its reader has left', async (t) => {
+  await day.test('a streaming command exits when its output pipe is closed', async (t) => {
     for (const command of [
       ['watch', 'café', '--revision', '1'],
       ['elect', '--listen', 'chair'],
@@ -135,7 +135,7 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
     }
   });
 
-  await day.test('lock finds npm', async (t) => {
+  await day.test('quorate lock can run npm', async (t) => {
     assert.match(await outputOf(locked(t, 'npm', '--version')), /^\d+\.\d+/m);
   });
 
@@ -144,12 +144,12 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
     [['plain', '', 'two words', 'a&b|c>d^', '"&echo injected', 'my folder\\', '!PATH!'], false],
     [['%PATH%', '100%'], WITHOUT_LITERAL_PERCENT],
   ] as const) {
-    await day.test(`lock passes ${words.join(' ')} to a script as text`, { skip }, async (t) => {
+    await day.test(`quorate lock passes ${words.join(' ')} to a script literally`, { skip }, async (t) => {
       assert.equal(await outputOf(locked(t, echo, ...words), 7), JSON.stringify(words));
     });
   }
 
-  await day.test("a lost lock ends a script's program, or says that the program may still run", async (t) => {
+  await day.test("losing the lock stops a script's child process, or warns that it may still be running", async (t) => {
     const holder = locked(
       t,
       script(
@@ -161,7 +161,7 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
     await store.kv.delete(key);
     await holder.prints(WITHOUT_TREE_KILL ? /may still run without the lock/ : /so the command was ended/);
     if (WITHOUT_TREE_KILL) process.kill(Number(pid));
-    await t.test('the program has ended', { skip: WITHOUT_TREE_KILL }, async () => {
+    await t.test('the child process has exited', { skip: WITHOUT_TREE_KILL }, async () => {
       // The output stays open for as long as the program runs.
       assert.doesNotMatch(await outputOf(holder, 1), /survived/);
     });
@@ -169,7 +169,7 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
 }
 
 async function operate(day: TestContext, client: { readonly connect: typeof connect }): Promise<void> {
-  await day.test('a certificate never replaces one whose name differs in case', async (t) => {
+  await day.test('a new certificate never overwrites one whose name differs only in case', async (t) => {
     await outputOf(quorate(t, 'certificates', '--client', 'shop'));
     const before = readFileSync(at('certificates', 'shop.crt'), 'utf8');
     const ignoresCase = existsSync(at('certificates', 'Shop.crt'));
@@ -178,7 +178,7 @@ async function operate(day: TestContext, client: { readonly connect: typeof conn
     assert.equal(readFileSync(at('certificates', 'shop.crt'), 'utf8'), before);
   });
 
-  await day.test('a member serves with these certificates', async (t) => {
+  await day.test('a member serves requests with the generated certificates', async (t) => {
     const [address = '', peer] = (await freePorts(2)).map((port) => `localhost:${port}`);
     const tls = { QUORATE_TLS_DIR: at('certificates') };
     const member = {
@@ -193,7 +193,7 @@ async function operate(day: TestContext, client: { readonly connect: typeof conn
     await outputOf(node(t, [installed('quorate'), 'put', 'a', 'b', '-e', address], tls));
   });
 
-  await day.test('three members go on without their leader, and take it back', async (t) => {
+  await day.test('a three-member cluster survives losing its leader, which later rejoins', async (t) => {
     const cluster = await ProcessCluster.start({
       size: 3,
       command: () => [process.execPath, installed('quorate'), 'serve'],
@@ -210,7 +210,7 @@ async function operate(day: TestContext, client: { readonly connect: typeof conn
     await cluster.waitConverged();
   });
 
-  await day.test('the archive can be made in a path with a space', async (t) => {
+  await day.test('the archive can be built in a path that contains a space', async (t) => {
     mkdirSync(at('my clone', 'dist'), { recursive: true });
     const packing = node(t, [PACK, at('my clone')]);
     await outputOf(packing);

@@ -128,7 +128,7 @@ function program(user: string, name: string): string {
   return path.join(folder, user, 'node_modules', 'quorate', 'dist', 'programs', `${name}.js`);
 }
 
-test('both programs tell their version, and the simulator runs', async () => {
+test('both programs print their version, and the simulator runs', async () => {
   for (const name of ['quorate', 'quorate-etcd']) {
     const shown = await run(linked(path.join(folder, 'user'), name), ['--version'], folder);
     assert.match(shown, /\d+\.\d+\.\d+/, name);
@@ -137,7 +137,7 @@ test('both programs tell their version, and the simulator runs', async () => {
   assert.match(simulated, /\b0 failed\b/);
 });
 
-test('the example of the README runs, as a module and with require()', async () => {
+test('the README example runs as an ES module and with require()', async () => {
   const readme = readFileSync(path.join(ROOT, 'README.md'), 'utf8');
   const [, imports = '', rest = ''] = /```js\n((?:import .*;\n)+)([^`]*)```/.exec(readme) ?? [];
   const required = imports.replace(/import (\{.*\}) from ('.*');/g, 'const $1 = require($2);');
@@ -147,7 +147,7 @@ test('the example of the README runs, as a module and with require()', async () 
   for (const file of ['modern.mjs', 'old.cjs']) assert.equal(await run(process.execPath, [file], at), 'hello\n', file);
 });
 
-test('import and require() give the same classes, and each entry point also loads without require() of ES modules', async () => {
+test('import and require() return the same classes, and every entry point loads without require(esm)', async () => {
   const at = path.join(folder, 'user');
   const script = `const manifest = require('quorate/package.json');
     const leftOut = ['package.json', 'socket.io', ...Object.keys(manifest.peerDependencies)];
@@ -168,7 +168,7 @@ test('import and require() give the same classes, and each entry point also load
   }
 });
 
-test("Socket.IO's adapter is not installed, and quorate/socket.io loads in every way once it is", async (t) => {
+test("Socket.IO's adapter is optional, and quorate/socket.io works with every loader once it is installed", async (t) => {
   const at = path.join(folder, 'user');
   const peer = path.join(at, 'node_modules', 'socket.io-adapter');
   assert.equal(existsSync(peer), false);
@@ -182,7 +182,7 @@ test("Socket.IO's adapter is not installed, and quorate/socket.io loads in every
   }
 });
 
-test("Amazon's SDK is not installed, and the option that needs it names the package", async () => {
+test('the AWS SDK is not installed by default, and the option that needs it reports the missing package', async () => {
   const at = path.join(folder, 'user');
   // With the package, the script below would look for real credentials.
   await assert.rejects(run(process.execPath, ['-e', "require.resolve('@aws-sdk/credential-provider-node')"], at));
@@ -191,7 +191,7 @@ test("Amazon's SDK is not installed, and the option that needs it names the pack
   assert.match(await run(process.execPath, ['-e', script], at), /npm install @aws-sdk\/credential-provider-node/);
 });
 
-test('every entry point sends each loader that can require() an ES module to the ES module', () => {
+test('every entry point resolves to the ES module for loaders that support require(esm)', () => {
   const { exports } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as {
     readonly exports: Readonly<Record<string, Partial<Record<string, Readonly<Record<string, string>>>>>>;
   };
@@ -202,7 +202,7 @@ test('every entry point sends each loader that can require() an ES module to the
   }
 });
 
-test('importing the package loads no dependency, and neither the command line nor the services of etcd', () => {
+test('importing the package does not load dependencies, the CLI or the etcd services', () => {
   const at = path.dirname(program('user', 'index'));
   const loaded = new Set(['./index.js']);
   let code = '';
@@ -219,7 +219,7 @@ test('importing the package loads no dependency, and neither the command line no
   assert.deepEqual(['MemberStore', 'EtcdEndpoint', 'programOf'].map(defines), [true, false, false]);
 });
 
-test('three members serve the client of the same package', async () => {
+test("the package's client works against three members from the same package", async () => {
   const cluster = await ProcessCluster.start({
     size: 3,
     command: () => [process.execPath, program('user', 'quorate'), 'serve'],
@@ -243,7 +243,7 @@ function wordsOf(code: string): readonly string[] {
   return code.replaceAll(/\/\/.*|localhost:\d+/g, '').match(/\S+/g) ?? [];
 }
 
-test('quorate dev prints lines that work as they are, and leaves nothing behind', async () => {
+test('quorate dev prints commands that work verbatim, and cleans up on exit', async () => {
   const at = path.join(folder, 'user');
   const member = spawn(process.execPath, [program('user', 'quorate'), 'dev', '--port', '0'], {
     env: { ...process.env, TMPDIR: at },
@@ -295,7 +295,7 @@ function errorsOfFormerCompiler(file: string, words: readonly string[]): string 
   return compiler.formatDiagnostics([...errors, ...found], compiler.createCompilerHost(options));
 }
 
-test('programs with every recipe compile, and those with a mistake do not', async () => {
+test('correct uses of every recipe compile, and incorrect ones do not', async () => {
   const at = path.join(folder, 'user');
   const file = path.join(at, 'programs.ts');
   cpSync(path.join(ROOT, 'packages', 'api', 'test', 'typed', 'programs.ts'), file);
@@ -355,12 +355,12 @@ test('a program with the settings of tsc --init can export the result of every p
   }
 });
 
-test('the archive is accepted by the checks that its users would run', async () => {
+test('the archive passes publint and attw', async () => {
   await run(linked(ROOT, 'publint'), [archive, '--strict'], ROOT);
   await run(linked(ROOT, 'attw'), [archive, '--no-color'], ROOT);
 });
 
-test('the package imports what it declares, and what is built into Node.js', () => {
+test('the package imports only declared dependencies and Node.js built-ins', () => {
   const at = path.dirname(program('user', 'quorate'));
   const manifest = readFileSync(path.join(at, '..', '..', 'package.json'), 'utf8');
   const { dependencies, peerDependencies } = JSON.parse(manifest) as Readonly<Record<string, object>>;

@@ -19,7 +19,7 @@ function changed(script: string): string {
   return plain;
 }
 
-test('fields, methods and accessors work as before, and strings stay as they are', () => {
+test('rewriting private class members preserves behaviour and leaves strings unchanged', () => {
   const plain = changed(`class A {
     static #count = 1;
     #given;
@@ -33,7 +33,7 @@ test('fields, methods and accessors work as before, and strings stay as they are
   assert.deepEqual(plain.match(/#\w+/g), ['#given']);
 });
 
-test('a member does not collide with a public one, or with one of a superclass or subclass', () => {
+test('a rewritten private member does not collide with public, superclass or subclass members', () => {
   const plain = changed(`class A { #x = 1; x = 2; a() { return this.#x; } }
   class B extends A { #x = 3; b() { return this.#x; } }
   class C extends B { #x = 4; c() { return this.#x; } }

@@ -69,7 +69,7 @@ describe('a running cluster', () => {
     return { status: response.status, text: await response.text() };
   }
 
-  it('has the reported metrics, with their types and labels, and no others', async () => {
+  it('exports exactly the metrics, types and labels in the API report', async () => {
     const key = '{"key":"YQ=="}';
     for (const path of ['/v3/kv/put', '/v3/kv/range']) assert.equal((await send('POST', path, key)).status, 200);
     await send('GET', '/readyz');
@@ -98,7 +98,7 @@ describe('a running cluster', () => {
     );
   });
 
-  it('serves every reported route of HTTP', async () => {
+  it('serves every HTTP route in the API report', async () => {
     const unknown = await Promise.all(['/nothing', '/cluster/nothing', '/v3/nothing'].map((path) => send('GET', path)));
     assert.deepEqual(
       unknown.map(({ status }) => status),

@@ -12,7 +12,7 @@ const mapped = readdirSync(PROGRAMS)
   .filter((file) => file.endsWith('.map'))
   .map((file) => file.slice(0, -'.map'.length));
 
-test('the programs and the libraries lead to the line of the TypeScript source', () => {
+test('source maps of programs and libraries resolve to the TypeScript source line', () => {
   const text = 'was lost while its callback was running';
   const source = 'packages/api/src/recipes/lock.ts';
   const lineIn = (code: string): number => code.split('\n').findIndex((line) => line.includes(text));
@@ -27,7 +27,7 @@ test('the programs and the libraries lead to the line of the TypeScript source',
   }
 });
 
-test('the maps hold no path of the machine that built them', () => {
+test('source maps contain no paths from the build machine', () => {
   const sources = mapped.flatMap((file) => mapOf(file).payload.sources);
   assert.ok(sources.length > 0);
   assert.deepEqual(

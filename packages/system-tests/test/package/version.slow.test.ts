@@ -12,7 +12,7 @@ import { VERSIONS } from '@quorate/transport/wire';
 const ROOT = new URL('../../../../../', import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, ROOT), 'utf8');
 
-test('the upgrade page gives each cluster version a release of its own, and knows the present one', () => {
+test('the upgrade page maps every cluster version, including the current one, to a distinct release', () => {
   const rows = [...read('docs/operating/upgrades.md').matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
   const releases = rows.map(([, , release = '']) => release);
   assert.equal(Number(rows.at(-1)?.[1]), VERSIONS.highest);
@@ -29,7 +29,7 @@ test('the packages, the chart and the changelog have the version that the progra
   assert.equal(/^## (?!Unreleased)(.*)$/m.exec(read('CHANGELOG.md'))?.[1], QUORATE_VERSION);
 });
 
-test('the previous release is frozen', () => {
+test('a frozen copy of the previous release exists', () => {
   const version = previousRelease();
   const missing = (['programs', 'data', 'chart', 'names'] as const).filter((part) =>
     part === 'names' ? !releasedNames().releases.includes(version) : !existsSync(frozenFile(part, version)),

@@ -30,7 +30,7 @@ function pidsOf({ members }: PlaygroundState): readonly number[] {
   return members.flatMap(({ pid }) => pid ?? []);
 }
 
-test('the playground refuses bad arguments, and says what is allowed', async () => {
+test('the playground rejects invalid arguments and lists the allowed values', async () => {
   for (const [option, values, allowed] of [
     ['--members', ['1', '8', '3.5', 'three', ''], 'A number from 2 to 7'],
     ['--election-timeout', ['3', '499ms', '11s', 'soon'], 'A duration from 500ms to 10s'],
@@ -44,7 +44,7 @@ test('the playground refuses bad arguments, and says what is allowed', async () 
   }
 });
 
-test('a playground that cannot start says why, and leaves nothing', async (t) => {
+test('a playground that fails to start reports why and cleans up', async (t) => {
   const taken = createServer().listen(0, '127.0.0.1');
   t.after(() => taken.close());
   await once(taken, 'listening');
@@ -54,7 +54,7 @@ test('a playground that cannot start says why, and leaves nothing', async (t) =>
   assert.deepEqual(files(), []);
 });
 
-test('only the printed address can click, actions must fit, and Ctrl-C ends everything', async (t) => {
+test('the playground accepts only valid actions from its printed URL, and cleans up on Ctrl-C', async (t) => {
   // The person's own settings must not reach the members.
   const { page, url, until, process: child, exited, files } = await startPlayground(t, PAIR, { QUORATE_UI: 'off' });
   const pids = pidsOf(await until(isWhole));

@@ -57,7 +57,7 @@ async function startInstance(store: ClientStore, name: string, problems: string[
   return { name, seen, cache };
 }
 
-test('no call fails and nothing ends when users are turned on, or a password, role or signing key changes', async (t) => {
+test('enabling authentication or changing a password, role or signing key does not disrupt clients', async (t) => {
   const cluster = await startCluster({ size: 3, env: STEADY_ENV });
   const stores: ClientStore[] = [];
   t.after(() => Promise.allSettled(stores.map((store) => store.close({ timeoutMs: 1 }))).then(() => cluster.stop()));

@@ -33,7 +33,7 @@ describe('a copy of a data directory', () => {
     expectStatus(answer, 201);
   }
 
-  it('that is older than the data that its member has confirmed is refused with advice', async () => {
+  it('is rejected with advice if it is older than the data its member acknowledged', async () => {
     for (const key of ['a', 'b', 'c']) await put(key);
     await cluster.waitConverged();
     await member.kill('SIGTERM');
@@ -54,7 +54,7 @@ describe('a copy of a data directory', () => {
     expectStatus(await member.call({ method: 'GET', path: '/key/c' }), 200);
   });
 
-  it('that starts beside a stalled original exits, and names the original', async () => {
+  it('exits and identifies the original if started while the original is stalled', async () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);
     const [address, peerAddress] = [`127.0.0.1:${httpPort}`, `127.0.0.1:${peerPort}`];

@@ -71,7 +71,7 @@ describe('a data directory', () => {
     assert.match(second.logText(10), /in use|locked/);
   });
 
-  it('is free again after kill -9, but not for a member of another name', async () => {
+  it('is unlocked after kill -9, but rejects a member with a different name', async () => {
     const owner = cluster.member('node1');
     await owner.kill('SIGKILL');
     const stranger = await intruder('stranger');

@@ -7,7 +7,7 @@ import { expectStatus, shortLivedCommand } from './support.js';
 
 const SETTINGS = { ...STEADY_ENV, QUORATE_EXPECT: '3', SERVICE_RAFT_LEADER: 'false' };
 
-describe('members that are started with QUORATE_EXPECT=3', () => {
+describe('members started with QUORATE_EXPECT=3', () => {
   let cluster: ProcessCluster;
   before(async () => {
     cluster = await Cluster.create({ size: 3, command: shortLivedCommand, env: SETTINGS });
@@ -29,7 +29,7 @@ describe('members that are started with QUORATE_EXPECT=3', () => {
     expectStatus(write, 201);
   });
 
-  it('find their cluster again when one has lost its directory and starts first', async () => {
+  it('keep their cluster when one loses its data directory and restarts first', async () => {
     const clusterId = (await cluster.member('node1').status())?.clusterId;
     const member = cluster.member('node1');
     await Promise.all(cluster.members.map((each) => each.kill('SIGKILL')));
@@ -43,7 +43,7 @@ describe('members that are started with QUORATE_EXPECT=3', () => {
     assert.equal(read.kind === 'answer' && read.body, '{ "a" : "kept" }');
   });
 
-  it('bootstrap a cluster of its own after all bootstrap members have lost their directories, beside a member that has not', async () => {
+  it('bootstrap a separate cluster if all initial members are wiped, although a later member keeps its data', async () => {
     const founders = [...cluster.members];
     const former = await cluster.addMember({ env: SETTINGS });
     former.start();

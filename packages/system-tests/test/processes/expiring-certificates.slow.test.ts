@@ -9,7 +9,7 @@ import { EtcdServers, freePorts, QUORATE_ETCD, TestCa } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { PageClient } from '@quorate/testkit/servers/page-calls';
 
-test('an embedded member and the clients of one process each warn once, from 14 days before', async (t) => {
+test('an embedded member and a client process each warn once within 14 days of certificate expiry', async (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => {});
   const ca = new TestCa(t);
   for (const days of [15, 13]) {
@@ -29,7 +29,7 @@ for (const [days, code] of [
   [1, 0],
   [10 / 1440, 1],
 ] as const) {
-  test(`status --strict and the overview name a certificate ${code ? 'in its last quarter, as a problem' : 'that is short but new, as advice'}`, async (t) => {
+  test(`status --strict and the overview report ${code ? 'a certificate in the last quarter of its lifetime as a problem' : 'a new short-lived certificate as advice'}`, async (t) => {
     const ca = new TestCa(t);
     const { certFile, keyFile } = ca.issue('server', 'server', undefined, days);
     const flags = { 'cert-file': certFile, 'key-file': keyFile };

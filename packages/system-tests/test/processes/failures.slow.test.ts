@@ -37,7 +37,7 @@ describe('three members', () => {
   after(() => cluster?.stop());
   beforeEach(() => bringAllBack(cluster));
 
-  it('take writes again soon after the leader is killed; it comes back as a follower', async (t) => {
+  it('accept writes soon after the leader is killed, and let it rejoin as a follower', async (t) => {
     await underLoad(cluster, async (workload) => {
       const leader = await cluster.leader();
       const killedAtMs = performance.now();
@@ -54,7 +54,7 @@ describe('three members', () => {
     });
   });
 
-  it('answer every request when the leader is told to stop, and take writes at once', async () => {
+  it('answer every request during a graceful leader shutdown, and accept writes immediately', async () => {
     const workload = await underLoad(
       cluster,
       async (load) => {
@@ -68,7 +68,7 @@ describe('three members', () => {
     expectNoneLost(workload);
   });
 
-  it('answer nothing stale when a leader that was paused goes on', async () => {
+  it('serve no stale reads when a paused leader resumes', async () => {
     await underLoad(cluster, async (workload) => {
       const paused = await cluster.leader();
       const put = { method: 'PUT', path: '/key/paused' } as const;
@@ -99,7 +99,7 @@ describe('three members', () => {
     });
   });
 
-  it('carry out, once, the writes of a follower that was paused for longer than its connections last', async () => {
+  it("apply a follower's writes exactly once after a pause that outlasts its connections", async () => {
     const follower = await cluster.follower();
     const create = async (key: string): Promise<number> => {
       const call = { method: 'POST', path: '/key', timeoutMs: 60_000 } as const;
@@ -119,7 +119,7 @@ describe('three members', () => {
     for (const key of keys) assert.equal(await create(key), 409);
   });
 
-  it('have everything that was acknowledged when all were killed, and start with no other member up', async () => {
+  it('keep all acknowledged writes after all are killed, and can each start without the others', async () => {
     await underLoad(cluster, async () => {
       const [founder, second] = cluster.members as [ProcessMember, ProcessMember];
       const { clusterId } = await statusOf(founder);
@@ -135,7 +135,7 @@ describe('three members', () => {
     });
   });
 
-  it('send a snapshot to a member whose part of the log is gone, and again after it was wiped', async () => {
+  it('send a snapshot to a member that is behind the compacted log, and again after it is wiped', async () => {
     await underLoad(cluster, async () => {
       const away = await cluster.follower();
       const { lastIndex } = await statusOf(away);

@@ -18,7 +18,7 @@ await Promise.all(Array.from({ length: 16 }, async () => {
 }));
 await store.close();`;
 
-test('64 callers in four processes change one key: none fails, and the sum is exact', async (t) => {
+test('64 callers in four processes update one key without failures or lost updates', async (t) => {
   const cluster = await startCluster({ size: 1 });
   t.after(() => cluster.stop());
   const [address = ''] = cluster.addresses();

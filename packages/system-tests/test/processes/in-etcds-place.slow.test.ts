@@ -37,7 +37,7 @@ function get(address: string, target: string): ReturnType<typeof httpCall> {
 }
 
 describe('quorate-etcd', () => {
-  it('bootstraps a cluster of three with two, takes the third in later, and all of them back after kill -9', () =>
+  it('bootstraps with two of three members, admits the third later, and recovers from kill -9', () =>
     withMembers(3, async ({ members }) => {
       const [first, second, third] = members as [ProcessMember, ProcessMember, ProcessMember];
       first.start();
@@ -57,7 +57,7 @@ describe('quorate-etcd', () => {
       assert.equal(new Set(ids).size, 1);
     }));
 
-  it('starts from variables alone, on several addresses, and reports to the service manager when it serves', () =>
+  it('starts on several addresses from environment variables, and notifies the service manager when ready', () =>
     withMembers(1, async (servers) => {
       const { folder } = servers;
       const { name, address, peerAddress, dataDirectory } = servers.member(0);
@@ -113,7 +113,7 @@ describe('quorate-etcd', () => {
       }
     }));
 
-  it('stops when it is told to while it waits for a majority', () =>
+  it('can be stopped while waiting for a quorum', () =>
     withMembers(3, async (servers) => {
       const member = servers.member(0);
       member.start();

@@ -50,7 +50,7 @@ describe('a member listens', () => {
   }
 
   const twoAddresses = within('-rm', 'mount --bind "$HOSTS" /etc/hosts');
-  it('at both addresses of localhost', { skip: skipUnless(hasIpv6, within('-rm', 'true')) }, async () => {
+  it('on both localhost addresses', { skip: skipUnless(hasIpv6, within('-rm', 'true')) }, async () => {
     const [clientPort = 0, peerPort = 0] = ports;
     const [client, peer] = [`http://localhost:${clientPort}`, `http://localhost:${peerPort}`];
     const flags = Object.entries({
@@ -71,7 +71,7 @@ describe('a member listens', () => {
     await both.kill('SIGTERM');
   });
 
-  it('on every interface where an address has no host', { skip: skipUnless(true, OWN_NETWORK) }, async () => {
+  it('on all interfaces if the address has no host', { skip: skipUnless(true, OWN_NETWORK) }, async () => {
     const [, , httpPort = 0, peerPort = 0] = ports;
     const every = start('node1', httpPort, [...OWN_NETWORK, ...serveCommand()], {
       SERVER_ADDRESS: `:${httpPort}`,

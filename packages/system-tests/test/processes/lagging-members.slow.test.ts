@@ -68,7 +68,7 @@ describe('a restarted member', () => {
     await Promise.all(cluster.members.map((member) => member.waitReady()));
   }
 
-  it('serves no anonymous caller if it missed `auth enable`, with or without a majority', async (t) => {
+  it('rejects anonymous callers after missing `auth enable`, with or without a quorum', async (t) => {
     const { auth, kv } = clientOf(t, laggard);
     for (const user of ['root', 'anna']) {
       await auth.addUser(user, PASSWORD);
@@ -91,7 +91,7 @@ describe('a restarted member', () => {
     for (const answer of await ask()) assert.match(String(answer), /^401$|user name is empty$/u);
   });
 
-  it('gives its status and a backup to root without a majority, and nothing else to anybody', async (t) => {
+  it('serves only its status and a backup, and only to root, while it has no quorum', async (t) => {
     await laggard.kill('SIGTERM');
     await restartAlone();
     const root = new ProtocolClients(t, { address: laggard.address, token: await tokenOf(t, laggard, 'root') });
@@ -106,7 +106,7 @@ describe('a restarted member', () => {
     await reunite();
   });
 
-  it('lets no deleted administrator remove a member', async (t) => {
+  it('does not let a deleted administrator remove a member', async (t) => {
     const anna = new ProtocolClients(t, { address: laggard.address, token: await tokenOf(t, laggard, 'anna') });
     await laggard.kill('SIGTERM');
     const root = clientOf(t, others[0], 'root');

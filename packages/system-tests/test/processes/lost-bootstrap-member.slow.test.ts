@@ -9,7 +9,7 @@ import { it } from 'node:test';
 import { quorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { expectStatus, startCluster } from './support.js';
 
-it('a bootstrap member that lost its directory waits for the others, bootstraps alone, and is not ready once they are back', async () => {
+it('a wiped bootstrap member waits, bootstraps alone, and becomes unready when its old peers return', async () => {
   const cluster = await startCluster({ size: 3 });
   try {
     const founder = cluster.member('node1');
@@ -70,7 +70,7 @@ it('a bootstrap member without join addresses is not ready while its old cluster
   }
 });
 
-it('a first member without join addresses bootstraps no second cluster while its own runs', async (t) => {
+it('a first member without join addresses does not bootstrap again while its cluster is running', async (t) => {
   const cluster = await startCluster({ size: 1 });
   t.after(() => cluster.stop());
   const first = cluster.member('node1');

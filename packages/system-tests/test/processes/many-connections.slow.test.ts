@@ -14,7 +14,7 @@ function limitedCommand(): string[] {
   return ['sh', '-c', `ulimit -n ${FILES_MAX}; exec "$@"`, 'sh', ...serveCommand()];
 }
 
-it('a member with too many clients keeps files for its log', {
+it('a member with too many clients reserves file descriptors for its log', {
   skip: process.platform === 'win32' ? 'Windows has no such limit' : false,
 }, async () => {
   const env = {

@@ -22,7 +22,7 @@ describe('a cluster of three', () => {
   after(() => cluster?.stop());
   beforeEach(() => bringAllBack(cluster));
 
-  it('refuses in etcd’s words a change that would cost the quorum', async () => {
+  it("rejects a change that would lose the quorum, with etcd's error message", async () => {
     const leader = await cluster.leader();
     const [lost, left] = cluster.members.filter((member) => member !== leader) as [ProcessMember, ProcessMember];
     await lost.kill('SIGKILL');
@@ -34,19 +34,19 @@ describe('a cluster of three', () => {
     assert.equal(await refusal(leader, 'remove', { ID: '4711' }), 'etcdserver: member not found');
   });
 
-  it('replaces a follower that was wiped and is back before anybody has missed it', async () => {
+  it('replaces a wiped follower that restarts before its absence is detected', async () => {
     await underLoad(cluster, async () => {
       await wipeAndReturn(cluster, await cluster.follower(), () => Promise.resolve());
     });
   });
 
-  it('takes its bootstrap member back as another member after its directory was wiped: no second cluster', async () => {
+  it('readmits its wiped bootstrap member as a new member, without forming a second cluster', async () => {
     await underLoad(cluster, async (workload) => {
       await wipeAndReturn(cluster, cluster.member('node1'), () => writesGoOn(cluster, workload));
     });
   });
 
-  it("registers a learner by the key API's call alone, at a follower, which costs no quorum until the learner lives", async () => {
+  it("registers a learner through a follower's key API, without affecting the quorum before it starts", async () => {
     await underLoad(cluster, async (workload) => {
       const follower = await cluster.follower();
       const fourth = await cluster.addMember({ env: { SERVICE_RAFT_JOIN_ADDR: follower.address } });
@@ -73,7 +73,7 @@ describe('a cluster of three', () => {
     });
   });
 
-  it('goes on without a dead member that was removed, which learns of its removal when it comes back', async () => {
+  it('keeps working after removing a dead member, which learns of its removal on restart', async () => {
     await underLoad(cluster, async (workload) => {
       const dead = await cluster.follower();
       await dead.kill('SIGKILL');
@@ -89,7 +89,7 @@ describe('a cluster of three', () => {
     });
   });
 
-  it('answers at its leader the request to remove that leader', async () => {
+  it('responds when the leader is asked to remove itself', async () => {
     const leader = await cluster.leader();
     expectStatus(await removeMember(leader, leader.name), 200);
     await leader.waitExit();
@@ -98,7 +98,7 @@ describe('a cluster of three', () => {
   });
 });
 
-it('a cluster of one keeps its only member, and takes writes while a second voter has not been started', async () => {
+it('a single-member cluster keeps its only member, and accepts writes before a second voter starts', async () => {
   const cluster = await startCluster({ size: 1 });
   try {
     const only = await cluster.leader();

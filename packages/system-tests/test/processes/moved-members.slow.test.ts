@@ -15,7 +15,7 @@ async function move({ folder, members }: ProcessCluster): Promise<void> {
   }
 }
 
-it('three members that have all moved find each other', async () => {
+it('three members reconnect after all their addresses change', async () => {
   const cluster = await startCluster({ size: 3 });
   try {
     await Promise.all(cluster.members.map((member) => member.kill('SIGTERM')));

@@ -279,7 +279,7 @@ const YEAR = [
   ['all disks are lost', 'emergencies/everything-lost', everythingLost],
 ] as const;
 
-test("an operator's year", WITH_SHELL, async (t) => {
+test("a cluster survives a year's worth of documented maintenance and emergencies", WITH_SHELL, async (t) => {
   const cluster = await ExampleCluster.empty(t);
   const pages = new Map<string, Page>();
   let isUnfinished = false;

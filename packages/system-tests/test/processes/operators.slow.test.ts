@@ -30,7 +30,7 @@ fs.fsync = function held(...call) {
 };
 require('node:module').syncBuiltinESMExports();`;
 
-describe("an operator's cluster", () => {
+describe('a cluster with monitoring and auditing', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-operators-'));
   const inFolder = (name: string): string => path.join(folder, name);
   let cluster: ProcessCluster;
@@ -92,7 +92,7 @@ describe("an operator's cluster", () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('logs the slow requests of every protocol, with caller, key and phases, and without values', async () => {
+  it('logs slow requests on every protocol with caller, key and phases, but no values', async () => {
     await change('QUORATE_SLOW_REQUEST=200ms');
     const position = leader.logPosition;
     follower.pause();
@@ -135,7 +135,7 @@ describe("an operator's cluster", () => {
     assert.doesNotMatch(leader.logLines().join(), new RegExp(`${VALUE}|method=Lock`));
   });
 
-  it('lets a role below root take backups or see the load, and nothing else', async () => {
+  it('lets a non-root role take backups or monitor load, and nothing else', async () => {
     const file = inFolder('backup');
     assert.match((await run('anna', 'top')).err, /permission denied: top needs .* monitor/);
     await run('root', 'role', 'grant-permission', 'backup', 'monitor');
@@ -161,7 +161,7 @@ describe("an operator's cluster", () => {
     assert.ok(statSync(`${file}.db`).size > 0);
   });
 
-  it('shows the load of all members, and keeps stored text from the terminal', async () => {
+  it("shows every member's load in quorate top, and escapes control characters in keys", async () => {
     const during = async (...argv: readonly string[]): Promise<string> => {
       const state = { isOver: false };
       const ran = run('root', 'top', '--interval', '300ms', ...argv).finally(() => (state.isOver = true));
@@ -181,7 +181,7 @@ describe("an operator's cluster", () => {
     assert.match(await http(leader, 'GET', '/cluster/top?seconds=60'), /^400 .*from 0.1 to 10/s);
   });
 
-  it('changes quota, limits and audit log without a restart, and a wrong value changes nothing', async () => {
+  it('reloads quota, limit and audit log settings without a restart, and ignores an invalid change', async () => {
     const large = 'x'.repeat(95_000);
     await change('QUORATE_QUOTA=50000');
     await assert.rejects(put('large', large), /database space exceeded/);
@@ -214,7 +214,7 @@ describe("an operator's cluster", () => {
     assert.doesNotMatch(lines(), /unaudited/);
   });
 
-  it('names the hung disk of an idle follower, which is not ready until the disk responds', async () => {
+  it("reports an idle follower's hung disk, and marks it unready until the disk responds", async () => {
     const hang = inFolder(String(follower.pid));
     const position = follower.logPosition;
     writeFileSync(hang, '');

@@ -13,7 +13,7 @@ import { expectStatus, serveCommand, startCluster } from './support.js';
 
 const [, ...SERVE] = serveCommand();
 
-it('serves on Deno', { skip: skipWithout('deno') }, async () => {
+it('the server runs on Deno', { skip: skipWithout('deno') }, async () => {
   const cluster = await startCluster({ size: 1 }, () => ['deno', 'run', '--allow-all', ...SERVE]);
   try {
     const member = cluster.member('node1');
@@ -30,7 +30,7 @@ it('serves on Deno', { skip: skipWithout('deno') }, async () => {
   }
 });
 
-it('starts quorate-etcd on Deno', { skip: skipWithout('deno') }, async (t) => {
+it('quorate-etcd starts on Deno', { skip: skipWithout('deno') }, async (t) => {
   const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-deno-'));
   const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
   const flags = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, `--listen-peer-urls=${peer}`];
@@ -49,7 +49,7 @@ it('starts quorate-etcd on Deno', { skip: skipWithout('deno') }, async (t) => {
   assert.equal((await fetch(`${client}/health`)).status, 200);
 });
 
-it('refuses Bun with a reason', { skip: skipWithout('bun') }, () => {
+it('the server refuses to run on Bun and explains why', { skip: skipWithout('bun') }, () => {
   const { status, stderr } = spawnSync('bun', [...SERVE, '--service-debug=true', '--server-address=localhost:0'], {
     encoding: 'utf8',
   });

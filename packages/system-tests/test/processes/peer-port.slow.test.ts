@@ -34,13 +34,13 @@ async function queried({ peerAddress }: ProcessMember): Promise<string> {
   return chunk.toString('latin1', 0, 4);
 }
 
-test('with a join token, the peer port challenges a stranger', async (t) => {
+test('with a join token, the peer port challenges unauthenticated connections', async (t) => {
   const member = await start(t, { QUORATE_JOIN_TOKEN: 'the-token-of-all-members' });
   assert.equal(await queried(member), 'QRT5');
   assert.ok(!member.logText(100).includes(WARNING));
 });
 
-test('without a join token or certificates, a member with users warns', async (t) => {
+test('a member with authentication enabled warns if it has no join token or certificates', async (t) => {
   const member = await start(t, {});
   assert.equal(await queried(member), 'QRT4');
   await waitUntil(() => member.logText(100).includes(WARNING), 'the member warns');

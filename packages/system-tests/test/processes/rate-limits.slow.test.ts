@@ -57,10 +57,10 @@ async function requestsAt(address: string): Promise<number> {
   );
 }
 
-test('a server of this release', async (t) => {
+test('a server running the current release', async (t) => {
   const { old, ours, address } = await serve(t, 'present');
 
-  await t.test('gets one request for each check, allowed or refused, whatever the count and the callers', async () => {
+  await t.test('receives exactly one request per rate limit check, regardless of outcome, count or callers', async () => {
     await allowedOf([ours], 1, 'first', 1);
     for (const count of [1, 10, 300]) {
       const before = await requestsAt(address);
@@ -69,7 +69,7 @@ test('a server of this release', async (t) => {
     }
   });
 
-  await t.test('shares a limit between clients of both releases, whichever comes first', async () => {
+  await t.test('shares a rate limit between old and new clients, whichever uses it first', async () => {
     for (const [name, first, second] of [
       ['old', old, ours],
       ['ours', ours, old],
@@ -86,7 +86,7 @@ for (const [name, release, env] of [
   ['a cluster that is held at version 4', 'present', { QUORATE_CLUSTER_VERSION_MAX: '4' }],
   ['a cluster that is held at version 6', 'present', { QUORATE_CLUSTER_VERSION_MAX: '6' }],
 ] as const) {
-  test(`${name} serves a limit to the clients of both releases`, async (t) => {
+  test(`${name} enforces a rate limit for both old and new clients`, async (t) => {
     const { old, ours, browser } = await serve(t, release, env);
     assert.equal(await allowedOf([old, ours, browser], 18, 'shared', 10), 10);
     assert.equal(await allowedOf([ours, browser], 18, 'bucket', 10, { algorithm: 'token-bucket' }), 10);

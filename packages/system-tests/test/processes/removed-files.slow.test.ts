@@ -14,7 +14,7 @@ function removeLogs(dir: string): void {
 }
 
 for (const size of [1, 3]) {
-  test(`a cluster of ${size} reports the removal of its logs, and loses no write`, async (t) => {
+  test(`a cluster of ${size} reports deleted log files and loses no writes`, async (t) => {
     const cluster = await startCluster({ size });
     t.after(() => cluster.stop());
     await underLoad(cluster, async () => {
@@ -64,7 +64,7 @@ for (const first of ['lock-', 'wal', 'identity']) {
   });
 }
 
-test('a member of three stops if its directory is removed, and joins again', async (t) => {
+test('one of three members stops when its data directory is deleted, and then rejoins', async (t) => {
   const cluster = await startCluster({ size: 3 });
   t.after(() => cluster.stop());
   await underLoad(cluster, async () => {
@@ -102,7 +102,7 @@ for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_EXPECT: '3' }]) {
     assert.equal((await quorate(['get', 'order', ...endpoints])).out.trim(), 'paid');
   });
 
-  test(`a member that was down during the cleanup bootstraps nothing beside the others' backups: ${JSON.stringify(env)}`, async (t) => {
+  test(`a member that was down when the directories were deleted does not bootstrap while peers have backups: ${JSON.stringify(env)}`, async (t) => {
     const cluster = await startCluster({ size: 3, env });
     t.after(() => cluster.stop());
     const [first = assert.fail(), ...others] = cluster.members;
@@ -118,7 +118,7 @@ for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_EXPECT: '3' }]) {
   });
 }
 
-test('the command in the error of an embedded store restores keys and users, whatever the path', async (t) => {
+test("the command suggested by an embedded store's error restores keys and users for any path", async (t) => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-removed-'));
   const options = { dir: path.join(root, "Ann's $HOME data"), name: 'my app', trace: { event() {} } };
   let store = await open(options);

@@ -91,7 +91,7 @@ describe('a flipped bit', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('in the files of a running member is replaced by a snapshot', async () => {
+  it("in a running member's files is repaired with a snapshot", async () => {
     const member = cluster.member('node3');
     const ids = await voters();
     // A follower serves a value before its own disk has it.
@@ -104,7 +104,7 @@ describe('a flipped bit', () => {
     assert.deepEqual(await voters(), ids);
   });
 
-  it('in the files of a stopped member makes it return as a learner', async () => {
+  it("in a stopped member's files makes it rejoin as a learner", async () => {
     const member = cluster.member('node2');
     const formerId = (await voters()).get('node2');
     await member.kill('SIGKILL');
@@ -115,7 +115,7 @@ describe('a flipped bit', () => {
     await hasEverything(member);
   });
 
-  it('in the memory of the first member is found and repaired, within the same process', async () => {
+  it("in the first member's memory is detected and repaired without a process restart", async () => {
     const member = cluster.member('node1');
     const pid = member.pid ?? assert.fail('node1 has stopped');
     const formerId = (await voters()).get('node1');

@@ -30,7 +30,7 @@ async function keysOf(store: Store, prefix: string): Promise<string[]> {
   return (await store.kv.range({ prefix, ...CALL })).keyValues.map(({ key }) => String(key));
 }
 
-test('5,000 buyers want 1,000 seats while the leader is killed: each gets an order or "sold out"', async (t) => {
+test('5,000 buyers competing for 1,000 seats each get an order or "sold out" when the leader is killed', async (t) => {
   const cluster = await startCluster({ size: 3 });
   t.after(() => cluster.stop());
   const stores = await Promise.all([1, 2, 3, 4].map(() => connect(cluster.addresses())));
@@ -57,7 +57,7 @@ test('5,000 buyers want 1,000 seats while the leader is killed: each gets an ord
   assert.equal(String((await first.kv.get('stock'))?.value), '0');
 });
 
-test('no bound is ignored while a cluster rolls from 0.9.0', async (t) => {
+test('counter bounds and rate limits are enforced during a rolling upgrade from 0.9.0', async (t) => {
   const programs = new Programs();
   const cluster = await programs.cluster(['0.9.0', '0.9.0', '0.9.0']);
   t.after(() => cluster.stop().finally(() => programs.remove()));

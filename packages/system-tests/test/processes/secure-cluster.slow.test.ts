@@ -29,7 +29,7 @@ function certificateAt(endpoint: string, options: ConnectionOptions): Promise<st
   });
 }
 
-test('clients with certificates are served without a failure while the members get new ones', async (t) => {
+test('clients with certificates see no failures while member certificates are rotated', async (t) => {
   const [ca, memberCa] = [new TestCa(t), new TestCa(t, 'CA of members')];
   const [server, member] = [ca.issue('server', 'server'), memberCa.issue('member', 'server')];
   const servers = await EtcdServers.create({
@@ -108,7 +108,7 @@ test('clients with certificates are served without a failure while the members g
   }
 });
 
-test('the list of members shows the URLs of ports that need TLS with https, and clients use them', async (t) => {
+test('the member list shows https URLs for TLS ports, and clients use them', async (t) => {
   if (!optionalTool(t, 'etcdctl')) return;
   const workingFolder = mkdtempSync(path.join(tmpdir(), 'quorate-secure-'));
   const certificates = path.join(workingFolder, 'certificates');

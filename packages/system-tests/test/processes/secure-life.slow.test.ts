@@ -152,7 +152,7 @@ describe('a cluster that is secure from its first start', () => {
     await isSound('node1', 'node2', 'node3');
   });
 
-  it('takes a member back whose disk was wiped', async () => {
+  it('readmits a member whose disk was wiped', async () => {
     const member = cluster.member('node2');
     await member.kill();
     member.wipe();
@@ -165,7 +165,7 @@ describe('a cluster that is secure from its first start', () => {
     await isSound('node1', 'node2', 'node3', 'node4', 'node5');
   });
 
-  it('cuts off a revoked member, and takes another in its place', async () => {
+  it('disconnects a member with a revoked certificate and accepts a replacement', async () => {
     const revoked = cluster.member('node5');
     const atRevoked = clientOf([revoked]);
     await atRevoked.kv.get('secret');

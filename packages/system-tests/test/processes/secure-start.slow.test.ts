@@ -21,7 +21,7 @@ async function lone(t: TestContext, env: Record<string, string>): Promise<Proces
   return member;
 }
 
-it('two commands give a member with TLS whose root has a certificate and no password', async (t) => {
+it('two commands set up a TLS member where root has a certificate and no password', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));
   t.after(() => rmSync(dir, { recursive: true }));
   await quorate(['certificates', 'node1', '--client', 'anna', '--dir', dir]);
@@ -33,7 +33,7 @@ it('two commands give a member with TLS whose root has a certificate and no pass
   assert.match((await quorate(['get', 'a'], anna)).err, /permission denied/);
 });
 
-it('a restart keeps the password that root has chosen since the first start', async (t) => {
+it('a restart keeps a root password that was changed after the first start', async (t) => {
   const member = await lone(t, FIRST);
   await member.waitReady();
   const as = (password: string) => ({ QUORATE_ENDPOINTS: member.address, QUORATE_USER: `root:${password}` });
@@ -47,7 +47,7 @@ it('a restart keeps the password that root has chosen since the first start', as
   assert.equal((await quorate(['put', 'a', 'b'], as('the second password'))).code, 0);
 });
 
-it('a member that has a root password says so if it starts with authentication disabled', async (t) => {
+it('a member with a root password warns if it starts with authentication disabled', async (t) => {
   const member = await lone(t, FIRST);
   await member.waitReady();
   const root = { QUORATE_ENDPOINTS: member.address, QUORATE_USER: 'root:the first password' };
@@ -57,7 +57,7 @@ it('a member that has a root password says so if it starts with authentication d
   await member.waitLog(/authentication is disabled.*quorate auth enable/);
 });
 
-it('a member that cannot enable authentication serves nobody, lets nobody join, and says why', async (t) => {
+it('a member that cannot enable authentication rejects all requests and joins, and logs why', async (t) => {
   const member = await lone(t, { ...FIRST, QUORATE_CLUSTER_VERSION_MAX: '2', SERVICE_RAFT_TIMEOUT: '2s' });
   await member.waitLog(/cannot enable authentication.*cluster version 3/);
   for (const url of ['/readyz', '/health', '/key/a', '/cluster/members']) {
@@ -81,7 +81,7 @@ const warned = async (address: string, { isEnabled = false, requireCertificates 
   return warnings.flat();
 };
 
-it('warns only of a port that other machines can reach without credentials', async () => {
+it('a member warns about a port only if other machines can reach it without credentials', async () => {
   for (const open of [':2379', '0.0.0.0:2379', '[::]:2379', '127.example.org:2379']) {
     assert.deepEqual(await warned(open), [open]);
   }

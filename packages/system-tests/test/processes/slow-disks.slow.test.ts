@@ -14,9 +14,9 @@ const SYNC_MS = 1_100;
 const SLOW_MS = process.env['NIGHTLY'] === 'true' ? 60_000 : 16_000;
 const ELECTION_MS_MAX = 180_000;
 
-describe('with every sync at 1.1 s', { skip: withoutSlowSyncs(), concurrency: true }, () => {
+describe('when every disk sync takes 1.1 s', { skip: withoutSlowSyncs(), concurrency: true }, () => {
   for (const size of [1, 3]) {
-    it(`a cluster of ${size} fails no call, and keeps its leader and a lock`, async (t) => {
+    it(`a cluster of ${size} serves every call without losing its leader or a lock`, async (t) => {
       const syncs = new SlowSyncs();
       const cluster = await ProcessCluster.start({ size, command: () => syncs.wrap(shortLivedCommand()) });
       t.after(() => Promise.all(cluster.members.map((member) => member.kill())).then(() => cluster.stop()));

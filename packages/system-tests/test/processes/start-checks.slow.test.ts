@@ -49,7 +49,7 @@ async function machine(t: TestContext, program: 'serve' | 'quorate-etcd') {
 }
 
 for (const program of ['serve', 'quorate-etcd'] as const) {
-  test(`${program} creates no store in ./~, but opens one that is there`, async (t) => {
+  test(`${program} refuses to create a store in ./~, but opens an existing one`, async (t) => {
     const { cwd, start } = await machine(t, program);
     assert.match((await start('~/data')).text, TILDE);
     assert.deepEqual(readdirSync(cwd), []);
@@ -58,7 +58,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     assert.match((await start('~/data')).text, READY);
   });
 
-  test(`${program} creates no store until its rescued backup is deleted`, async (t) => {
+  test(`${program} refuses to create an empty store while a rescued backup exists`, async (t) => {
     const { cwd, start } = await machine(t, program);
     const { ended } = await start('data');
     rmSync(path.join(cwd, 'data'), { recursive: true, maxRetries: 3 });
@@ -75,7 +75,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     assert.match((await start('data')).text, READY);
   });
 
-  test(`${program} starts empty, with a warning, if its directory was removed during its stop`, async (t) => {
+  test(`${program} starts empty with a warning if its data directory was deleted during shutdown`, async (t) => {
     const { cwd, start } = await machine(t, program);
     const { child, ended } = await start('data');
     // The server is frozen, so that it cannot exit before its directory is gone.
@@ -90,7 +90,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     assert.match(text, /data\.rescued-\S+\.stopped\.db/);
   });
 
-  test(`${program} warns only of a quota above the memory`, async (t) => {
+  test(`${program} warns about the quota only if it exceeds available memory`, async (t) => {
     const { start } = await machine(t, program);
     for (const bytes of [2 ** 26, totalmem() + 1]) {
       const { text, stop } = await start('data', `--quota${program === 'serve' ? '' : '-backend-bytes'}=${bytes}`);
@@ -101,7 +101,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
   });
 }
 
-test('a listed member with a rescued backup exits before the others can count it as empty', async (t) => {
+test('an initial member with a rescued backup exits before its peers can count it as empty', async (t) => {
   const { cwd, start } = await machine(t, 'quorate-etcd');
   writeFileSync(path.join(cwd, 'data.rescued-1-1.db'), '');
   const [a, b, c] = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
@@ -110,7 +110,7 @@ test('a listed member with a rescued backup exits before the others can count it
   assert.doesNotMatch(text, /waiting-for-members/);
 });
 
-test('open(), a restore and self-signed certificates refuse an empty ./~/data too', async (t) => {
+test('open(), restore and self-signed certificate generation also reject an empty ./~/data', async (t) => {
   const { cwd, address, run, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, '~', 'data'), { recursive: true });
   assert.match((await start('~/data', '--tls-auto=true')).text, TILDE);
@@ -123,7 +123,7 @@ test('open(), a restore and self-signed certificates refuse an empty ./~/data to
   assert.match((await run([...shortLived('quorate'), 'snapshot', 'restore', 'a.db', '--data-dir=~/data'])).text, TILDE);
 });
 
-test('a rescued backup without later writes only causes a warning at a restore', async (t) => {
+test('a restore only warns about a rescued backup that is no newer than the bucket', async (t) => {
   const { cwd, address, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, 'bucket'));
   const url = `file://${cwd}/bucket`;
@@ -139,7 +139,7 @@ test('a rescued backup without later writes only causes a warning at a restore',
   assert.equal((await quorate(['get', 'order', '-e', address])).out.trim(), 'paid');
 });
 
-test('a rescued backup with later writes than the bucket prevents a restore until it is deleted', async (t) => {
+test('a rescued backup that is newer than the bucket blocks a restore until it is deleted', async (t) => {
   const { cwd, address, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, 'bucket'));
   const flags = [`--backup-url=file://${cwd}/bucket`, '--restore=if-empty'];

@@ -14,9 +14,9 @@ const KEYS = 10;
 
 const keysOf = ({ out }: CliResult): number => (JSON.parse(out) as { readonly keys: number }).keys;
 
-describe('the survivor', { concurrency: true }, () => {
+describe('the surviving member after quorum loss', { concurrency: true }, () => {
   for (const mode of PROCESS_MODES) {
-    test(`is named, and its backup has every write or a warning (${mode.name})`, async (t) => {
+    test(`is identified by status, and its backup is complete or comes with a warning (${mode.name})`, async (t) => {
       const servers = await mode.startServers({ members: 3 });
       t.after(() => servers.stop());
       const endpoint = servers.endpoints[2] ?? '';

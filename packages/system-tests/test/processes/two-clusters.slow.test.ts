@@ -15,7 +15,7 @@ async function expectYielding(member: ProcessMember, reason: RegExp): Promise<vo
   assert.match(probe.kind === 'answer' ? probe.body : '', reason);
 }
 
-describe('three members with TLS and users', () => {
+describe('three members with TLS and authentication', () => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-two-clusters-'));
   const tls = { QUORATE_TLS_DIR: path.join(root, 'certificates') };
   const backup = path.join(root, 'backup.db');
@@ -46,7 +46,7 @@ describe('three members with TLS and users', () => {
     rmSync(root, { recursive: true, force: true });
   });
 
-  it('[M9] a member that is forced beside a working majority is not ready, and serves only its status and a backup', async (t) => {
+  it('[M9] a member forced into a new cluster while the old one works is unready and serves only status and backups', async (t) => {
     await first.kill('SIGTERM');
     const command = [...shortLivedCommand(), '--env-file', `${first.dataDirectory}.env`, '--force-new-cluster'];
     const { name, address, peerAddress, dataDirectory } = first;
@@ -75,7 +75,7 @@ describe('three members with TLS and users', () => {
     for (const other of others) await other.waitReady();
   });
 
-  it('[M9] members that have each restored the backup alone are not ready', async () => {
+  it('[M9] members that each restored the backup separately are not ready', async () => {
     for (const member of cluster.members) await member.kill();
     for (const member of others) {
       member.wipe();

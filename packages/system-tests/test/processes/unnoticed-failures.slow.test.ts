@@ -10,7 +10,7 @@ import { Counters } from './counters.js';
 
 const APP = { user: 'app', password: 'the password of app' };
 
-it('an embedded member loses no call when its leader is killed', async (t) => {
+it('calls to an embedded member do not fail when the leader is killed', async (t) => {
   const servers = await EtcdServers.create({ command: QUORATE_ETCD, members: 3 });
   const [own, leader, other] = servers.members as [ProcessMember, ProcessMember, ProcessMember];
   leader.start();

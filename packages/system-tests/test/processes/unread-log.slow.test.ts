@@ -22,7 +22,7 @@ function fill(pipe: string): void {
 }
 
 for (const format of ['json', 'text']) {
-  it(`a member serves while nobody reads its log (${format})`, { skip }, async () => {
+  it(`a member keeps serving when its log output is not being read (${format})`, { skip }, async () => {
     const folder = mkdtempSync(path.join(tmpdir(), 'quorate-unread-'));
     const pipe = path.join(folder, 'log');
     execFileSync('mkfifo', [pipe]);

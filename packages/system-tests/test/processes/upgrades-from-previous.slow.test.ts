@@ -30,7 +30,7 @@ const COUNTER_PAUSE_MS = 50;
 
 const urlOf = ({ address }: ProcessMember): string => `https://${address}`;
 
-describe(`a cluster of the previous release, ${PREVIOUS}, with TLS, users and a backup`, () => {
+describe(`a cluster on the previous release (${PREVIOUS}) with TLS, authentication and backups`, () => {
   const programs = new Programs();
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-upgrade-'));
   const file = (name: string): Buffer => readFileSync(path.join(dir, name));
@@ -191,29 +191,29 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS, users and a 
     rmSync(dir, { recursive: true });
   });
 
-  it('serves the clients of both releases', async () => {
+  it('serves both old and new clients', async () => {
     await isSound(OLD_VERSION);
     await clientsWorkTogether('before');
   });
 
-  it('is upgraded under writes, with its cluster version held back', async () => {
+  it('can be upgraded under write load with its cluster version held back', async () => {
     await roll('present', OLD_VERSION);
     await clientsWorkTogether('held');
     await isSound(OLD_VERSION);
   });
 
-  it('is rolled back under writes', async () => {
+  it('can be rolled back under write load', async () => {
     await roll(PREVIOUS);
     await isSound(OLD_VERSION);
   });
 
-  it('is upgraded for good, and still serves the clients of both releases', async () => {
+  it('still serves old and new clients after the upgrade is finalized', async () => {
     await roll('present');
     await isSound(VERSIONS.highest);
     await clientsWorkTogether('after');
   });
 
-  it('then takes back a member of the previous release only if the cluster version has not risen', async () => {
+  it('readmits a downgraded member only if the cluster version has not increased', async () => {
     const member = cluster.member('node3');
     await restart(member, PREVIOUS, '');
     if (VERSIONS.highest === OLD_VERSION) {
@@ -229,7 +229,7 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS, users and a 
     await isSound(VERSIONS.highest);
   });
 
-  it('has continued its backup throughout', async () => {
+  it('keeps its backup running throughout the upgrade and rollback', async () => {
     await Promise.all([...writers, ...counters, ...queues].map((writer) => writer.stop()));
     const { revision } = await (stores[0] as ClientStore).kv.put('app/last', '');
     const restore = ['backup', 'restore', '--revision', String(revision), '--dry-run'];

@@ -21,7 +21,7 @@ async function versionAt(member: ProcessMember): Promise<number | undefined> {
   return ((await response.json()) as { clusterVersion?: number }).clusterVersion;
 }
 
-it('a cluster of 0.3.0 keeps its users, jobs, expiring keys and writes through a rolling upgrade', async (t) => {
+it('a 0.3.0 cluster keeps its users, jobs, expiring keys and writes through a rolling upgrade', async (t) => {
   const programs = new Programs();
   const env = { ...STEADY_ENV, QUORATE_JOIN_TOKEN: 'the-token-of-all-members' };
   const cluster = await programs.cluster(['0.3.0', '0.3.0', '0.3.0'], env);

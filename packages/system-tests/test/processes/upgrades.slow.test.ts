@@ -6,7 +6,7 @@ import { VERSIONS } from '@quorate/transport/wire';
 import { Programs, type Release } from './programs.js';
 import { statusOf, underLoad, writesGoOn } from './support.js';
 
-describe('a cluster of two releases', () => {
+describe('a mixed-version cluster', () => {
   let programs: Programs;
   let cluster: ProcessCluster;
 
@@ -35,7 +35,7 @@ describe('a cluster of two releases', () => {
     await writesGoOn(cluster, workload);
   }
 
-  it('serves while a member is taken back to the first release, and all are upgraded', async () => {
+  it('keeps serving while one member is rolled back and then all are upgraded', async () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['0.1.0', 'present'] as const) {
@@ -54,7 +54,7 @@ describe('a cluster of two releases', () => {
     });
   });
 
-  it('refuses a member that goes back after that', async () => {
+  it('rejects a member that is downgraded after the upgrade is complete', async () => {
     const member = await cluster.follower();
     await member.kill('SIGTERM');
     programs.use(member, '0.1.0');

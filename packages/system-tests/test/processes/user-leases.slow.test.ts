@@ -7,7 +7,7 @@ import { startCluster } from './support.js';
 
 const PASSWORD = 'correct horse battery';
 
-test("a user's leases stop at the limit, and root finds and revokes them after deleting the user", async (t) => {
+test('leases are limited per user, and root can list and revoke those of a deleted user', async (t) => {
   const cluster = await startCluster({ size: 1, env: { QUORATE_USER_LEASES_MAX: '100' } });
   t.after(() => cluster.stop());
   const { address } = cluster.members[0] ?? assert.fail();

@@ -22,7 +22,7 @@ function isAudit(file: string): boolean {
   return file.endsWith('audit.jsonl');
 }
 
-describe('users of a cluster', () => {
+describe('authentication in a cluster', () => {
   let cluster: ProcessCluster;
   let token = '';
   const clients: Client[] = [];
@@ -47,7 +47,7 @@ describe('users of a cluster', () => {
     await cluster?.stop();
   });
 
-  it('have tokens that every member accepts, also after its restart', async () => {
+  it('issues tokens that every member accepts, even after a restart', async () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     const { auth } = clientOf(one);
     await auth.addUser('root', ROOT_PASSWORD);
@@ -72,7 +72,7 @@ describe('users of a cluster', () => {
     await assert.rejects(clientOf(two, WRONG_PASSWORD).kv.put('other', VALUE), /authentication failed/u);
   });
 
-  it('leave no password, token or value in logs and audit, and no password or token on disk', async () => {
+  it('leaks no passwords or tokens to disk or logs, and no values to server or audit logs', async () => {
     const auditText = (): string =>
       filesIn(cluster.folder)
         .filter(isAudit)

@@ -44,7 +44,7 @@ for (const [program, from, to] of [
   ['quorate-etcd', '0.10.0', 'present'],
   ['quorate-etcd', 'present', '0.10.0'],
 ] as const) {
-  test(`${program}: a cluster that ${from} has bootstrapped rolls to ${to}, restarts, grows and repairs`, async (t) => {
+  test(`${program}: a cluster bootstrapped by ${from} can roll to ${to}, restart, grow and repair itself`, async (t) => {
     const isEtcd = program === 'quorate-etcd';
     const programs = new Programs();
     const cluster = await ProcessCluster.create({ size: 0, command: () => [] });

@@ -20,7 +20,7 @@ async function use(store: ClientStore, prefix: string) {
   return { store, cache, lock, queue, runs, counters: new Counters(store.kv, `${prefix}/sums/`, 1, PAUSE_MS) };
 }
 
-test('clients of both releases notice nothing while the members of 0.7.0 are killed and replaced in turn', async (t) => {
+test('old and new clients are unaffected while 0.7.0 members are killed and replaced one by one', async (t) => {
   const programs = new Programs();
   const cluster = await programs.cluster(['0.7.0', '0.7.0', '0.7.0']);
   const users: Awaited<ReturnType<typeof use>>[] = [];

@@ -31,7 +31,7 @@ const SYSTEMS: Readonly<Record<string, readonly string[]>> = {
 };
 
 for (const [system, flags] of Object.entries(SYSTEMS)) {
-  test(`${system}, each release is refused while the other holds the directory, and takes it over after a kill`, async (t) => {
+  test(`${system}, old and new releases respect each other's directory lock until its holder is killed`, async (t) => {
     const [clientPort, otherPort, peerPort] = await freePorts(3);
     const env = {
       ...process.env,

@@ -9,7 +9,7 @@ const programs = new Programs();
 after(() => programs.remove());
 
 for (const release of ['0.3.0', 'present'] as const) {
-  test(`processes of both releases take turns in the order of arrival, at a member of ${release === 'present' ? 'the present release' : `release ${release}`}`, async (t) => {
+  test(`old and new clients acquire a lock in arrival order on a member running ${release === 'present' ? 'the current release' : `release ${release}`}`, async (t) => {
     const cluster = await programs.cluster([release]);
     const stores: Awaited<ReturnType<typeof connect>>[] = [];
     t.after(async () => {

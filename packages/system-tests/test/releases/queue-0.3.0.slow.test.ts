@@ -18,7 +18,7 @@ async function stores(t: TestContext): Promise<{ readonly old: ClientStore; read
   return { old, ours };
 }
 
-test('workers of both releases share the jobs of both, and each job runs once', async (t) => {
+test('old and new workers share jobs added by either release, and each job runs once', async (t) => {
   const { old, ours } = await stores(t);
   const add = async (from: number): Promise<void> => {
     for (let job = from; job < from + 30; job += 2) {
@@ -60,7 +60,7 @@ test('workers of both releases share the jobs of both, and each job runs once', 
   }
 });
 
-test('both releases count the attempts at a job together, and retry the failed jobs of the other', async (t) => {
+test("old and new releases share a job's attempt count and retry each other's failed jobs", async (t) => {
   const { old, ours } = await stores(t);
   const options = { attempts: 4, retryAfterMs: 600_000 };
   for (const [first, second] of [

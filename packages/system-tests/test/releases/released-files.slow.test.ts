@@ -72,8 +72,8 @@ class Site {
 }
 
 for (const version of frozenVersions('data')) {
-  describe(`the files of release ${version}`, () => {
-    it('the data directory opens whole, with its history', async (t) => {
+  describe(`files written by release ${version}`, () => {
+    it('the data directory opens with all its data and history', async (t) => {
       const site = new Site(t, version, 'plain');
       await site.member('data', async (store) => {
         assert.deepEqual(await momentOf(store), site.expected.latest);
@@ -86,13 +86,13 @@ for (const version of frozenVersions('data')) {
 
     // A key's TTL runs while the files lie in the repository, so a short one would fail these tests only after the
     // freeze.
-    it('the data directory is still whole in twenty years', async (t) => {
+    it('the data directory is intact when opened twenty years later', async (t) => {
       const site = new Site(t, version, 'plain');
       t.mock.method(systemWallClock, 'dateMs', () => Date.now() + CENTURY_MS / 5);
       assert.deepEqual(await site.member('data', momentOf), site.expected.latest);
     });
 
-    it("today's server takes the data directory's passwords, and its recipes go on", async (t) => {
+    it('the current server accepts the stored passwords and resumes the stored recipe state', async (t) => {
       const site = new Site(t, version, 'plain');
       const env = { SERVICE_RAFT_STORE_DIR: site.at('data'), QUORATE_SEGMENT_BYTES: '65536' };
       const cluster = await ProcessCluster.create({ size: 1, command: shortLivedCommand, env });
@@ -124,7 +124,7 @@ for (const version of frozenVersions('data')) {
     });
 
     if (version.localeCompare('0.8.0', 'en', { numeric: true }) >= 0) {
-      it('groups keep their order, results stay, and two limits on one name go on counting', async (t) => {
+      it('job group order, job results and two rate limits with the same name are preserved', async (t) => {
         await new Site(t, version, 'plain').member('data', async (store) => {
           for (const at of PREFIXES) {
             const limit = (count: number, perMs: number) => store.rateLimit(`${at}two-limits`, { count, perMs });
@@ -144,7 +144,7 @@ for (const version of frozenVersions('data')) {
     }
 
     for (const kind of KINDS) {
-      it(`the ${kind} backup verifies, and restores its latest moment and an earlier one`, async (t) => {
+      it(`the ${kind} backup passes verification and restores to its latest point and an earlier one`, async (t) => {
         const site = new Site(t, version, kind);
         const { earlier, latest } = site.expected;
         await site.command('verify', '--all');
@@ -154,7 +154,7 @@ for (const version of frozenVersions('data')) {
         assert.deepEqual((await site.member('earlier', momentOf)).state, earlier.state);
       });
 
-      it(`the ${kind} backup is carried on in its timeline by today's member`, async (t) => {
+      it(`a current member continues the ${kind} backup on the same timeline`, async (t) => {
         const site = new Site(t, version, kind);
         const idsOf = async (): Promise<readonly string[]> =>
           (await site.command<Listing>('list')).timelines.map(({ id }) => id);

@@ -37,7 +37,7 @@ async function runsOf({ begun }: Part, count: number): Promise<number> {
   return begun[0] as number;
 }
 
-describe('a schedule that both releases share', { concurrency: true }, () => {
+describe('a schedule shared by an old and a new release', { concurrency: true }, () => {
   const programs = new Programs();
   let servers: EtcdServers;
   let old: ClientStore;
@@ -58,7 +58,7 @@ describe('a schedule that both releases share', { concurrency: true }, () => {
       'the old process waits for the lock',
     );
 
-  test('goes on through an upgrade and a rollback, and doubles no run', async () => {
+  test('continues through an upgrade and a rollback without duplicate runs', async () => {
     const first = takePart(old, 'a');
     await waitUntil(async () => (await ours.schedules({ prefix: 'a' })).length === 1, 'the old process records a run');
     const second = takePart(ours, 'a');
@@ -74,7 +74,7 @@ describe('a schedule that both releases share', { concurrency: true }, () => {
     assert.deepEqual(all, [...new Set(all)]);
   });
 
-  test('lets the old process skip what falls due during our run', async () => {
+  test('makes the old process skip runs that fall due during a run of the new one', async () => {
     const long = takePart(ours, 'b', false);
     await runsOf(long, 1);
     const waiting = takePart(old, 'b');
@@ -86,7 +86,7 @@ describe('a schedule that both releases share', { concurrency: true }, () => {
     await waiting.stop();
   });
 
-  test('lets our process skip what falls due during a run of the old one', async () => {
+  test('makes the new process skip runs that fall due during a run of the old one', async () => {
     const long = takePart(old, 'c', false);
     const plannedMs = await runsOf(long, 1);
     const waiting = takePart(ours, 'c');
@@ -99,7 +99,7 @@ describe('a schedule that both releases share', { concurrency: true }, () => {
     await waiting.stop();
   });
 
-  test('repeats the run of an old process that stops, in a process that started later', async () => {
+  test("retries a stopped old process's run in a process that started later", async () => {
     const stopped = takePart(old, 'd', false);
     await runsOf(stopped, 1);
     const later = takePart(ours, 'd');
@@ -110,7 +110,7 @@ describe('a schedule that both releases share', { concurrency: true }, () => {
     await later.stop();
   });
 
-  test('repeats our interrupted run although the old process has done a later one', async () => {
+  test("retries the new process's interrupted run even if the old process completed a later one", async () => {
     const stopped = takePart(ours, 'e', false);
     const plannedMs = await runsOf(stopped, 1);
     const waiting = takePart(old, 'e', false);
@@ -124,7 +124,7 @@ describe('a schedule that both releases share', { concurrency: true }, () => {
     await later.stop();
   });
 
-  test('does not repeat our interrupted run after the old process has repeated it', async () => {
+  test("does not retry the new process's interrupted run if the old process already did", async () => {
     const stopped = takePart(ours, 'f', false);
     const plannedMs = await runsOf(stopped, 1);
     await stopped.stop();

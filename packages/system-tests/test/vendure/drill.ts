@@ -120,7 +120,7 @@ for (const [at, [name, fail]] of Object.entries(FAILURES).entries()) {
   });
 }
 
-test('a new role drops the cached sessions by their tag', async () => {
+test('a new role invalidates cached sessions by tag', async () => {
   assert.ok((await cachedSessions()) > 1);
 
   await admin.call('mutation { createRole(input: { code: "clerk", description: "", permissions: [] }) { id } }');
@@ -139,7 +139,7 @@ test('an administrator lists, cancels and removes jobs', async () => {
   assert.equal(await totalOf('jobs'), 0);
 });
 
-test("the guide's NestJS provider writes a key, and lets its process end", () => {
+test("the guide's NestJS provider writes a key and lets its process exit", () => {
   const compiled = readFileSync(path.join(cluster.folder, 'nestjs.mjs'), 'utf8');
   const input = compiled.replace('localhost:2379', cluster.member('node1').address);
   const output = execFileSync(process.execPath, ['--input-type=module'], {
@@ -151,7 +151,7 @@ test("the guide's NestJS provider writes a key, and lets its process end", () =>
   assert.equal(String(output), '1\n');
 });
 
-test('SIGTERM ends every process, and the workers leave their queue', async () => {
+test('SIGTERM stops every process, and the workers leave their queue', async () => {
   // A worker that lost its lease in the outage may be listed twice until that lease expires.
   await until('two workers are listed', async () => (await indexing.workers()).length === 2);
 
