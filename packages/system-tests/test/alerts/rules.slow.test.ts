@@ -80,7 +80,9 @@ async function evaluate(
   }
 }
 
-test("the chart's alert rules work alongside another release with the same name", { skip: skip || skipWithout('helm') }, async (t) => {
+test("the chart's alert rules work alongside another release with the same name", {
+  skip: skip || skipWithout('helm'),
+}, async (t) => {
   const rules = await rulesOfChart('shop');
   assert.deepEqual(parse(rulesOfManual()), parse(rules), "the manual's command makes the same rules");
   await evaluate(t, rules, 'job="store",namespace="shop"', 'job="store",namespace="bank"');

@@ -160,7 +160,11 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'a member is cut off', change: atOne(leaderless), critical: ['NoLeader'] },
   { name: 'Prometheus reaches only the leader', change: (member) => (member ? DOWN : {}), warnings: ['MemberDown'] },
   { name: 'a pod is gone', change: atOne(() => GONE), warnings: ['MemberLeftBehind'] },
-  { name: 'leaders come and go', change: (_, minute) => ({ [ELECTIONS]: minute }), warnings: ['ManyElections'] },
+  {
+    name: 'the leader changes frequently',
+    change: (_, minute) => ({ [ELECTIONS]: minute }),
+    warnings: ['ManyElections'],
+  },
 
   {
     name: 'a member bootstraps a second cluster',
@@ -173,12 +177,12 @@ export const SCENARIOS: readonly Scenario[] = [
     critical: ['TwoClusters', 'TwoLeaders', 'MeetsSecondCluster'],
   },
   {
-    name: 'a member is forced beside the others',
+    name: 'a member is forced into a new cluster while the others run',
     change: atOne(() => ({ etcd_server_is_leader: 1, quorate_second_cluster: 1 })),
     critical: ['TwoLeaders', 'MeetsSecondCluster'],
   },
   {
-    name: 'nobody scrapes the second cluster',
+    name: 'the second cluster is not scraped',
     change: atOne(() => ({ quorate_second_cluster: 1 })),
     critical: ['MeetsSecondCluster'],
   },
@@ -211,18 +215,18 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'a member sheds load', change: atOne((minute) => ({ [REFUSALS]: minute })), warnings: ['BudgetFull'] },
 
   {
-    name: 'a certificate is old',
+    name: 'a certificate is close to expiry',
     change: atOne(() => ({ [EXPIRY]: 86_400 })),
     warnings: ['CertificateExpires'],
     minutes: 120,
   },
   {
-    name: 'a new certificate is bad',
+    name: 'a new certificate is invalid',
     change: atOne((minute) => ({ [RELOADS]: Number(minute > 3) })),
     warnings: ['CertificateRefused'],
   },
   {
-    name: 'new settings are bad',
+    name: 'new settings are invalid',
     change: atOne(() => ({ quorate_settings_reload_failed: 1 })),
     warnings: ['SettingsRefused'],
   },
@@ -234,42 +238,54 @@ export const SCENARIOS: readonly Scenario[] = [
     warnings: ['BackupFailing'],
   },
   {
-    name: 'rehearsals have stopped',
+    name: 'restore rehearsals have stopped',
     change: () => ({ quorate_backup_verified_timestamp_seconds: 0 }),
     warnings: ['BackupNotVerified'],
     minutes: 60 * 60,
   },
   {
-    name: 'no check has ever run',
+    name: 'no consistency check has ever run',
     change: () => ({ quorate_check_last_equal_timestamp_seconds: undefined }),
     warnings: ['NotChecked'],
     minutes: 5 * 60,
   },
-  { name: 'a member differs', change: () => ({ quorate_check_differing_members: 1 }), critical: ['MemberDiffers'] },
+  {
+    name: "a member's state diverges",
+    change: () => ({ quorate_check_differing_members: 1 }),
+    critical: ['MemberDiffers'],
+  },
   {
     name: 'a member is repaired between two scrapes',
     change: atOne((minute) => (minute > 3 ? { [DIFFERENCES]: 1, quorate_last_repair_timestamp_seconds: 200 } : {})),
     critical: ['MemberDiffers'],
     warnings: ['MemberRepaired'],
   },
-  { name: 'a snapshot contradicts', change: atOne(() => ({ quorate_former_state: 1 })), critical: ['FormerState'] },
+  {
+    name: "a snapshot contradicts a member's state",
+    change: atOne(() => ({ quorate_former_state: 1 })),
+    critical: ['FormerState'],
+  },
   { name: 'a file stays damaged', change: atOne(() => ({ quorate_damaged_files: 1 })), warnings: ['DamagedFiles'] },
 
   { name: 'a queue has no worker', change: () => ({ [UNATTENDED]: 7 }), critical: ['QueueHasNoWorker'] },
   {
-    name: 'workers are too few',
+    name: 'a queue has too few workers',
     change: () => ({ 'quorate_queue_oldest_ready_seconds{queue="mail"}': 1_000 }),
     warnings: ['QueueBehind'],
   },
   {
-    name: 'workers are too few for the groups',
+    name: 'a queue has too few workers for its groups',
     change: (_, minute) => ({ [WAITING]: 1_000, [READY]: minute % 20 === 0 ? 0 : 5 }),
     warnings: ['QueueGroupsBehind'],
     minutes: 60,
   },
   { name: 'a busy queue always has a few new jobs', change: () => ({ [WAITING]: 20, [READY]: 5 }), minutes: 60 },
   { name: 'a group is postponed', change: () => ({ [WAITING]: 1_000, [READY]: 0 }), minutes: 60 },
-  { name: 'queues are too many', change: () => ({ quorate_queues_omitted: 1 }), warnings: ['QueuesOmitted'] },
+  {
+    name: 'there are too many queues to report',
+    change: () => ({ quorate_queues_omitted: 1 }),
+    warnings: ['QueuesOmitted'],
+  },
   {
     name: 'a job fails in an old queue',
     change: (_, minute) => ({ [FAILED]: Number(minute > 90) }),

@@ -25,7 +25,9 @@ function installChat(): string {
   return folder;
 }
 
-test('the chat example shows each message on both servers as plain text', { skip: skipWithout('chromium') }, async (t) => {
+test('the chat example shows each message on both servers as plain text', {
+  skip: skipWithout('chromium'),
+}, async (t) => {
   const browser = await launch();
   t.after(() => browser.close());
   const cwd = installChat();

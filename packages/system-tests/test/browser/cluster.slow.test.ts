@@ -15,7 +15,7 @@ async function begin(page: Page, name: string, button: string): Promise<ReturnTy
   return page.getByRole('dialog');
 }
 
-browserTest('the overview shows the next leader after the leader is killed', async ({ site, store, open, mode }) => {
+browserTest('the overview shows the new leader after the old one is killed', async ({ site, store, open, mode }) => {
   const leader = await site.leader();
   const member = site.cluster.members.find((one) => one !== leader) ?? leader;
   const page = await open('overview', { member });
@@ -48,23 +48,26 @@ browserTest('the overview shows the next leader after the leader is killed', asy
   await page.getByText(/^Healthy\. node/).waitFor();
 });
 
-browserTest('leadership is transferred after its cost is named', async ({ site, open, mode }) => {
-  const target = (await site.leader()).name === 'node2' ? 'node3' : 'node2';
-  const page = await open('members');
-  const dialog = await begin(page, target, 'Make leader');
-  await dialog.getByText(/holds new writes back/).waitFor();
-  if (mode === 'plain') await checkAccessibility(page);
-  // On a busy machine the target may miss its election timeout. The dialog then stays open with the error.
-  await waitUntil(async () => {
-    if (await dialog.isVisible()) {
-      await dialog.getByRole('button', { name: `Make ${target} the leader` }).click({ timeout: 2000 });
-    }
-    return await rowOf(page, target).getByText('Leader', { exact: true }).isVisible();
-  }, `${target} leads`);
-});
+browserTest(
+  'the members page warns that writes will pause, then transfers leadership',
+  async ({ site, open, mode }) => {
+    const target = (await site.leader()).name === 'node2' ? 'node3' : 'node2';
+    const page = await open('members');
+    const dialog = await begin(page, target, 'Make leader');
+    await dialog.getByText(/holds new writes back/).waitFor();
+    if (mode === 'plain') await checkAccessibility(page);
+    // On a busy machine the target may miss its election timeout. The dialog then stays open with the error.
+    await waitUntil(async () => {
+      if (await dialog.isVisible()) {
+        await dialog.getByRole('button', { name: `Make ${target} the leader` }).click({ timeout: 2000 });
+      }
+      return await rowOf(page, target).getByText('Leader', { exact: true }).isVisible();
+    }, `${target} leads`);
+  },
+);
 
 browserTest(
-  'a learner is refused its promotion, and removed; its name stays text',
+  "the members page escapes a learner's name, reports its failed promotion, and removes it",
   async ({ site, store, open, mode, t }) => {
     const { cluster } = store.client;
     const peerAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
@@ -129,7 +132,7 @@ browserTest('a watcher that does not read is listed first', async ({ site, store
   else await checkAccessibility(page);
 });
 
-browserTest('a read-only page shows the members, and refuses every change of them', async ({ site, open }) => {
+browserTest('a read-only page lists members and rejects all membership changes', async ({ site, open }) => {
   const page = await open('members', { readOnly: true });
   await rowOf(page, 'node2').click();
   await page.getByRole('button', { name: 'Remove', exact: true, disabled: true }).waitFor();
@@ -140,7 +143,7 @@ browserTest('a read-only page shows the members, and refuses every change of the
   }
 });
 
-browserTest('a page that is opened without a quorum says what to do', async ({ site, open, mode }) => {
+browserTest('a page opened without a quorum shows recovery advice', async ({ site, open, mode }) => {
   if (mode === 'secure') await site.token('root');
   await Promise.all(['node2', 'node3'].map((name) => site.cluster.member(name).kill()));
   const page = await open('overview');
@@ -151,7 +154,7 @@ browserTest('a page that is opened without a quorum says what to do', async ({ s
 });
 
 browserTest(
-  'the pages on operations show a check, and slow requests only to those who may monitor',
+  'the operations pages show check results, and slow requests require the monitor permission',
   async ({ site, open }) => {
     const page = await open('backups');
     await page.getByText('Continuous backup is off').waitFor();

@@ -27,7 +27,7 @@ async function logIn(page: Page, user: string, password: string): Promise<void> 
 }
 
 browserTest(
-  'a visitor logs in, gets the view of the link, and logs out',
+  'a user logs in, lands on the linked view, and logs out',
   async ({ site, open }) => {
     await site.addUser('visitor');
     const page = await open('leases', { user: null });
@@ -59,7 +59,7 @@ browserTest(
 );
 
 browserTest(
-  'the keyboard opens pages, the palette and the help',
+  'keyboard shortcuts open pages, the command palette and the help',
   async ({ open }) => {
     const page = await open('overview');
     await shows(page, 'Overview');
@@ -91,7 +91,7 @@ browserTest(
 );
 
 browserTest(
-  'a phone reaches the pages through the menu',
+  'pages are reachable through the menu on a phone',
   async ({ open }) => {
     const page = await open('overview', { width: 390 });
     await page.getByRole('button', { name: 'Menu' }).click();
@@ -103,7 +103,7 @@ browserTest(
 );
 
 browserTest(
-  'the palette completes a key, and goes back in time',
+  'the command palette autocompletes keys and opens past revisions',
   async ({ store, open }) => {
     const { revision } = await store.kv.put('palette/deep/key', 'the first value');
     await store.kv.put('palette/deep/key', 'the second value');
@@ -126,7 +126,7 @@ browserTest(
 );
 
 browserTest(
-  'the keyboard reaches rows and their panel, and no key can reorder the text around it',
+  'rows and their panel are keyboard accessible, and key names cannot reorder surrounding text',
   async ({ store, open }) => {
     for (const name of ['a', 'b\u202egnp.exe']) await store.kv.put(`rows/${name}`, 'x');
     const page = await open('keys?prefix=rows/');
@@ -144,26 +144,23 @@ browserTest(
   ['plain'],
 );
 
-browserTest(
-  'without its member the page keeps its rows, says how old they are, and recovers',
-  async ({ site, store, open }) => {
-    await store.kv.put('outage/before', 'x');
-    const member = site.cluster.member('node2');
-    const page = await open('keys?prefix=outage/', { member });
-    const row = page.getByRole('cell', { name: 'before' });
-    await row.waitFor();
-    await member.kill();
-    await page.getByText(/cannot be reached. What you see is \d+\s(?:s|min) old/).waitFor();
-    assert.ok(await row.isVisible());
-    await site.mend();
-    await page.getByText('cannot be reached').waitFor({ state: 'detached' });
-    await store.kv.put('outage/before', 'written afterwards');
-    await page.getByRole('cell', { name: 'written afterwards' }).waitFor();
-  },
-);
+browserTest('a disconnected page keeps its rows, shows their age, and recovers', async ({ site, store, open }) => {
+  await store.kv.put('outage/before', 'x');
+  const member = site.cluster.member('node2');
+  const page = await open('keys?prefix=outage/', { member });
+  const row = page.getByRole('cell', { name: 'before' });
+  await row.waitFor();
+  await member.kill();
+  await page.getByText(/cannot be reached. What you see is \d+\s(?:s|min) old/).waitFor();
+  assert.ok(await row.isVisible());
+  await site.mend();
+  await page.getByText('cannot be reached').waitFor({ state: 'detached' });
+  await store.kv.put('outage/before', 'written afterwards');
+  await page.getByRole('cell', { name: 'written afterwards' }).waitFor();
+});
 
 browserTest(
-  'every page is accessible in both themes, and fits a phone',
+  'every page is accessible in both themes and fits a phone screen',
   async ({ site, open }) => {
     await site.addUser('accessible', { 'accessible/': 'read' });
     const page = await open('overview', { user: 'accessible' });
@@ -184,7 +181,7 @@ browserTest(
 );
 
 browserTest(
-  'the first load is small',
+  'the initial page load stays within its size budget',
   async ({ open }) => {
     const page = await open('overview');
     await shows(page, 'Overview');

@@ -34,7 +34,7 @@ async function save(page: Page, text: string): Promise<void> {
   await button(page, 'Save…').click();
 }
 
-browserTest('folders and search show keys, follow changes, and keep HTML as text', async ({ store, open }) => {
+browserTest('the folder and search views list keys, update live, and escape HTML', async ({ store, open }) => {
   const html = '<img src=x onerror=alert(1)><script>alert(2)</script>';
   await fill(store, {
     'list/eu/berlin': '{"open":true}',
@@ -66,7 +66,7 @@ browserTest('folders and search show keys, follow changes, and keep HTML as text
   assert.equal(await page.locator('main :is(img, script, b)').count(), 0);
 });
 
-browserTest('two tabs edit one key, and the second sees three texts', async ({ store, open }) => {
+browserTest('conflicting edits in two tabs show a three-way comparison', async ({ store, open }) => {
   await store.kv.put('edit/app', json(1), { ttlMs: 3_600_000 });
   const [first, second] = [await open('keys?prefix=edit/&key=edit/app'), await open('keys?prefix=edit/&key=edit/app')];
   const shown = await editor(second).inputValue();
@@ -93,7 +93,7 @@ browserTest('two tabs edit one key, and the second sees three texts', async ({ s
   await screenshot(second, 'keys-panel');
 });
 
-browserTest('a deleted prefix is shown as it was, and is put back', async ({ store, site, open, mode }) => {
+browserTest('a deleted prefix can be viewed at a past revision and restored', async ({ store, site, open, mode }) => {
   await fill(store, { 'back/a': 'one', 'back/deep/b': 'two' });
   const page = await open('keys?prefix=back/');
   await row(page, 'deep/').waitFor();
@@ -126,7 +126,7 @@ browserTest('a deleted prefix is shown as it was, and is put back', async ({ sto
 });
 
 browserTest(
-  'a user sees only the keys of the own roles, also in counts, search and history',
+  'users see only the keys their roles allow, including in counts, search and history',
   async ({ store, site, open }) => {
     await site.addUser('keys-anna', { 'teams/anna/': 'readwrite' });
     await fill(store, { 'teams/anna/plan': 'shared word', 'teams/bert/plan': 'shared word', 'teams/bert/more': '' });
@@ -143,7 +143,7 @@ browserTest(
   ['secure'],
 );
 
-browserTest('a read-only page offers no change, and its member refuses each', async ({ store, site, open }) => {
+browserTest('a read-only page offers no editing, and the server rejects all changes', async ({ store, site, open }) => {
   const { revision } = await store.kv.put('fixed/a', 'one');
   const page = await open('keys?prefix=fixed/&key=fixed/a', { readOnly: true });
   assert.equal(await editor(page).isEditable(), false);
@@ -162,7 +162,7 @@ browserTest('a read-only page offers no change, and its member refuses each', as
   await holds(store, 'fixed/a', 'one');
 });
 
-browserTest('a binary key is created and deleted, and a value of 1 MB is edited', async ({ store, open }) => {
+browserTest('the page can create and delete a binary key, and edit a 1 MB value', async ({ store, open }) => {
   const large = `${'a line of a large value\n'.repeat(43_690)}end`;
   await store.kv.put('large/text', large);
   const page = await open('keys?prefix=large/&key=large/text');
@@ -191,7 +191,7 @@ browserTest('a binary key is created and deleted, and a value of 1 MB is edited'
 });
 
 browserTest(
-  'a cancelled restore stops and says how far it has come, and Undo takes back only the own write',
+  "a cancelled restore stops and reports its progress, and Undo reverts only the user's own write",
   async ({ store, open }) => {
     const large = 'x'.repeat(600_000);
     const lease = await store.leases.grant(600);

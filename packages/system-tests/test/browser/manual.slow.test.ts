@@ -118,38 +118,41 @@ async function firstResults(page: Page, words: string): Promise<readonly string[
   return page.evaluate('[...document.querySelectorAll("a.result")].slice(0, 3).map((one) => one.pathname)');
 }
 
-tabTest('the site lists every page, has no dead link, finds terms, and cuts nothing off', async ({ t, openUrl }) => {
-  const url = await serve(t);
-  const page = await openUrl(url);
-  assert.deepEqual(deadLinks(), []);
-  assert.equal(await (await fetch(new URL(OPENAPI, url))).text(), readFileSync(path.join(ROOT, OPENAPI), 'utf8'));
-  const sidebar = await page.locator('.VPSidebar').innerHTML();
-  const unlisted = filesIn(path.join(ROOT, 'docs'), '.md').filter(
-    (file) => !sidebar.includes(`/docs/${file.slice(0, -3)}.html`),
-  );
-  assert.deepEqual(unlisted, ['README.md']);
-  await screenshot(page, 'manual');
+tabTest(
+  'the documentation site lists every page, is searchable, and has no dead links or clipped content',
+  async ({ t, openUrl }) => {
+    const url = await serve(t);
+    const page = await openUrl(url);
+    assert.deepEqual(deadLinks(), []);
+    assert.equal(await (await fetch(new URL(OPENAPI, url))).text(), readFileSync(path.join(ROOT, OPENAPI), 'utf8'));
+    const sidebar = await page.locator('.VPSidebar').innerHTML();
+    const unlisted = filesIn(path.join(ROOT, 'docs'), '.md').filter(
+      (file) => !sidebar.includes(`/docs/${file.slice(0, -3)}.html`),
+    );
+    assert.deepEqual(unlisted, ['README.md']);
+    await screenshot(page, 'manual');
 
-  await hydrated(page);
-  for (const [words, address] of Object.entries(SEARCHES)) {
+    await hydrated(page);
+    for (const [words, address] of Object.entries(SEARCHES)) {
+      await page.getByRole('button', { name: 'Search' }).click();
+      await page.getByRole('searchbox').fill(words);
+      const first = page.locator(`#localsearch-item-0 a[href^="${address}"]`);
+      await first.waitFor();
+      await screenshot(page, `search for ${words}`);
+      await first.click();
+      await page.waitForURL(({ pathname, hash }) => `${pathname}${hash}`.startsWith(address));
+      await screenshot(page, `page for ${words}`);
+    }
+
+    const faults: string[] = [];
     await page.getByRole('button', { name: 'Search' }).click();
-    await page.getByRole('searchbox').fill(words);
-    const first = page.locator(`#localsearch-item-0 a[href^="${address}"]`);
-    await first.waitFor();
-    await screenshot(page, `search for ${words}`);
-    await first.click();
-    await page.waitForURL(({ pathname, hash }) => `${pathname}${hash}`.startsWith(address));
-    await screenshot(page, `page for ${words}`);
-  }
-
-  const faults: string[] = [];
-  await page.getByRole('button', { name: 'Search' }).click();
-  for (const [words, name] of Object.entries(TERMS)) {
-    const found = await firstResults(page, words);
-    if (!found.includes(`/docs/${name}.html`)) faults.push(`"${words}" finds [${found.join(', ')}], and not ${name}`);
-  }
-  const home = await openUrl(url);
-  await hydrated(home);
-  for (const width of [DESK_PIXELS, PHONE_PIXELS]) faults.push(...(await layoutFaults(home, width)));
-  assert.deepEqual(faults, []);
-});
+    for (const [words, name] of Object.entries(TERMS)) {
+      const found = await firstResults(page, words);
+      if (!found.includes(`/docs/${name}.html`)) faults.push(`"${words}" finds [${found.join(', ')}], and not ${name}`);
+    }
+    const home = await openUrl(url);
+    await hydrated(home);
+    for (const width of [DESK_PIXELS, PHONE_PIXELS]) faults.push(...(await layoutFaults(home, width)));
+    assert.deepEqual(faults, []);
+  },
+);

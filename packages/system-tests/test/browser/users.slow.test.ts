@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { browserTest, checkAccessibility } from './harness.js';
 
 browserTest(
-  'the page says that users are off, and how to turn them on',
+  'the users page explains how to enable authentication when it is disabled',
   async ({ open }) => {
     const page = await open('users');
     await page.getByText('Users are off').waitFor();
@@ -13,7 +13,7 @@ browserTest(
 );
 
 browserTest(
-  'root asks what a user may do, and that user sees no other user',
+  "root can inspect a user's permissions, and that user cannot see other users",
   async ({ site, open }) => {
     const name = '<b>asked</b>';
     await site.addUser(name, { 'asked/': 'read' });

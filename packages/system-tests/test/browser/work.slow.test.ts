@@ -87,34 +87,37 @@ browserTest('a failed job is retried, and a worker finishes it', async ({ t, sto
   assert.equal(done.length, 3);
 });
 
-browserTest('a queue says that its jobs wait behind a postponed one, and why', async ({ t, store, open, mode }) => {
-  const queue = store.queue('behind');
-  const sizes = { [HTML]: 601, 'shop-7': 12, 'shop-9': 1 };
-  for (const [group, length] of Object.entries(sizes)) {
-    await queue.addMany(Array.from({ length }, (_, order) => ({ value: { order }, group })));
-  }
-  const postpone = (): never => {
-    throw new JobError(`HTTP 429 ${HTML}`, { postponeMs: ttlMs });
-  };
-  void queue.work(postpone, { parallel: 14, ttlMs, signal: signalOf(t), onFailure: () => {} });
-  await waitUntil(async () => (await queue.counts()).delayed === 3, 'the first jobs are postponed');
+browserTest(
+  'the queue page shows that jobs are blocked by a postponed job, and why',
+  async ({ t, store, open, mode }) => {
+    const queue = store.queue('behind');
+    const sizes = { [HTML]: 601, 'shop-7': 12, 'shop-9': 1 };
+    for (const [group, length] of Object.entries(sizes)) {
+      await queue.addMany(Array.from({ length }, (_, order) => ({ value: { order }, group })));
+    }
+    const postpone = (): never => {
+      throw new JobError(`HTTP 429 ${HTML}`, { postponeMs: ttlMs });
+    };
+    void queue.work(postpone, { parallel: 14, ttlMs, signal: signalOf(t), onFailure: () => {} });
+    await waitUntil(async () => (await queue.counts()).delayed === 3, 'the first jobs are postponed');
 
-  const page = await open('queues?name=behind&state=delayed');
-  const notice = page.locator('.notice', { hasText: '611 jobs wait behind the first job of their group.' });
-  await notice.getByText(`HTTP 429 ${HTML}`).waitFor();
-  await page.getByRole('table', { name: 'Delayed jobs' }).getByText(`HTTP 429 ${HTML}`).first().waitFor();
-  const largest = page.getByRole('table', { name: 'Largest groups' }).getByRole('row').nth(1);
-  await largest.getByRole('cell', { name: '601', exact: true }).waitFor();
-  await assertNoMarkup(page);
-  if (mode === 'plain') await checkAccessibility(page);
-  await screenshot(page, 'queue-behind');
-  await largest.click();
-  await page.getByLabel('Details').getByText(`HTTP 429 ${HTML}`).waitFor();
-  assert.equal(await page.getByLabel('Show one group').inputValue(), HTML);
-});
+    const page = await open('queues?name=behind&state=delayed');
+    const notice = page.locator('.notice', { hasText: '611 jobs wait behind the first job of their group.' });
+    await notice.getByText(`HTTP 429 ${HTML}`).waitFor();
+    await page.getByRole('table', { name: 'Delayed jobs' }).getByText(`HTTP 429 ${HTML}`).first().waitFor();
+    const largest = page.getByRole('table', { name: 'Largest groups' }).getByRole('row').nth(1);
+    await largest.getByRole('cell', { name: '601', exact: true }).waitFor();
+    await assertNoMarkup(page);
+    if (mode === 'plain') await checkAccessibility(page);
+    await screenshot(page, 'queue-behind');
+    await largest.click();
+    await page.getByLabel('Details').getByText(`HTTP 429 ${HTML}`).waitFor();
+    assert.equal(await page.getByLabel('Show one group').inputValue(), HTML);
+  },
+);
 
 browserTest(
-  'a queue says that its jobs wait for a worker, a free slot, the rate limit or the end of a pause',
+  'the queue page shows whether jobs wait for a worker, a slot, the rate limit or a pause',
   async ({ t, store, open }) => {
     const queue = store.queue('limited', { rateLimit: { count: 2, perMs: ttlMs } });
     await queue.addMany(Array.from({ length: 5 }, (_, order) => ({ value: { order } })));
@@ -138,30 +141,33 @@ browserTest(
   ['plain'],
 );
 
-browserTest('a schedule is shown in words, and runs now', async ({ t, store, open, mode }) => {
-  const name = `yearly/${HTML}`;
-  const work = (): never => {
-    throw new Error(`no bank ${HTML}`);
-  };
-  void store.schedule(name, '30 4 29 2 *', work, {
-    ttlMs,
-    timeZone: 'Asia/Tokyo',
-    signal: signalOf(t),
-    onError: () => {},
-  });
-  await waitUntil(async () => (await store.scheduled(name).status()) !== undefined, 'the process takes part');
-  const page = await open('schedules?filter=yearly/');
-  await page.getByText('At 04:30, on day 29 of the month, only in February').click();
-  await page.getByLabel('Details').getByText('Asia/Tokyo').waitFor();
-  await press(page, 'Run now');
-  await page.getByLabel('Details').getByText(`no bank ${HTML}`).waitFor();
-  await page.getByLabel('Details').getByRole('img', { name: '1 run, 1 failed' }).waitFor();
-  await assertNoMarkup(page);
-  if (mode === 'plain') await checkAccessibility(page);
-});
+browserTest(
+  'the page describes a schedule in words and can trigger it immediately',
+  async ({ t, store, open, mode }) => {
+    const name = `yearly/${HTML}`;
+    const work = (): never => {
+      throw new Error(`no bank ${HTML}`);
+    };
+    void store.schedule(name, '30 4 29 2 *', work, {
+      ttlMs,
+      timeZone: 'Asia/Tokyo',
+      signal: signalOf(t),
+      onError: () => {},
+    });
+    await waitUntil(async () => (await store.scheduled(name).status()) !== undefined, 'the process takes part');
+    const page = await open('schedules?filter=yearly/');
+    await page.getByText('At 04:30, on day 29 of the month, only in February').click();
+    await page.getByLabel('Details').getByText('Asia/Tokyo').waitFor();
+    await press(page, 'Run now');
+    await page.getByLabel('Details').getByText(`no bank ${HTML}`).waitFor();
+    await page.getByLabel('Details').getByRole('img', { name: '1 run, 1 failed' }).waitFor();
+    await assertNoMarkup(page);
+    if (mode === 'plain') await checkAccessibility(page);
+  },
+);
 
 browserTest(
-  'revoking the lease of a leader names its key, and the next candidate leads',
+  "revoking an election leader's lease shows the affected key and elects the next candidate",
   async ({ t, store, open, mode }) => {
     const signal = signalOf(t);
     const leaders: string[] = [];
@@ -193,7 +199,7 @@ browserTest(
 );
 
 browserTest(
-  'a user sees only own queues, locks and leases',
+  'users see only their own queues, locks and leases',
   async ({ site, store, open }) => {
     await site.addUser('work-anna', { 'work-anna/': 'readwrite' });
     const locks = await Promise.all(['work-anna/lock', 'work-bob/lock'].map((name) => store.lock(name, { ttlMs })));
@@ -212,7 +218,7 @@ browserTest(
   ['secure'],
 );
 
-browserTest("one group's jobs are shown, retried and removed", async ({ t, store, open, mode }) => {
+browserTest('the queue page can list, retry and remove the jobs of one group', async ({ t, store, open, mode }) => {
   const queue = store.queue('webhooks', { attempts: 1 });
   await queue.addMany([HTML, 'shop-8', HTML].map((group) => ({ value: 'order.paid', group })));
   void queue.work(() => assert.fail('410 Gone'), { ttlMs, signal: signalOf(t) });
@@ -239,29 +245,32 @@ browserTest("one group's jobs are shown, retried and removed", async ({ t, store
   await queue.destroy();
 });
 
-browserTest('a read-only page shows a queue, and changes no work', async ({ site, store, open }) => {
-  const queue = 'read-only-queue';
-  await store.queue(queue).add(0, { id: 'j', delayMs: ttlMs });
-  const page = await open(`queues?name=${queue}&job=j`, { readOnly: true });
-  for (const name of ['Run now', 'Remove', 'Pause', 'Add job']) {
-    await page.getByRole('button', { name, exact: true, disabled: true }).waitFor();
-  }
-  const changes = {
-    'queue/change': { name: queue, change: 'pause' },
-    'job/add': { queue, json: '1' },
-    'job/change': { queue, id: 'j', change: 'remove' },
-    'jobs/change-failed': { queue, change: 'retry' },
-    'jobs/remove-group': { queue, state: 'delayed', group: 'g' },
-    'schedule/change': { name: 's', change: 'trigger' },
-    'lease/revoke': { id: '1', keyCount: 0 },
-  };
-  for (const [name, request] of Object.entries(changes)) {
-    const { body } = await site.call(name, request, { member: site.cluster.member('node3') });
-    assert.equal((body as { error: { code: string } }).error.code, 'read-only', name);
-  }
-});
+browserTest(
+  'a read-only page shows a queue and rejects changes to jobs, schedules and leases',
+  async ({ site, store, open }) => {
+    const queue = 'read-only-queue';
+    await store.queue(queue).add(0, { id: 'j', delayMs: ttlMs });
+    const page = await open(`queues?name=${queue}&job=j`, { readOnly: true });
+    for (const name of ['Run now', 'Remove', 'Pause', 'Add job']) {
+      await page.getByRole('button', { name, exact: true, disabled: true }).waitFor();
+    }
+    const changes = {
+      'queue/change': { name: queue, change: 'pause' },
+      'job/add': { queue, json: '1' },
+      'job/change': { queue, id: 'j', change: 'remove' },
+      'jobs/change-failed': { queue, change: 'retry' },
+      'jobs/remove-group': { queue, state: 'delayed', group: 'g' },
+      'schedule/change': { name: 's', change: 'trigger' },
+      'lease/revoke': { id: '1', keyCount: 0 },
+    };
+    for (const [name, request] of Object.entries(changes)) {
+      const { body } = await site.call(name, request, { member: site.cluster.member('node3') });
+      assert.equal((body as { error: { code: string } }).error.code, 'read-only', name);
+    }
+  },
+);
 
-browserTest('the overview leads to failed jobs and missed runs', async ({ t, store, open, mode }) => {
+browserTest('the overview links to failed jobs and missed runs', async ({ t, store, open, mode }) => {
   const [name, pattern, signal] = [`a/${HTML}`, '0 0 29 2 *', signalOf(t)];
   const queue = store.queue(name, { attempts: 1 });
   await queue.add(1);
@@ -284,7 +293,7 @@ browserTest('the overview leads to failed jobs and missed runs', async ({ t, sto
 });
 
 browserTest(
-  'a phone shows a queue without workers, a failing schedule and the column Failed',
+  'the phone layout shows queues without workers, failing schedules and the Failed column',
   async ({ t, store, open }) => {
     await store.queue('a/invoices').add(1);
     void store.schedule('a/rates', '* * * * * *', () => assert.fail('broken'), {

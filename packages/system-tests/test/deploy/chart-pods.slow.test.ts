@@ -167,13 +167,16 @@ for (const mode of MODES) {
           [],
         );
       });
-      await t.test('every metric used by the alerts and the dashboard is exported', () => servesMetrics(installed, false));
+      await t.test('every metric used by the alerts and the dashboard is exported', () =>
+        servesMetrics(installed, false),
+      );
       await t.test('a pod that cannot remove its member is removed by the others', () => removesAbsentPod(installed));
       await t.test('the backup job retains the configured number of backups, and one can be restored', () =>
         restoresScheduledBackup(installed),
       );
       await t.test('the last surviving member can be backed up and restored', () => restoresFromSurvivor(installed));
-      if (mode !== 'plain') await t.test('a client with a revoked certificate is rejected', () => revokesCertificate(installed));
+      if (mode !== 'plain')
+        await t.test('a client with a revoked certificate is rejected', () => revokesCertificate(installed));
     }),
   );
 }

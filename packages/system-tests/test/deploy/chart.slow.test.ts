@@ -68,7 +68,7 @@ test('the files in deploy/ use the current version', () => {
 });
 
 helmTest(
-  'an upgrade keeps generated secrets, and issues a certificate again only when its names change',
+  'an upgrade keeps generated secrets, and reissues a certificate only when its names change',
   async (release) => {
     const names = ['auth', 'ca', 'client', 'peer-tls', 'tls'];
     const secrets = (): unknown[] => names.map((name) => release.secret(`quorate-${name}`));
@@ -86,7 +86,7 @@ helmTest(
   },
 );
 
-helmTest('given secrets take the place of generated ones', async (release) => {
+helmTest('user-supplied secrets replace generated ones', async (release) => {
   await release.install(...SECURE, '--set', 'auth.existingSecret=mine,tls.clientSecret=front,tls.peerSecret=back');
   const { volumes } = release.get('StatefulSet', 'quorate').spec.template.spec;
   assert.deepEqual(
@@ -105,36 +105,33 @@ helmTest('given secrets take the place of generated ones', async (release) => {
   });
 });
 
+helmTest('members with only peer certificates get a join token unless one is already set', async (release) => {
+  await release.install('--set', 'tls.peerSecret=back');
+  assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), '/auth/join-token');
+  assert.equal(variableOf(release, 'QUORATE_ROOT_PASSWORD_FILE'), undefined);
+  await release.install('--set', 'tls.peerSecret=back,extraEnvVars[0].name=QUORATE_JOIN_TOKEN,extraEnvVars[0].value=x');
+  assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), undefined);
+});
+
 helmTest(
-  'members with certificates for the peer port alone get a join token, unless they have one',
+  'with authentication enabled, members use the generated join token unless a custom one is set',
   async (release) => {
-    await release.install('--set', 'tls.peerSecret=back');
-    assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), '/auth/join-token');
-    assert.equal(variableOf(release, 'QUORATE_ROOT_PASSWORD_FILE'), undefined);
-    await release.install(
-      '--set',
-      'tls.peerSecret=back,extraEnvVars[0].name=QUORATE_JOIN_TOKEN,extraEnvVars[0].value=x',
-    );
-    assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), undefined);
+    const files = {
+      'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_PROOF,extraEnvVars[0].value=optional': '/auth/join-token',
+      'extraArgs[0]=--quorate-join-token-proof=optional': '/auth/join-token',
+      'extraArgs[0]=--quorate-join-token=the-token-of-all-members': undefined,
+      'extraArgs[0]=--join-token-proof=optional': '/auth/join-token',
+      'extraArgs[0]=--join-token=the-token-of-all-members': undefined,
+      'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_FILE,extraEnvVars[0].value=/mine': '/mine',
+    };
+    for (const [values, file] of Object.entries(files)) {
+      await release.install('--set', `auth.enabled=true,${values}`);
+      assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), file, values);
+    }
   },
 );
 
-helmTest('only a token of their own keeps the join token from members with users', async (release) => {
-  const files = {
-    'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_PROOF,extraEnvVars[0].value=optional': '/auth/join-token',
-    'extraArgs[0]=--quorate-join-token-proof=optional': '/auth/join-token',
-    'extraArgs[0]=--quorate-join-token=the-token-of-all-members': undefined,
-    'extraArgs[0]=--join-token-proof=optional': '/auth/join-token',
-    'extraArgs[0]=--join-token=the-token-of-all-members': undefined,
-    'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_FILE,extraEnvVars[0].value=/mine': '/mine',
-  };
-  for (const [values, file] of Object.entries(files)) {
-    await release.install('--set', `auth.enabled=true,${values}`);
-    assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), file, values);
-  }
-});
-
-helmTest('values that would have no effect, or stop every pod, are refused', async (release) => {
+helmTest('the chart rejects values that would have no effect or break every pod', async (release) => {
   const refused = {
     'auth.rootPassword=a good password': /no effect without auth\.enabled/,
     'auth.existingSecret=mine,auth.joinToken=the-token-of-all-members':
@@ -150,12 +147,12 @@ helmTest('values that would have no effect, or stop every pod, are refused', asy
   for (const [values, cause] of Object.entries(refused)) await assert.rejects(release.install('--set', values), cause);
 });
 
-helmTest('a backup has a deadline, also with the reused values of an older chart', async (release) => {
+helmTest('the backup job has a deadline, even with values reused from an older chart', async (release) => {
   await release.install('--set', 'auth=null,tls.generate=null,backup.deadlineSeconds=null,backup.enabled=true');
   assert.equal(release.get('CronJob', 'quorate-backup').spec.jobTemplate.spec.activeDeadlineSeconds, 3600);
 });
 
-helmTest('members have a memory limit, unless the release sizes its memory itself', async (release) => {
+helmTest('members get a default memory limit unless the release configures memory', async (release) => {
   const limits = {
     'replicaCount=3': '4352Mi',
     'resources.limits.cpu=2': '4352Mi',
@@ -172,7 +169,7 @@ helmTest('members have a memory limit, unless the release sizes its memory itsel
   }
 });
 
-helmTest('members ask every pod before they bootstrap, and a single replica asks nobody else', async (release) => {
+helmTest('the join addresses list every pod, and a single replica lists only itself', async (release) => {
   const addresses = {
     'replicaCount=7': /,quorate-6\.[^,]+,quorate:2379$/,
     'replicaCount=1': /^quorate-0\.quorate-headless:2379$/,
@@ -183,7 +180,7 @@ helmTest('members ask every pod before they bootstrap, and a single replica asks
   }
 });
 
-helmTest("the values of the web page become the members' settings", async (release) => {
+helmTest("the chart's web UI values are passed to the members as settings", async (release) => {
   const settings = (): unknown[] =>
     ['', '_NAME', '_COLOR', '_FRAME_ANCESTORS'].map((end) => variableOf(release, `QUORATE_UI${end}`));
   await release.install();

@@ -122,82 +122,82 @@ async function makeCertificates(folder: string, user: number): Promise<Caller> {
 }
 
 for (const mode of MODES) {
-  test(`${mode}: machines running the systemd unit form one cluster after a disk loss and a restore`, ON_LINUX, async (t) => {
-    const python = toolFor(t, 'python3');
-    if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
-    const { cluster, network } = await threeHosts(t);
-    const unit = systemdFile('quorate.service') + (mode === 'plain' ? '' : systemdFile('secure.conf'));
-    const values = (setting: string): string[] =>
-      [...unit.matchAll(new RegExp(`^${setting}=(.*)$`, 'gm'))].map(([, value = '']) => value);
-    const user = serviceUser();
-    chmodSync(cluster.folder, 0o755);
-    const etc = settingsFolder(cluster);
-    const certificates = path.join(etc, 'certificates');
-    const caller = mode === 'plain' ? callerWith({}) : await makeCertificates(certificates, user);
-    const groups = values('SupplementaryGroups').includes('quorate-keys') ? String(KEYS_GROUP) : '';
-    const command = [python.file, CONFINED, unit, String(user), groups, ...values('ExecStart').join('').split(' ')];
-    const [first, ...others] = NAMES.map((name) => {
-      const own = parseEnv(values('Environment').join('\n').replaceAll('%H', name));
-      const mounts = { [STATE]: path.join(cluster.folder, name), '/etc/quorate': etc };
-      const env = { ...own, ...parseEnv(systemdFile('quorate.env')), ...STEADY_ENV } as Env;
-      const place = new Place(network, name, mounts, env);
-      cluster.members.push(place.member(command, STATE, caller));
-      return place;
-    }) as [Place, ...Place[]];
-    const start = async (): Promise<void> => {
-      for (const place of [first, ...others]) {
-        // systemd gives the state directory to the service's user, but not what others have put into it.
-        mkdirSync(place.path(STATE), { recursive: true });
-        chownSync(place.path(STATE), user, -1);
-        for (const line of values('ExecStartPre')) await place.run(line.replace(/^\+/, '').split(' '));
-        cluster.member(place.name).start();
-      }
-    };
-    await keepsOut(cluster, mode === 'plain' ? [] : [callerWith({})], async () => {
-      await survivesLostDisk(cluster, start);
-      const backup = path.join(cluster.folder, 'backup.db');
-      await first.run(['quorate', 'snapshot', 'save', backup, '--endpoint', 'node2:2379']);
-      await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
-      for (const member of cluster.members) member.wipe();
-      const seat = ['--name', 'node1', '--initial-advertise-peer-urls', 'http://node1:2380'];
-      await first.run(['quorate', 'snapshot', 'restore', backup, '--data-dir', `${STATE}/member`, ...seat]);
-      await start();
-      await cluster.waitReady();
-      await expectKept(cluster, 'node3');
-    });
-  });
+  test(
+    `${mode}: machines running the systemd unit form one cluster after a disk loss and a restore`,
+    ON_LINUX,
+    async (t) => {
+      const python = toolFor(t, 'python3');
+      if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
+      const { cluster, network } = await threeHosts(t);
+      const unit = systemdFile('quorate.service') + (mode === 'plain' ? '' : systemdFile('secure.conf'));
+      const values = (setting: string): string[] =>
+        [...unit.matchAll(new RegExp(`^${setting}=(.*)$`, 'gm'))].map(([, value = '']) => value);
+      const user = serviceUser();
+      chmodSync(cluster.folder, 0o755);
+      const etc = settingsFolder(cluster);
+      const certificates = path.join(etc, 'certificates');
+      const caller = mode === 'plain' ? callerWith({}) : await makeCertificates(certificates, user);
+      const groups = values('SupplementaryGroups').includes('quorate-keys') ? String(KEYS_GROUP) : '';
+      const command = [python.file, CONFINED, unit, String(user), groups, ...values('ExecStart').join('').split(' ')];
+      const [first, ...others] = NAMES.map((name) => {
+        const own = parseEnv(values('Environment').join('\n').replaceAll('%H', name));
+        const mounts = { [STATE]: path.join(cluster.folder, name), '/etc/quorate': etc };
+        const env = { ...own, ...parseEnv(systemdFile('quorate.env')), ...STEADY_ENV } as Env;
+        const place = new Place(network, name, mounts, env);
+        cluster.members.push(place.member(command, STATE, caller));
+        return place;
+      }) as [Place, ...Place[]];
+      const start = async (): Promise<void> => {
+        for (const place of [first, ...others]) {
+          // systemd gives the state directory to the service's user, but not what others have put into it.
+          mkdirSync(place.path(STATE), { recursive: true });
+          chownSync(place.path(STATE), user, -1);
+          for (const line of values('ExecStartPre')) await place.run(line.replace(/^\+/, '').split(' '));
+          cluster.member(place.name).start();
+        }
+      };
+      await keepsOut(cluster, mode === 'plain' ? [] : [callerWith({})], async () => {
+        await survivesLostDisk(cluster, start);
+        const backup = path.join(cluster.folder, 'backup.db');
+        await first.run(['quorate', 'snapshot', 'save', backup, '--endpoint', 'node2:2379']);
+        await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
+        for (const member of cluster.members) member.wipe();
+        const seat = ['--name', 'node1', '--initial-advertise-peer-urls', 'http://node1:2380'];
+        await first.run(['quorate', 'snapshot', 'restore', backup, '--data-dir', `${STATE}/member`, ...seat]);
+        await start();
+        await cluster.waitReady();
+        await expectKept(cluster, 'node3');
+      });
+    },
+  );
 }
 
-test(
-  'backup and restore rehearsal both work within the restrictions of their systemd units',
-  ON_LINUX,
-  async (t) => {
-    const python = toolFor(t, 'python3');
-    if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
-    const { cluster, network } = await threeHosts(t);
-    const user = serviceUser();
-    chmodSync(cluster.folder, 0o755);
-    const confined = (unit: string): string[] => {
-      const command = /^ExecStart=(.*)$/m.exec(systemdFile(unit))?.[1] ?? '';
-      return [python.file, CONFINED, systemdFile(unit), String(user), '', ...command.split(' ')];
-    };
-    const etc = settingsFolder(cluster);
-    mkdirSync(path.join(etc, 'backup'));
-    writeFileSync(path.join(etc, 'backup', 'keys'), randomBytes(32).toString('hex'));
-    const own = [...systemdFile('quorate.service').matchAll(/^Environment=(.*)$/gm)].map(([, line]) => line);
-    const alone = ['QUORATE_BOOTSTRAP_EXPECT=1', 'QUORATE_BACKUP_URL=file:///mnt/quorate-backup'];
-    const shipped = systemdFile('backup.env').replaceAll(/^QUORATE_BACKUP_S3.*/gm, '');
-    const env = parseEnv([...own, shipped, ...alone].join('\n').replaceAll('%H', 'node1')) as Env;
-    const owned = {
-      [STATE]: path.join(cluster.folder, 'node1'),
-      '/mnt/quorate-backup': path.join(cluster.folder, 'mnt'),
-    };
-    const place = new Place(network, 'node1', { ...owned, '/etc/quorate': etc }, env);
-    for (const folder of Object.values(owned)) chownSync(folder, user, -1);
-    const member = place.member(confined('quorate.service'), STATE, callerWith({}));
-    cluster.members.push(member);
-    member.start();
-    await cluster.waitFor(async () => (await member.status())?.backup?.state === 'ok', 'the backup has begun');
-    await place.run(confined('quorate-verify.service'));
-  },
-);
+test('backup and restore rehearsal both work within the restrictions of their systemd units', ON_LINUX, async (t) => {
+  const python = toolFor(t, 'python3');
+  if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
+  const { cluster, network } = await threeHosts(t);
+  const user = serviceUser();
+  chmodSync(cluster.folder, 0o755);
+  const confined = (unit: string): string[] => {
+    const command = /^ExecStart=(.*)$/m.exec(systemdFile(unit))?.[1] ?? '';
+    return [python.file, CONFINED, systemdFile(unit), String(user), '', ...command.split(' ')];
+  };
+  const etc = settingsFolder(cluster);
+  mkdirSync(path.join(etc, 'backup'));
+  writeFileSync(path.join(etc, 'backup', 'keys'), randomBytes(32).toString('hex'));
+  const own = [...systemdFile('quorate.service').matchAll(/^Environment=(.*)$/gm)].map(([, line]) => line);
+  const alone = ['QUORATE_BOOTSTRAP_EXPECT=1', 'QUORATE_BACKUP_URL=file:///mnt/quorate-backup'];
+  const shipped = systemdFile('backup.env').replaceAll(/^QUORATE_BACKUP_S3.*/gm, '');
+  const env = parseEnv([...own, shipped, ...alone].join('\n').replaceAll('%H', 'node1')) as Env;
+  const owned = {
+    [STATE]: path.join(cluster.folder, 'node1'),
+    '/mnt/quorate-backup': path.join(cluster.folder, 'mnt'),
+  };
+  const place = new Place(network, 'node1', { ...owned, '/etc/quorate': etc }, env);
+  for (const folder of Object.values(owned)) chownSync(folder, user, -1);
+  const member = place.member(confined('quorate.service'), STATE, callerWith({}));
+  cluster.members.push(member);
+  member.start();
+  await cluster.waitFor(async () => (await member.status())?.backup?.state === 'ok', 'the backup has begun');
+  await place.run(confined('quorate-verify.service'));
+});

@@ -87,12 +87,12 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     typed: set('join', list('node#:2379')),
     says: /none of the join addresses has led to this member.*--listen 0\.0\.0\.0:2379/,
   },
-  'all have the first address': {
+  "all members use the first member's address": {
     typed: set('listen', '10.0.0.1:2379'),
     says: /does not have that address/,
     at: [2, 3],
   },
-  'all have the first name': { typed: set('name', 'node1'), says: /two members are named node1/ },
+  'all members have the same name': { typed: set('name', 'node1'), says: /two members are named node1/ },
   'one join address is listed twice': {
     typed: set('join', '10.0.0.1:2379,10.0.0.2:2379,10.0.0.2:2379'),
     says: /two join addresses lead to node2/,
@@ -102,23 +102,26 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     says: /ndoe3:2379: check the spelling/,
   },
   'the join addresses differ in order': { typed: only(2, set('join', '10.0.0.3:2379,10.0.0.2:2379,10.0.0.1:2379')) },
-  'each leaves out its own join address': {
+  'each member leaves out its own join address': {
     typed: (command, n) => command.replace(new RegExp(`10.0.0.${n}:2379,|,10.0.0.${n}:2379`), ''),
   },
   'the join addresses have spaces': {
     typed: set('join', list('10.0.0.#:2379', ', ')),
     says: /too many arguments[^]*--join A,B,C/,
   },
-  'the last line is lost': { typed: drop('bootstrap-expect', 'join'), says: /must bootstrap a cluster or join one/ },
-  'nobody has a peer port': { typed: drop('peer-listen'), says: /--peer-listen.* is required/ },
-  'nobody bootstraps': { typed: drop('bootstrap-expect'), says: /give every member --bootstrap-expect/ },
-  'one lacks --bootstrap-expect': { typed: only(3, drop('bootstrap-expect')) },
-  'only the first has --bootstrap-expect': {
+  'the last line of the command is missing': {
+    typed: drop('bootstrap-expect', 'join'),
+    says: /must bootstrap a cluster or join one/,
+  },
+  'no member has a peer port': { typed: drop('peer-listen'), says: /--peer-listen.* is required/ },
+  'no member bootstraps': { typed: drop('bootstrap-expect'), says: /give every member --bootstrap-expect/ },
+  'one member lacks --bootstrap-expect': { typed: only(3, drop('bootstrap-expect')) },
+  'only the first member has --bootstrap-expect': {
     typed: (command, n) => (n === 1 ? command : drop('bootstrap-expect')(command, n)),
     says: /(?:every member|all members with the same) --bootstrap-expect/,
   },
-  'all have --bootstrap': { typed: swap('bootstrap-expect', '--bootstrap') },
-  'one has --bootstrap': { typed: only(2, swap('bootstrap-expect', '--bootstrap')) },
+  'all members have --bootstrap': { typed: swap('bootstrap-expect', '--bootstrap') },
+  'one member has --bootstrap': { typed: only(2, swap('bootstrap-expect', '--bootstrap')) },
   'all expect one member': { typed: set('bootstrap-expect', '1') },
   'all expect two members': { typed: set('bootstrap-expect', '2') },
   'two expect four members': {
@@ -129,7 +132,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     typed: set('bootstrap-expect', '4'),
     says: /the client addresses of 4 different members/,
   },
-  'the third is not started': {
+  'the third member is not started': {
     typed: only(3, () => 'false'),
     says: /10\.0\.0\.3:2379: connection refused/,
     at: [1, 2],
@@ -148,25 +151,25 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     says: /firewall/,
     at: [2, 3],
   },
-  'only one has TLS': { typed: only(1, add('--tls-dir ../certificates')), before: certificates, says: /TLS/ },
+  'only one member has TLS': { typed: only(1, add('--tls-dir ../certificates')), before: certificates, says: /TLS/ },
   'the certificates lack the addresses': {
     typed: add('--tls-dir ../certificates'),
     before: certificates,
     says: /is not in the cert's list.*--host/,
   },
-  'each has its own join token': {
+  'each member has its own join token': {
     typed: after('QUORATE_JOIN_TOKEN=0123456789abcdef0123456789abcde#'),
     says: /QUORATE_JOIN_TOKEN/,
   },
-  'the first has run alone before': { typed: unchanged, before: (n) => (n === 1 ? triedAlone(n) : '') },
-  'all have run alone before': { typed: unchanged, before: triedAlone, says: /is a cluster of its own/ },
+  'the first member has run alone before': { typed: unchanged, before: (n) => (n === 1 ? triedAlone(n) : '') },
+  'all members have run alone before': { typed: unchanged, before: triedAlone, says: /is a cluster of its own/ },
   'the variables are named after the flags': {
     typed: all(
       alone,
       after(`QUORATE_PEER_LISTEN=10.0.0.#:2380 QUORATE_BOOTSTRAP_EXPECT=3 QUORATE_JOIN=${list('10.0.0.#:2379')}`),
     ),
   },
-  'the variables are guessed': {
+  'the variable names are guessed': {
     typed: all(alone, after(`QUORATE_PEER_ADDR=10.0.0.#:2380 QUORATE_PEERS=${list('10.0.0.#:2379')}`)),
     says: /QUORATE_PEERS lists members.*--join/,
   },
@@ -180,18 +183,18 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     says: /--join.*host:port of a member/,
   },
   'etcd: an address is a URL': { typed: set('listen', 'http://10.0.0.#:2379'), says: /host:port/ },
-  'etcd: its flags': {
+  'etcd: its flags are used': {
     typed: swap('join', `--initial-cluster ${list('node#=http://10.0.0.#:2380')}`),
     says: /unknown option[^]*run quorate-etcd/,
   },
-  'etcd: its variables': {
+  'etcd: its variables are used': {
     typed: all(
       alone,
       after(`ETCD_LISTEN_PEER_URLS=http://10.0.0.#:2380 ETCD_INITIAL_CLUSTER=${list('node#=http://10.0.0.#:2380')}`),
     ),
     says: /ETCD_INITIAL_CLUSTER lists members.*quorate-etcd/,
   },
-  'etcd: its command at quorate-etcd': { typed: asEtcd('10.0.0.#') },
+  'etcd: its command line is passed to quorate-etcd': { typed: asEtcd('10.0.0.#') },
   'etcd: quorate-etcd listens on localhost': { typed: asEtcd('localhost'), says: /not only on loopback/ },
   'Consul: a flag for each join address': { typed: swap('join', list('--join 10.0.0.#:2379', ' ')) },
   'Consul: join addresses without ports': { typed: set('join', list('10.0.0.#')), says: /host:port/ },
@@ -216,7 +219,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     says: /peer port/,
     at: [2, 3],
   },
-  'rqlite: its flags': {
+  'rqlite: its flags are used': {
     typed: swap('peer-listen', '-raft-addr 10.0.0.#:2380'),
     says: /unknown option[^]*--peer-listen/,
   },

@@ -92,7 +92,7 @@ it('a member warns about a port only if other machines can reach it without cred
 
 for (const [whose, commonName, outcome] of [
   ['a new CA is root', undefined, /^root\n$/],
-  ['a CA of release 0.3.0 is nobody, since programs may share that file', 'Quorate CA', /user name is empty/],
+  ['a 0.3.0 CA is anonymous, since programs may share that file', 'Quorate CA', /user name is empty/],
 ] as const) {
   it(`without a password, the holder of client.crt from ${whose}`, async (t) => {
     const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));

@@ -26,7 +26,7 @@ const PRESENT = fileURLToPath(new URL('../../../../server/dist/programs/quorate.
 const SYSTEMS: Readonly<Record<string, readonly string[]>> = {
   'on this system': [],
   ...(process.platform === 'linux' && {
-    "with macOS's branches": [`--import=${import.meta.resolve('@quorate/testkit/systems/as-macos')}`],
+    'on simulated macOS': [`--import=${import.meta.resolve('@quorate/testkit/systems/as-macos')}`],
   }),
 };
 

@@ -2,4 +2,4 @@ import { test, vi } from 'vitest';
 import { scenario } from './scenario.js';
 
 vi.useFakeTimers();
-test('testStore() under the fake timers of Vitest', scenario, 60_000);
+test("testStore() works with Vitest's fake timers", scenario, 60_000);

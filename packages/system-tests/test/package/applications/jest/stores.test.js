@@ -34,7 +34,7 @@ describe.each([
     expect(error.kind).toBe('invalid');
   });
 
-  test('works off a job under a lock', async () => {
+  test('processes a job while holding a lock', async () => {
     const queue = store.queue('mail');
     await store.lock('sender', () => queue.add({ to: ['ada'] }));
     const stop = new AbortController();
@@ -47,7 +47,7 @@ describe.each([
   });
 });
 
-test('open() finds its data again, and refuses a directory that is in use', async () => {
+test('open() recovers existing data and rejects a directory that is in use', async () => {
   const dir = `${mkdtempSync('data-')}/new/directory`;
   const first = await open({ dir });
   await first.kv.put('a', 'kept');
@@ -64,7 +64,7 @@ test('createLog() loads its library on demand', () => {
   expect(lines).toEqual(['hello']);
 });
 
-test('testStore() keeps its own time under fake timers', async () => {
+test('testStore() uses its own clock under fake timers', async () => {
   jest.useFakeTimers();
   const store = testStore();
   await store.kv.put('a', 'b', { ttlMs: 5_000 });

@@ -15,7 +15,7 @@ async function entriesOf(keyv) {
 for (const options of [{}, { namespace: 'a' }]) {
   const place = options.namespace ? 'in a namespace' : 'without a namespace';
 
-  test(`every call works, and entries expire in the store, ${place}`, async () => {
+  test(`all Keyv methods work and entries expire in the store, ${place}`, async () => {
     const store = testStore();
     const keyv = new Keyv(new KeyvStore(store), { ...options, checkExpired: false });
     assert.equal(await keyv.set('bytes', Buffer.of(0, 255), 3_600_000), true);
@@ -53,7 +53,7 @@ for (const options of [{}, { namespace: 'a' }]) {
     assert.deepEqual(await entriesOf(older), { six: 6 });
   });
 
-  test(`entries as release 0.8.0 stored them count, ${place}`, async () => {
+  test(`entries stored by release 0.8.0 remain usable, ${place}`, async () => {
     const store = testStore();
     for (const key of ['x', 'y', 'z', 'a::x', 'a::y', 'a::z']) await store.kv.put(`keyv//${key}`, '{"value":1}');
     const keyv = new Keyv(new KeyvStore(store), options);
@@ -63,7 +63,7 @@ for (const options of [{}, { namespace: 'a' }]) {
     assert.deepEqual([await entriesOf(keyv), (await store.kv.range({ prefix: 'keyv/' })).count], [{}, 3]);
   });
 
-  test(`a Keyv may share its KeyvStore with other namespaces, ${place}`, async () => {
+  test(`a Keyv can share its KeyvStore with other namespaces, ${place}`, async () => {
     const store = testStore();
     const shared = new KeyvStore(store);
     const settings = [options, { namespace: 'b' }, { namespace: 'c' }];
@@ -92,7 +92,7 @@ for (const options of [{}, { namespace: 'a' }]) {
   });
 }
 
-test('a Keyv may change its namespace, and a clear() that may come from two Keyvs is refused', async () => {
+test('a Keyv can change its namespace, and an ambiguous clear() on a shared store is rejected', async () => {
   const shared = new KeyvStore(testStore());
   const first = new Keyv(shared);
   first.namespace = 'first';
