@@ -40,7 +40,7 @@ async function standIn(script: string): Promise<ProcessMember> {
   return member;
 }
 
-describe('a member as a process', () => {
+describe('a member process', () => {
   after(async () => {
     await Promise.all(members.map((member) => member.kill('SIGKILL')));
     rmSync(folder, { recursive: true, force: true });
@@ -60,7 +60,7 @@ describe('a member as a process', () => {
     assert.deepEqual(await member.kill('SIGTERM'), { code: null, signal: 'SIGTERM' });
   });
 
-  it('answers nothing while paused, and the rest afterwards', async () => {
+  it('does not respond while paused, and answers pending requests once resumed', async () => {
     const member = await standIn(STAND_IN);
     member.start();
     await member.waitReady();
@@ -79,7 +79,7 @@ describe('a member as a process', () => {
     assert.equal((await member.call({ method: 'GET', path: '/' })).kind, 'refused');
   });
 
-  it('fails at once with its last log lines if it ends before it is ready', async () => {
+  it('fails immediately with its last log lines if it exits before becoming ready', async () => {
     const member = await standIn(`console.error('no luck today'); process.exit(3);`);
     member.start();
     await assert.rejects(member.waitReady(), /ended before it was ready[^]*no luck today[^]*exit code 3/);
@@ -88,7 +88,7 @@ describe('a member as a process', () => {
 });
 
 describe('waiting for a condition', () => {
-  it('ends with the condition, the evidence and the last error', async () => {
+  it('times out with an error that includes the condition, diagnostics and the last error', async () => {
     const vain = waitUntil(() => Promise.reject(new Error('not there')), 'the impossible', {
       timeoutMs: 20,
       evidence: () => 'what the members said',
@@ -112,7 +112,7 @@ describe('a cluster of processes', () => {
     assert.equal(existsSync(cluster.folder), false);
   });
 
-  it('gives its members ports that no other process has', async () => {
+  it('assigns its members ports that no other process uses', async () => {
     const ports = [...(await freePorts(20)), ...(await freePorts(20))];
     assert.equal(new Set(ports).size, 40);
     // Simulate another test process that looks for free ports at the same time, starting from the same port.
@@ -134,7 +134,7 @@ const ETCD_STAND_IN = `
     .listen(Number(new URL(url).port), '127.0.0.1');
 `;
 
-it('etcd members take a list of flags, and are controlled by their index', async () => {
+it('etcd members accept a list of flags and are controlled by index', async () => {
   const servers = await EtcdServers.start({
     command: [process.execPath, '-e', ETCD_STAND_IN, '--'],
     flags: ['--quota-backend-bytes', '1000'],

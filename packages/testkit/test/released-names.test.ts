@@ -11,7 +11,7 @@ function freeze(text: string, version: ReleaseVersion, ...flags: readonly string
   return formatNames(list).replaceAll(/^#.*\n/gm, '');
 }
 
-test('each name has its first release', () => {
+test('each public name is recorded with the first release that had it', () => {
   assert.equal(
     freeze(LIST, '0.10.0', 'put', 'get --json'),
     '0.9.0 0.10.0\n\n[flags.txt]\n0.9.0 get --json\n0.10.0 put\n',
@@ -19,10 +19,10 @@ test('each name has its first release', () => {
   assert.equal(freeze(LIST, '0.8.0', 'get --json'), '0.8.0 0.9.0\n\n[flags.txt]\n0.8.0 get --json\n');
 });
 
-test('a name stays in the list when a release lacks it', () => {
+test('a public name stays in the list even if a later release lacks it', () => {
   assert.equal(freeze(LIST, '0.10.0'), '0.9.0 0.10.0\n\n[flags.txt]\n0.9.0 get --json\n');
 });
 
-test('a release that is frozen again replaces its own additions', () => {
+test('freezing a release again replaces the names that it added before', () => {
   assert.equal(freeze(freeze(LIST, '0.10.0', 'draft'), '0.10.0', 'put'), freeze(LIST, '0.10.0', 'put'));
 });

@@ -43,7 +43,7 @@ function machine(t: TestContext, scripts: Readonly<Record<string, string>>): Mac
   };
 }
 
-describe('the tools of the tests', { skip: process.platform !== 'linux' && 'the installer is for Linux' }, () => {
+describe('external test tools', { skip: process.platform !== 'linux' && 'the installer is for Linux' }, () => {
   test('without a network, the installer reports what is missing and succeeds', (t) => {
     // The first two arguments name the private configuration.
     const { run, checkout, home } = machine(t, { 'apt-get': 'echo "$3"; exit 100', 'apt-cache': 'exit 100' });
@@ -53,7 +53,7 @@ describe('the tools of the tests', { skip: process.platform !== 'linux' && 'the 
     assert.deepEqual(readdirSync(home), []);
   });
 
-  test('the installer leaves out programs on the PATH, and names a missing installer', (t) => {
+  test('the installer skips programs already on the PATH, and reports a missing package manager', (t) => {
     const { run } = machine(t, { etcd: '', etcdctl: '', nghttp: '' });
     assert.deepEqual(run(['sh', INSTALLER, 'debian']), [
       0,
