@@ -13,7 +13,7 @@ const CLOCK_READS = 1000;
 
 export function clockContract(name: string, open: () => ContractClock): void {
   describe(`clock contract: ${name}`, () => {
-    test('it returns finite milliseconds that never go back', () => {
+    test('returns finite milliseconds that never decrease', () => {
       const { clock } = open();
       let before = clock.nowMs();
       for (let i = 0; i < CLOCK_READS; i += 1) {
@@ -23,7 +23,7 @@ export function clockContract(name: string, open: () => ContractClock): void {
       }
     });
 
-    test('it goes on when time passes', async () => {
+    test('advances as time passes', async () => {
       const { clock, pass } = open();
       for (let i = 0; i < 3; i += 1) {
         const before = clock.nowMs();

@@ -59,7 +59,7 @@ const CASES: Readonly<Record<string, Case>> = {
     await succeed((done) => disk.create('f', 2, done));
     assert.deepEqual(disk.read('f', 0, 10), bytes(0, 0));
   },
-  'chunks are written one after the other, empty ones and many of them too': async (disk) => {
+  'a write concatenates its chunks, even if they are empty or number in the thousands': async (disk) => {
     await succeed((done) => disk.create('f', 4, done));
     await succeed((done) => disk.write('f', 2, [bytes(1), bytes(), bytes(2, 3), bytes(4)], done));
     assert.deepEqual(disk.read('f', 0, 100), bytes(0, 0, 1, 2, 3, 4));
@@ -79,7 +79,7 @@ const CASES: Readonly<Record<string, Case>> = {
     assert.equal(missing?.code, 'not-found');
   },
 
-  'a write beyond the end leaves zeros between': async (disk) => {
+  'a write beyond the end of the file fills the gap with zeros': async (disk) => {
     await succeed((done) => disk.create('f', 0, done));
     await succeed((done) => disk.write('f', 1000, [bytes(9)], done));
     assert.equal(disk.size('f'), 1001);
@@ -94,7 +94,7 @@ const CASES: Readonly<Record<string, Case>> = {
     disk.read('f', 0, 3).fill(7);
     assert.deepEqual(disk.read('f', 0, 3), bytes(1, 2, 3));
   },
-  'operations on one path take effect and end in order, without waiting between them': async (disk) => {
+  'concurrent operations on one path take effect and complete in call order': async (disk) => {
     const order: number[] = [];
     const all: Promise<void>[] = [succeed((done) => disk.create('f', 0, done))];
     for (let i = 0; i < 50; i += 1) {
@@ -111,7 +111,7 @@ const CASES: Readonly<Record<string, Case>> = {
     assert.deepEqual(disk.read('g', 0, 2), bytes(49, 200));
     assert.throws(() => disk.size('f'), hasCode('not-found'));
   },
-  'a rename replaces, and the former file is gone': async (disk) => {
+  'a rename overwrites the target and removes the source': async (disk) => {
     for (const name of ['f', 'g']) await succeed((done) => disk.create(name, 0, done));
     await succeed((done) => disk.write('f', 0, [bytes(1)], done));
     await succeed((done) => disk.write('g', 0, [bytes(2, 2)], done));
@@ -129,7 +129,7 @@ const CASES: Readonly<Record<string, Case>> = {
     await succeed((done) => disk.create('f', 1, done));
     assert.deepEqual(disk.read('f', 0, 9), bytes(0));
   },
-  'truncate cuts, and extends with zeros': async (disk) => {
+  'truncate shortens a file or extends it with zeros': async (disk) => {
     await succeed((done) => disk.create('f', 0, done));
     await succeed((done) => disk.write('f', 0, [new Uint8Array(2000).fill(5)], done));
     await succeed((done) => disk.truncate('f', 700, done));

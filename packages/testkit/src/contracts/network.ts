@@ -33,7 +33,7 @@ const CHANNELS_MIXED: readonly PeerChannel[] = ['control', 'append', 'snapshot']
 type Case = (cluster: ContractCluster) => Promise<void>;
 
 const CASES: Readonly<Record<string, Case>> = {
-  'frames arrive whole, whatever the chunks, and in order within a channel': async (cluster) => {
+  'frames arrive intact and in order per channel, regardless of chunking': async (cluster) => {
     const [one, two] = await startConnectedPair(cluster);
     const expected = new Map<PeerChannel, string[]>(CHANNELS_MIXED.map((channel) => [channel, []]));
     for (let number = 0; number < 300; number += 1) {
@@ -53,7 +53,7 @@ const CASES: Readonly<Record<string, Case>> = {
     for (const [channel, texts] of expected) assert.deepEqual(textsOf(two, 1, channel), texts);
   },
 
-  'both directions work at once': async (cluster) => {
+  'two members can send to each other at the same time': async (cluster) => {
     const [one, two] = await startConnectedPair(cluster);
     one.network.send(2, 'control', [bytesOf('to two')]);
     two.network.send(1, 'control', [bytesOf('to one')]);
@@ -78,7 +78,7 @@ const CASES: Readonly<Record<string, Case>> = {
     assert.deepEqual(textsOf(two, 1, 'control'), ['somebody']);
   },
 
-  'past the bound the oldest waiting frames are dropped, and the others keep their order': async (cluster) => {
+  'a full send queue drops its oldest frames and keeps the rest in order': async (cluster) => {
     const [one, two] = await startConnectedPair(cluster);
     const count = cluster.queueFrames * 3;
     for (let number = 0; number < count; number += 1) one.network.send(2, 'append', [bytesOf(`${number}`)]);
@@ -121,7 +121,7 @@ const CASES: Readonly<Record<string, Case>> = {
 
 /** Registers the tests that every implementation of Network must pass. */
 export function networkContract(name: string, make: () => Promise<ContractCluster>): void {
-  describe(`${name} keeps the Network contract`, () => {
+  describe(`${name} satisfies the Network contract`, () => {
     for (const [title, run] of Object.entries(CASES)) {
       test(title, async () => {
         const cluster = await make();

@@ -11,12 +11,12 @@ const FACES = 6;
 
 export function randomContract(name: string, open: () => Random): void {
   describe(`random contract: ${name}`, () => {
-    test('the same name gives the same stream', () => {
+    test('the same name produces the same stream', () => {
       const random = open();
       assert.equal(random.stream('a'), random.stream('a'));
     });
 
-    test('draws are integers from 0 up to the bound, and not the bound', () => {
+    test('values are integers from 0 up to but excluding the bound', () => {
       const stream = open().stream('a');
       for (const bound of BOUNDS) {
         for (let i = 0; i < 100; i += 1) {
@@ -26,13 +26,13 @@ export function randomContract(name: string, open: () => Random): void {
       }
     });
 
-    test('every number below the bound is drawn', () => {
+    test('every integer below the bound is eventually produced', () => {
       const stream = open().stream('a');
       const drawn = new Set(Array.from({ length: DICE_ROLLS }, () => stream.integer(FACES)));
       assert.equal(drawn.size, FACES);
     });
 
-    test('a draw above 32 bits uses all of them', () => {
+    test('a bound above 32 bits produces values above 32 bits', () => {
       const stream = open().stream('a');
       const drawn = Array.from({ length: DICE_ROLLS }, () => stream.integer(Number.MAX_SAFE_INTEGER));
       assert.ok(drawn.some((number) => number > 2 ** 52));
@@ -40,7 +40,7 @@ export function randomContract(name: string, open: () => Random): void {
       assert.equal(new Set(drawn).size, DICE_ROLLS);
     });
 
-    test('an invalid bound is refused', () => {
+    test('an invalid bound is rejected', () => {
       const stream = open().stream('a');
       for (const bound of INVALID_BOUNDS) assert.throws(() => stream.integer(bound));
     });
