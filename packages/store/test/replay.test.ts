@@ -16,8 +16,8 @@ function replayAll(store: Store, command: Uint8Array): boolean {
   return store.applyPlainPut(command, 0, command.length) !== undefined;
 }
 
-describe('replay of a log into the store', () => {
-  test('takes puts of a key and a value, of any length', () => {
+describe('the log replay fast path', () => {
+  test('accepts plain puts with values of any length', () => {
     const [replayed, applied] = [fresh(), fresh()];
     for (const length of [0, 1, 127, 128, 20_000, 1_500_000]) {
       const operation = put(`key-${length % 3}`, 'v'.repeat(length));
@@ -28,7 +28,7 @@ describe('replay of a log into the store', () => {
     assert.equal(replayed.stateHash(), applied.stateHash());
   });
 
-  test('refuses all other commands, which apply() takes', () => {
+  test('leaves all other commands to apply()', () => {
     const store = fresh();
     const limits = { keyBytesMax: 9, valueBytesMax: 9, keysMax: 9 };
     for (const command of [
@@ -46,7 +46,7 @@ describe('replay of a log into the store', () => {
     assert.equal(store.revision, 1);
   });
 
-  test('refuses bytes that the decoder refuses: cut off, too long, or not in the shortest form', () => {
+  test('rejects truncated, overlong and non-canonical input, as the decoder does', () => {
     const whole = encoded(put('key', 'value'));
     const store = fresh();
     for (let end = 0; end < whole.length; end++) assert.equal(store.applyPlainPut(whole, 0, end), undefined);

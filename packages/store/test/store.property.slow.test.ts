@@ -289,7 +289,7 @@ class Run {
   }
 }
 
-test('[K1] [K2] [K3] [K4] [K5] the store behaves as the model through random commands, reads, sweeps, frozen views and reloads', () => {
+test('[K1] [K2] [K3] [K4] [K5] the store matches the reference model under random operations', () => {
   fc.assert(
     fc.property(
       fc.array(anyStep, { maxLength: 60, size: 'max' }),

@@ -45,7 +45,7 @@ function history(store: Store, revision: number): string[] {
   return events.map(({ type, keyValue }) => `${type} ${keyValue.key}`);
 }
 
-test('[E1] a range end of one zero byte means every key from the key on; a range the wrong way round is empty', () => {
+test('[E1] a range end of one zero byte means no upper bound, and a reversed range is empty', () => {
   const store = open('a', 'b', 'c', '\0');
   assert.deepEqual(
     read(store, 'b', '\0').keyValues.map(({ key }) => key),
@@ -57,7 +57,7 @@ test('[E1] a range end of one zero byte means every key from the key on; a range
   refusedWith(store.range(range('', '\0')), 'key-empty');
 });
 
-test('[E2] the first write makes revision 2, a transaction makes one revision, and a command without changes makes none', () => {
+test('[E2] writes start at revision 2, and each command that changes keys adds exactly one revision', () => {
   const store = new Store(platform);
   assert.equal(store.revision, 1);
   assert.deepEqual(apply(store, put('a', '1')), { kind: 'put', revision: 2, previous: undefined });
@@ -76,7 +76,7 @@ test('[E2] after a delete the next put has version 1 and a new create revision',
   assert.deepEqual(show(read(store, 'a').keyValues), ['a=again 5/5/1']);
 });
 
-test('[E3] old revisions can be read down to the compacted one, that one included; the future cannot', () => {
+test('[E3] reads succeed back to and including the compacted revision, but not at future revisions', () => {
   const store = open('a', 'a', 'a');
   assert.deepEqual(show(read(store, 'a', undefined, { revision: 3 }).keyValues), ['a=value of a 2/3/2']);
   refusedWith(store.range(range('a', undefined, { revision: 5 })), 'future-revision');
@@ -85,11 +85,11 @@ test('[E3] old revisions can be read down to the compacted one, that one include
   refusedWith(store.range(range('a', undefined, { revision: 2 })), 'compacted');
 });
 
-test('[E4] a reply names the current revision, not the one read at', () => {
+test('[E4] a response reports the current revision, not the revision that was read', () => {
   assert.equal(read(open('a', 'b'), 'a', undefined, { revision: 2 }).revision, 3);
 });
 
-test('[E5] count ignores the limit and the filters; more says that there was another', () => {
+test('[E5] `count` ignores the limit and filters, and `more` indicates further results', () => {
   const store = open('a', 'b', 'c', 'd');
   const limited = read(store, 'a', '\0', { limit: 2 });
   assert.deepEqual([limited.keyValues.length, limited.more, limited.count], [2, true, 4]);
@@ -103,7 +103,7 @@ test('[E5] count ignores the limit and the filters; more says that there was ano
   assert.deepEqual(show(read(store, 'a', undefined, { keysOnly: true }).keyValues), ['a= 2/2/1']);
 });
 
-test('[E6] a sort target other than the key ascends when no order is given, and the limit cuts after the sort', () => {
+test('[E6] sorting by a non-key field defaults to ascending, and the limit applies after sorting', () => {
   const store = new Store(platform);
   for (const [key, value] of [
     ['a', '3'],
@@ -126,7 +126,7 @@ test('[E6] a sort target other than the key ascends when no order is given, and 
   assert.deepEqual(keys({ sortOrder: 'descending' }), ['c', 'b', 'a']);
 });
 
-test('[E9] a put that keeps value or lease needs the key and refuses a new one; an unknown lease is refused', () => {
+test('[E9] a put rejects an unknown lease and invalid uses of ignoreValue or ignoreLease', () => {
   const store = open('a');
   refusedWith(apply(store, put('b', '', { ignoreValue: true })), 'key-not-found');
   refusedWith(apply(store, put('b', 'x', { ignoreLease: true })), 'key-not-found');
@@ -138,7 +138,7 @@ test('[E9] a put that keeps value or lease needs the key and refuses a new one; 
   assert.deepEqual(show(read(store, 'a').keyValues), ['a=value of a 2/3/2']);
 });
 
-test('[E10] the largest list counts against the budget, and nested transactions share the rest', () => {
+test("[E10] a transaction's longest list counts towards the operation limit, and nested ones get the rest", () => {
   const store = new Store(platform, { txnOperationsMax: 3 });
   const three = [range('a'), range('b'), range('c')];
   assert.equal(apply(store, txn([], three)).kind, 'txn');
@@ -147,7 +147,7 @@ test('[E10] the largest list counts against the budget, and nested transactions 
   refusedWith(apply(store, txn([], [txn([], three)])), 'too-many-operations');
 });
 
-test('[E11] a key is put once in a branch and not where the branch deletes; the two branches may overlap', () => {
+test('[E11] a branch cannot put a key twice or put a key that it deletes, but branches can overlap', () => {
   const store = new Store(platform);
   const refused = (...operations: Parameters<typeof txn>[1]): void =>
     refusedWith(apply(store, txn([], operations)), 'duplicate-key');
@@ -160,7 +160,7 @@ test('[E11] a key is put once in a branch and not where the branch deletes; the 
   assert.equal(apply(store, txn([], [txn([], [put('b', '1')], [put('b', '2')])])).kind, 'txn');
 });
 
-test('[E11] put and delete of one key in one revision, where etcd allows it: the delete wins', () => {
+test('[E11] the delete wins where etcd allows putting and deleting a key in one revision', () => {
   const store = open('a');
   const operation = txn([], [txn([], [put('a', 'new')]), txn([], [del('a')])]);
   const { response, events } = store.apply({ operation, limits: undefined });
@@ -179,7 +179,7 @@ test('[E11] put and delete of one key in one revision, where etcd allows it: the
   assert.equal(hashOf(load(serialise(frozen))), hashOf(store));
 });
 
-test('[E11] a delete without an end does not count, as in etcd: its keys may be put in the same revision, before or after', () => {
+test('[E11] keys in an open-ended delete range can be put in the same transaction, as in etcd', () => {
   const store = open('a', 'b');
   const { events } = store.apply({
     operation: txn([], [put('c', '1'), del('b', '\0'), put('b', 'new'), txn([], [del('c', '\0')])]),
@@ -206,7 +206,7 @@ test('[E11] a delete without an end does not count, as in etcd: its keys may be 
   }
 });
 
-test('a put that keeps the value of a key deleted by the same transaction is refused, and the transaction undone (etcd panics)', () => {
+test('a transaction rolls back if it uses ignoreValue on a key that it deleted (etcd panics)', () => {
   const store = open('a', 'b');
   const before = [store.stateHash(), store.bytes];
   refusedWith(apply(store, txn([], [del('a', '\0'), put('b', '', { ignoreValue: true })])), 'key-not-found');
@@ -215,7 +215,7 @@ test('a put that keeps the value of a key deleted by the same transaction is ref
   assert.equal(apply(store, txn([], [put('b', '', { ignoreValue: true }), del('b', '\0')])).kind, 'txn');
 });
 
-test('[E12] in a transaction puts are checked before ranges, and a put misses its key before its lease; alone, its lease first', () => {
+test("[E12] a transaction checks a put's key, its lease, then ranges; a lone put checks the lease first", () => {
   const store = open('a');
   const keeping = put('none', '', { ignoreValue: true, lease: 7n });
   refusedWith(apply(store, keeping), 'lease-not-found');
@@ -226,7 +226,7 @@ test('[E12] in a transaction puts are checked before ranges, and a put misses it
   );
 });
 
-test('a negative revision is the latest outside a transaction, and compacted inside one, as in etcd', () => {
+test('a negative revision means latest, but fails as compacted inside a transaction, as in etcd', () => {
   const store = open('a');
   assert.equal(read(store, 'a', undefined, { revision: -7 }).count, 1);
   assert.equal(apply(store, txn([], [reading(-1)])).kind, 'txn');
@@ -235,7 +235,7 @@ test('a negative revision is the latest outside a transaction, and compacted ins
   refusedWith(apply(store, txn([], [reading(-1)])), 'compacted');
 });
 
-test('[E12] compares see the state before, ranges see earlier writes, and missing keys compare as zero', () => {
+test('[E12] comparisons see the initial state, reads see earlier writes, and missing keys compare as zero', () => {
   const store = open('a');
   const inner = txn(
     [{ key: 'b', rangeEnd: undefined, result: 'greater', target: 'version', operand: 0 }],
@@ -255,7 +255,7 @@ test('[E12] compares see the state before, ranges see earlier writes, and missin
   assert.equal(succeeds({ key: 'z', rangeEnd: '\0', result: 'equal', target: 'version', operand: 0 }), true);
 });
 
-test('[B77] [B81] a read of a compacted or future revision refuses the whole transaction before it writes', () => {
+test('[B77] [B81] reading a compacted or future revision fails the whole transaction before any write', () => {
   const store = open('a', 'b', 'c');
   apply(store, compact(3));
   const before = hashOf(store);
@@ -266,7 +266,7 @@ test('[B77] [B81] a read of a compacted or future revision refuses the whole tra
   assert.equal(apply(store, txn([], [range('a')], [range('a', undefined, { revision: 2 })])).kind, 'txn');
 });
 
-test('[E13] nested replies carry the revision reached by then, but those of nested transactions none', () => {
+test('[E13] each operation in a transaction reports the revision so far, and a nested transaction reports 0', () => {
   const operations = [range('a'), put('b', ''), range('a'), del('c'), txn([], [])];
   const response = apply(open('a'), txn([], operations)) as TxnResponse;
   assert.deepEqual(
@@ -276,7 +276,7 @@ test('[E13] nested replies carry the revision reached by then, but those of nest
   assert.equal(response.revision, 3);
 });
 
-test('[E16] compaction goes up only and not into the future', () => {
+test('[E16] compaction rejects already compacted and future revisions', () => {
   const store = open('a', 'b');
   assert.deepEqual(apply(store, compact(2)), { kind: 'compact', revision: 3 });
   refusedWith(apply(store, compact(2)), 'compacted');
@@ -284,7 +284,7 @@ test('[E16] compaction goes up only and not into the future', () => {
   assert.equal(store.compactRevision, 2);
 });
 
-test('[B76] compaction at a delete keeps its tombstone until the next compaction', () => {
+test("[B76] compacting at a delete's revision keeps the tombstone until the next compaction", () => {
   const store = open('a');
   apply(store, del('a'));
   const stored = (): string => Buffer.from(serialise(store.freeze())).toString('latin1');
@@ -296,7 +296,7 @@ test('[B76] compaction at a delete keeps its tombstone until the next compaction
   assert.ok(stored().includes('a'));
 });
 
-test('a tombstone below the compacted revision disappears with its key, before the sweep too', () => {
+test('a tombstone below the compacted revision disappears with its key, even before the sweep', () => {
   const store = open('a', 'b');
   apply(store, del('a'));
   apply(store, put('b', 'x'));
@@ -308,7 +308,7 @@ test('a tombstone below the compacted revision disappears with its key, before t
   assert.equal(store.historyBytes, CHANGE_BYTES, 'the one change at the compacted revision');
 });
 
-test('[E21] the event of a delete has only key and revision, and the previous key-value', () => {
+test('[E21] a delete event contains only the key, the revision and the previous key-value', () => {
   const store = open('a');
   const { events } = store.apply({ operation: del('a'), limits: undefined });
   assert.deepEqual(events[0]?.keyValue, {
@@ -324,7 +324,7 @@ test('[E21] the event of a delete has only key and revision, and the previous ke
   assert.deepEqual(store.apply({ operation: put('a', ''), limits: undefined }).events, []);
 });
 
-test('limits are checked in the order key bytes, value bytes, keys, and only for puts that run', () => {
+test('key size, value size and key count limits are checked in that order, and only for executed puts', () => {
   const store = open('a', 'b');
   const limits = { keyBytesMax: 2, valueBytesMax: 3, keysMax: 2 };
   refusedWith(apply(store, put('long', 'long'), limits), 'key-too-long');
@@ -336,7 +336,7 @@ test('limits are checked in the order key bytes, value bytes, keys, and only for
   assert.equal(response.succeeded, false);
 });
 
-test('the limit of keys is checked during the transaction, and a refusal undoes everything', () => {
+test('exceeding the key count limit in mid-transaction rolls back the whole transaction', () => {
   const store = open('a', 'b');
   const limits = { keyBytesMax: 9, valueBytesMax: 9, keysMax: 2 };
   assert.equal(apply(store, txn([], [del('a'), put('c', '')]), limits).kind, 'txn');
@@ -367,7 +367,7 @@ test('revisions beyond 32 bits survive commands, snapshots and reads', () => {
   assert.equal(read(store, 'a', undefined, { revision: far }).count, 1);
 });
 
-test('a small store has small slabs, a large one has them of full size', () => {
+test('a small store uses small slabs, and a large store uses full-size slabs', () => {
   const store = new Store(platform, { collectEvents: false });
   const value = 'x'.repeat(1024);
   apply(store, put('first', value));
@@ -377,7 +377,7 @@ test('a small store has small slabs, a large one has them of full size', () => {
   store.checkInvariants();
 });
 
-test('overwriting all keys again and again keeps the slabs bounded', () => {
+test('slab memory stays bounded when all keys are overwritten repeatedly', () => {
   const store = new Store(platform, { slabBytes: 4096, collectEvents: false });
   const held = store.freeze();
   for (let round = 0; round < 40; round++) {

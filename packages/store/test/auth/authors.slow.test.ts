@@ -35,7 +35,7 @@ function usersOf(store: Store, key: string): readonly (readonly [number, number,
   return store.changesOf(key, 10).map(({ revision, version, user }) => [revision, version, user]);
 }
 
-test('the history of a key has its changes with their users, the newest first', () => {
+test("a key's history lists its changes with their authors, newest first", () => {
   const store = guarded();
   const put = { operation: putOf('a', VALUE), limits: undefined };
   store.apply({ ...put, author: by(store, 'anna') });
@@ -64,7 +64,7 @@ test('the history of a key has its changes with their users, the newest first', 
   assert.deepEqual(usersOf(store, 'a'), expected.slice(0, 1));
 });
 
-test('without authentication a snapshot has nothing about the users of changes', () => {
+test('snapshots record no authors while authentication is disabled', () => {
   const store = guarded();
   const before = serialise(store.freeze()).length;
   change(store, { change: 'disable' });
@@ -79,7 +79,7 @@ function userAt(revision: number): string | undefined {
   return revision % 7 === 0 ? undefined : `user ${revision % 1000}`;
 }
 
-test('many changes of users are found again, the oldest are dropped, and blocks survive their way through bytes', () => {
+test('the author log evicts its oldest entries when full, and the rest survive a reload', () => {
   const authors = new Authors(platform);
   const last = 1_200_000;
   for (let revision = 2; revision <= last; revision += 1) {
@@ -105,7 +105,7 @@ test('many changes of users are found again, the oldest are dropped, and blocks 
   assert.deepEqual(copy.blocks(), authors.blocks());
 });
 
-test('the oldest entry left may be one without a user', () => {
+test('the author log reloads correctly when its oldest remaining entry has no user', () => {
   const authors = new Authors(platform);
   // The store records who made each change, in blocks. This user name is long enough to fill a block. The test
   // alternates between this user and no user, so every block after the first begins with a "no user" record.
@@ -120,7 +120,7 @@ test('the oldest entry left may be one without a user', () => {
   assert.deepEqual(Authors.load(platform, bytes, last).blocks(), blocks);
 });
 
-test('blocks that no store has written are refused', () => {
+test('malformed author blocks are rejected', () => {
   const wrong: readonly (readonly number[])[] = [[], [2], [2, 1, 0], [2, 0, 0], [2, 0, 1, 97, 1, 0], [9, 0, 1, 97]];
   for (const block of wrong) {
     assert.throws(() => Authors.load(platform, [Uint8Array.from(block)], 7), StoreCodecError, block.join());
@@ -128,7 +128,7 @@ test('blocks that no store has written are refused', () => {
   assert.deepEqual(Authors.load(platform, [Uint8Array.of(2, 0, 1, 97)], 7).usersOf([3]), ['a']);
 });
 
-test('to use a lease whose keys are all within a range of the user, no key is visited', () => {
+test('authorizing a lease scans no keys if they all lie within one permitted range', () => {
   const state: AuthState = {
     isEnabled: true,
     revision: FIRST_AUTH_REVISION,

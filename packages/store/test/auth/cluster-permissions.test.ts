@@ -34,7 +34,7 @@ function allowedAfter(grant: AuthChange): readonly string[] | string {
   ).map(({ kind }) => kind);
 }
 
-test('a permission on the cluster allows nothing else', () => {
+test('a cluster permission grants only its own action', () => {
   assert.deepEqual(allowedAfter(grantOf('backup', BACKUP)), ['backup']);
   assert.deepEqual(
     allowedAfter(grantOf('backup', { type: 'read', key: 'quorate:monitor', rangeEnd: 'quorate:monitor' })),
@@ -42,7 +42,7 @@ test('a permission on the cluster allows nothing else', () => {
   );
 });
 
-test("neither a role's name, nor a permission on keys, nor a grant in an old log gives one", () => {
+test('a role name, a key permission or a grant in an old log never confers a cluster permission', () => {
   assert.deepEqual(allowedAfter(grantOf('backup', { ...BACKUP, key: '\0', rangeEnd: '\0' })), ['watch']);
   assert.deepEqual(allowedAfter(grantOf('backup', { ...BACKUP, rangeEnd: undefined })), ['watch']);
   assert.equal(allowedAfter({ change: 'grant-permission', role: 'backup', ...BACKUP }), 'auth-invalid');

@@ -38,7 +38,7 @@ function setUp() {
   return { attach, check, deleteLazily };
 }
 
-test('a check on arrival leaves a large lease to the check on apply, and then uses its verdict', () => {
+test('authorization of a large lease is deferred until apply, and the result is then cached', () => {
   const { attach, check } = setUp();
   assert.equal(check(RENEW, 'denied'), 'permission-denied after few');
   assert.equal(check(RENEW), 'allowed after all');
@@ -51,7 +51,7 @@ test('a check on arrival leaves a large lease to the check on apply, and then us
   assert.equal(check(RENEW, 'allowed'), 'permission-denied after none');
 });
 
-test('a denial is kept while a deletion is pending, and the next deletion can lift it', () => {
+test('a denial stays cached during a lazy deletion, and the next deletion can invalidate it', () => {
   const { attach, check, deleteLazily } = setUp();
   attach('z');
   deleteLazily('b', 'c');
@@ -64,7 +64,7 @@ test('a denial is kept while a deletion is pending, and the next deletion can li
 const roleOf = (name: string, key: string, rangeEnd: string) =>
   [name, { name, permissions: [{ type: 'read', key, rangeEnd }] }] as const;
 
-test('users share the ranges of a role, whatever other roles they have', (t) => {
+test("a role's key ranges are built once and shared by all users with that role", (t) => {
   const names = ['anna', 'ben', 'cleo'];
   const state: AuthState = {
     ...STATE,
@@ -83,7 +83,7 @@ test('users share the ranges of a role, whatever other roles they have', (t) => 
   assert.equal(mock.callCount(), state.roles.size);
 });
 
-test('roles are merged only once their searches have cost as much, and only the latest unions are kept', (t) => {
+test('role ranges are merged only after enough lookups, and only recent unions stay cached', (t) => {
   const unions = new RoleUnionCache();
   const keys = Array.from({ length: CACHED_RANGES_MAX }, (_, at) => ({ key: `k${at}`, rangeEnd: undefined }));
   const large = new KeyRanges(keys);

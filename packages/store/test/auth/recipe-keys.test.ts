@@ -48,7 +48,7 @@ function judgeAt(
   return (demand) => judge.refusalOf({ user: 'anna', revision: STATE.revision }, demand) === undefined;
 }
 
-test('a record has the permissions of all keys in its name, from cluster version 4 on', () => {
+test("from cluster version 4, a recipe's record requires permission on every key in its name", () => {
   const rows: readonly (readonly [key: string, permitted: string])[] = [
     ['quorate/limits/app/calls/0', 'read write'],
     ['quorate/schedules/news/digest/last', 'read'],
@@ -75,14 +75,14 @@ test('a record has the permissions of all keys in its name, from cluster version
   }
 });
 
-test('the record of a queue has the permissions of its name from cluster version 5 on', () => {
+test("from cluster version 5, a queue's records require permission on the queue's name", () => {
   const found = [4, 5].flatMap((version) =>
     ['app', 'pay'].map((name) => judgeAt(version)(putOf(`quorate/queues/${name}/jobs/`, VALUE))),
   );
   assert.deepEqual(found, [false, false, true, false]);
 });
 
-test('a check of a rate limit needs to read and write all slots of that limit', () => {
+test('a rate limit check requires read and write permission on all slots of the limit', () => {
   const update = { computation: undefined, ttlMs: 1, slots: 5 };
   const prefixes = [
     'quorate/limits/app/calls/',
@@ -97,7 +97,7 @@ test('a check of a rate limit needs to read and write all slots of that limit', 
   );
 });
 
-test('a marker joins a lease of markers without a look at each, and no other lease of another user', () => {
+test("a once marker can join a marker-only lease without a scan, but not another user's ordinary lease", () => {
   const markers = ['quorate/once/app/x#r', 'quorate/once/pay/y#r'];
   const put = putOf('quorate/once/app/z#r', VALUE, { lease: 7n });
   const visits = { count: 0 };
@@ -107,7 +107,7 @@ test('a marker joins a lease of markers without a look at each, and no other lea
   assert.equal(judgeAt(4, markers)(putOf('app/z', VALUE, { lease: 7n })), false);
 });
 
-test('a lease whose keys were all deleted takes any key, even while its span still includes them', () => {
+test('any key can join a lease whose keys were all deleted, even if its key span is stale', () => {
   for (const key of ['app/old', 'quorate/once/app/old#r']) {
     const leases = { keysOf: () => [], span: () => ({ key, rangeEnd: `${key}\0` }), ids: () => [7n] };
     const put = putOf('app/new', VALUE, { lease: 7n });
@@ -118,7 +118,7 @@ test('a lease whose keys were all deleted takes any key, even while its span sti
   }
 });
 
-test('a marker in a transaction does not open its lease to the other keys', () => {
+test('a once marker does not give the other keys in its transaction access to its lease', () => {
   const success = ['quorate/once/app/a#r', 'app/a'].map((key) => putOf(key, VALUE, { lease: 7n }));
   const may = judgeAt(4, ['quorate/once/pay/a#r']);
   assert.equal(may({ kind: 'txn', compares: [], success: success.slice(0, 1), failure: [] }), true);

@@ -156,7 +156,7 @@ function pagesOf<Page extends { readonly next: string | undefined }>(
   return pages;
 }
 
-test('folders and their sizes equal those of a list of the readable keys', () => {
+test('folders and their sizes match a plain listing of the readable keys', () => {
   check(({ world, view, prefix, separators, revision, limit, workMax }) => {
     const expected = new Map<string, { isFolder: boolean; keys: number; bytes: number }>();
     for (const [name, { value }] of world.at(revision, prefix)) {
@@ -214,7 +214,7 @@ test('a search finds the readable keys whose name or value contains the text', (
   });
 });
 
-test('two revisions differ in the readable keys whose values differ', () => {
+test('a diff of two revisions lists the readable keys whose values differ', () => {
   check(({ world, view, prefix, revision: left, other: right, limit, workMax }) => {
     const query = { intervals: [prefixInterval(prefix)], left, right, limit, workMax };
     const pages = pagesOf(world, view, (from) => compareRevisions(view, { ...query, from }));
@@ -231,7 +231,7 @@ test('two revisions differ in the readable keys whose values differ', () => {
   });
 });
 
-test('the changes of a prefix and of a key are those of its readable keys, newest first', () => {
+test('the history of a prefix or key lists changes to readable keys only, newest first', () => {
   check(({ world, view, prefix, limit, workMax }) => {
     const expected: [number, string[]][] = [];
     for (let revision = view.revision; revision > Math.max(1, view.compactRevision); revision--) {
@@ -269,7 +269,7 @@ test('the changes of a prefix and of a key are those of its readable keys, newes
   });
 });
 
-test('a search ignores the case of any letter, and finds a text anywhere in a long value, in many slices', () => {
+test('search is case-insensitive, and scans long values incrementally to find a match anywhere', () => {
   const store = new Store(platform);
   const sought = Buffer.from('GRÜN (€)').toString('latin1');
   const offsets = [0, 4090, 4096, 1_000_000];

@@ -117,7 +117,7 @@ function strictly<Result>(decode: () => Result): Result | undefined {
   }
 }
 
-test('commands and responses come back as they were', () => {
+test('commands and responses round-trip through the codec', () => {
   fc.assert(
     fc.property(anyCommand, (command) => {
       assert.deepEqual(decodeCommand(platform, encodeCommand(platform, command)), command);
@@ -130,7 +130,7 @@ test('commands and responses come back as they were', () => {
   );
 });
 
-test('any value in any field of a command or response reads back unchanged or is refused', () => {
+test('any field value in a command or response either round-trips or is rejected', () => {
   fc.assert(
     fc.property(anyCommand, fc.nat(), fc.nat(), (command, where, what) => {
       const bytes = strictly(() => encodeCommand(platform, corruptedCopy(command, where, what)));
@@ -147,7 +147,7 @@ test('any value in any field of a command or response reads back unchanged or is
   );
 });
 
-test('a snapshot of any store loads as that store', () => {
+test('any store round-trips through a snapshot', () => {
   fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 60 }), fc.integer({ min: 1, max: 200 }), (commands, chunkBytes) => {
       const store = new Store(platform);
@@ -162,7 +162,7 @@ test('a snapshot of any store loads as that store', () => {
   );
 });
 
-test('damaged commands and responses are refused, or are the only form of another', () => {
+test('a corrupted command or response is rejected unless it is still a canonical encoding', () => {
   fc.assert(
     fc.property(anyCommand, anyDamage, (command, steps) => {
       const damaged = damage(encodeCommand(platform, command), steps);
@@ -181,7 +181,7 @@ test('damaged commands and responses are refused, or are the only form of anothe
   );
 });
 
-test('random bytes are refused', () => {
+test('random bytes are rejected', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       strictly(() => decodeCommand(platform, Uint8Array.from([1, ...bytes])));
@@ -191,7 +191,7 @@ test('random bytes are refused', () => {
   );
 });
 
-test('a false length or count does not make the decoder allocate', () => {
+test('a bogus length or count does not make the decoder allocate memory', () => {
   const allocated: number[] = [];
   const counting = {
     ...platform,
@@ -211,7 +211,7 @@ test('a false length or count does not make the decoder allocate', () => {
   assert.deepEqual(allocated, []);
 });
 
-test('commands that could not be read back are not written: nested too deeply, or with unsafe numbers', () => {
+test('the encoder rejects commands that are nested too deeply or contain unsafe integers', () => {
   let deep = txn([], []);
   for (let depth = 0; depth < 300; depth++) deep = txn([], [deep]);
   assert.throws(() => encodeCommand(platform, { operation: deep, limits: undefined }), StoreCodecError);
@@ -221,7 +221,7 @@ test('commands that could not be read back are not written: nested too deeply, o
   assert.throws(() => decodeCommand(platform, nested), StoreCodecError);
 });
 
-test('stampTime() changes the time of a command and nothing else', () => {
+test("stampTime() changes only a command's timestamp", () => {
   fc.assert(
     fc.property(anyCommand, fc.integer({ min: 0, max: TIME_MS_MAX }), (command, timeMs) => {
       const data = encodeCommand(platform, command);
@@ -245,7 +245,7 @@ test('stampTime() changes the time of a command and nothing else', () => {
   }
 });
 
-test('limits are refused on commands with a time, so that its offset is fixed', () => {
+test('lease commands cannot have limits, which keeps their timestamp at a fixed offset', () => {
   const limits = { keyBytesMax: 1, valueBytesMax: 1, keysMax: 1 };
   const operation = { kind: 'lease-revoke', lease: 1n } as const;
   assert.throws(() => encodeCommand(platform, { operation, limits }), StoreCodecError);
@@ -280,7 +280,7 @@ function sample(): Store {
   return store;
 }
 
-test('a snapshot cut after any byte is refused as long as its end is missing', () => {
+test('a snapshot truncated at any byte is rejected', () => {
   const stream = serialise(sample().freeze());
   for (let length = 0; length < stream.length; length++) {
     assert.throws(() => load(stream.subarray(0, length), 64), StoreCodecError);
@@ -288,7 +288,7 @@ test('a snapshot cut after any byte is refused as long as its end is missing', (
   assert.throws(() => load(Uint8Array.from([...stream, 0])), StoreCodecError);
 });
 
-test('a snapshot loads equally in chunks of any size', () => {
+test('a snapshot loads identically with any chunk size', () => {
   const store = sample();
   const stream = serialise(store.freeze());
   for (const chunkBytes of [1, 2, 3, 7, 50, stream.length]) {
@@ -308,7 +308,7 @@ test('a snapshot loads equally in chunks of any size', () => {
   }
 });
 
-test('a snapshot with any byte changed is refused', () => {
+test('a snapshot with any byte corrupted is rejected', () => {
   const stream = serialise(sample().freeze());
   for (let index = 0; index < stream.length; index++) {
     const damaged = stream.slice();

@@ -25,7 +25,7 @@ function all(scan: HistoryScan, versionsMax = 1000): string[] {
   return events;
 }
 
-test('[E19] [E21] events come in order with the previous value, except for creations and at the compacted revision', () => {
+test('[E19] [E21] events arrive in order with previous values, except on creation or at the compacted revision', () => {
   const store = new Store(platform);
   apply(store, put('a', '1'));
   apply(store, put('a', '2'));
@@ -44,7 +44,7 @@ test('[E19] [E21] events come in order with the previous value, except for creat
   assert.deepEqual(all(historyScan(store, ALL, 3, 4)), ['put a=2 2/3/2', 'delete a= 0/4/0 before a=2 2/3/2']);
 });
 
-test('[B76] a watcher from the compacted revision sees a delete there, also after a sweep or a reload', () => {
+test('[B76] a watcher sees a delete at the compacted revision, even after a sweep or a reload', () => {
   const store = new Store(platform);
   apply(store, put('a', '1'));
   apply(store, put('b', '1'));
@@ -58,7 +58,7 @@ test('[B76] a watcher from the compacted revision sees a delete there, also afte
   assert.deepEqual(all(historyScan(store, ALL, 4, 5)), expected);
 });
 
-test('a slice reads a bounded number of changes, in the range or not, and returns whole revisions', () => {
+test('each scan step reads a bounded number of changes and returns only whole revisions', () => {
   const store = filled(5000);
   apply(store, txn([], [put('a', ''), put('b', ''), put('c', '')]));
   const scan = historyScan(store, { key: 'k3', rangeEnd: undefined }, 2, store.revision);
@@ -69,7 +69,7 @@ test('a slice reads a bounded number of changes, in the range or not, and return
   assert.equal(last.next(1), undefined);
 });
 
-test('a scan continues after changes, a compaction of earlier revisions and a sweep, and ends at its last revision', () => {
+test('a scan reaches its end revision despite writes, sweeps and compaction of earlier revisions', () => {
   const store = filled(3000);
   const scan = historyScan(store, ALL, 2, 2500);
   assert.equal(scan.next(1000)?.length, 1000);
@@ -83,7 +83,7 @@ test('a scan continues after changes, a compaction of earlier revisions and a sw
   assert.equal(scan.isCompacted, false);
 });
 
-test('a scan that compaction has passed reports it and returns nothing', () => {
+test('a scan overtaken by compaction reports the compaction and returns no events', () => {
   const store = filled(50);
   const scan = historyScan(store, ALL, 2, store.revision);
   assert.equal(scan.next(10)?.length, 10);
@@ -105,7 +105,7 @@ test('a scan returns future revisions once they exist', () => {
   assert.equal(scan.revision, 5);
 });
 
-test('a loaded snapshot has the same history, also for revisions with many changes and after a gap', () => {
+test('a loaded snapshot has the same history, including multi-key revisions after a compaction', () => {
   const store = filled(100);
   apply(store, txn([], [put('z', '1'), put('k1', 'x'), del('k2', 'k5'), txn([], [put('a', '1')])]));
   apply(store, compact(60));

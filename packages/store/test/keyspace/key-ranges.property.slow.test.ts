@@ -16,7 +16,7 @@ const range: fc.Arbitrary<KeyRange> = fc
   .record({ key, rangeEnd: fc.option(key, { nil: undefined }) })
   .filter(({ rangeEnd }) => rangeEnd !== EVERY_KEY_FROM);
 
-test('lookups are right between random additions', () => {
+test('lookups stay correct as random ranges are added', () => {
   fc.assert(
     fc.property(fc.array(fc.oneof(range, key), { maxLength: 40 }), fc.array(range, { maxLength: 5 }), (steps, more) => {
       const added: KeyRange[] = [];
@@ -85,7 +85,7 @@ const nest = (from: number, count: number, width: number): TxnOperation => ({
   failure: [],
 });
 
-test('a hundred thousand nested operations are checked without comparing each with each', () => {
+test('duplicate key detection scales to tens of thousands of nested operations', () => {
   const width = 36;
   // This transaction stays within etcd's limit of 128 operations per level, and encodes to 1.4 MB.
   const operation = nest(0, width ** 3, width);

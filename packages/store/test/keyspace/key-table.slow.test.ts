@@ -59,7 +59,7 @@ test('a stored key reads back, copies and compares like its string', () => {
   );
 });
 
-test('short and long keys with common prefixes are found and listed in order, also after a reload', () => {
+test('short and long keys with shared prefixes are found and listed in order, even after a reload', () => {
   fc.assert(
     fc.property(fc.array(anyKey, { maxLength: 400, size: 'max' }), fc.array(anyKey), (keys, sought) => {
       const store = new Store(platform);
@@ -91,7 +91,7 @@ function thinOut(store: Store, count: number, length?: number): void {
   apply(store, compact(store.revision));
 }
 
-test('a few survivors do not keep the pages of deleted keys in memory', () => {
+test('a few surviving keys do not keep mostly empty pages in memory', () => {
   const store = new Store(platform, { collectEvents: false });
   for (let index = 0; index < 50_000; index++) apply(store, put(numbered(index), ''));
   const { keys } = store.keyspace.versions;
@@ -107,7 +107,7 @@ test('a few survivors do not keep the pages of deleted keys in memory', () => {
 });
 
 for (const length of [12, PACKED_BYTES_MAX + 1]) {
-  test(`views keep their keys of ${length} bytes while the sweep drops and moves keys, and new keys take the slots`, () => {
+  test(`views keep their ${length}-byte keys while the sweep frees, moves and reuses key slots`, () => {
     const store = new Store(platform, { collectEvents: false });
     for (let index = 0; index < 2000; index++) apply(store, put(numbered(index, length), ''));
     thinOut(store, 2000, length);
@@ -140,7 +140,7 @@ for (const length of [12, PACKED_BYTES_MAX + 1]) {
   });
 }
 
-test('a watch from the compacted revision skips the freed tombstones of keys that were deleted and put again', () => {
+test('a watch from the compacted revision skips the freed tombstones of recreated keys', () => {
   const store = new Store(platform, { markedKeysMin: 1 });
   for (let index = 0; index < 300; index++) apply(store, put(numbered(index), ''));
   const again = Array.from({ length: 100 }, (_, index) => put(numbered(100 + index), 'again'));
@@ -171,7 +171,7 @@ test('a row that the sweep frees at the compacted revision is not mistaken for a
   assert.equal(historyScan(store, ALL, revision, revision).next(1)?.length, 10_001);
 });
 
-test('the versions that a list pins and the tombstones of range deletions stay off the heap', () => {
+test('versions pinned by a range read and tombstones from range deletions stay off the heap', () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   const heapBytes = (): number => {

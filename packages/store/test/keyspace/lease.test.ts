@@ -23,7 +23,7 @@ function open(...leases: LeaseId[]): Store {
   return store;
 }
 
-test('[E27] a grant returns the TTL; an existing id, no id and a TTL too large are refused', () => {
+test('[E27] a grant returns the TTL, and rejects a duplicate id, a missing id or an excessive TTL', () => {
   const store = open();
   assert.deepEqual(apply(store, grant(5n, 10, 1000)), { kind: 'lease', revision: 1, lease: 5n, ttlSeconds: 10 });
   refusedWith(apply(store, grant(5n, 10, 2000)), 'lease-exists');
@@ -33,7 +33,7 @@ test('[E27] a grant returns the TTL; an existing id, no id and a TTL too large a
   assert.deepEqual(store.lease(5n), { lease: 5n, ttlSeconds: 10, deadlineMs: 11_000 });
 });
 
-test('cluster time never goes back, and refused commands move it too', () => {
+test('cluster time never goes backwards, and even rejected commands advance it', () => {
   const store = open();
   refusedWith(apply(store, renew(1n, 5000)), 'lease-not-found');
   assert.equal(store.timeMs, 5000);
@@ -45,7 +45,7 @@ test('cluster time never goes back, and refused commands move it too', () => {
   assert.equal(store.revision, 1);
 });
 
-test('[E29] a renewal restarts the TTL, and is refused for a lease that has ended', () => {
+test('[E29] a renewal restarts the TTL, and fails once the lease has ended', () => {
   const store = open(1n);
   assert.deepEqual(apply(store, renew(1n, 9000)), { kind: 'lease', revision: 1, lease: 1n, ttlSeconds: 10 });
   assert.equal(store.lease(1n)?.deadlineMs, 19_000);
@@ -53,7 +53,7 @@ test('[E29] a renewal restarts the TTL, and is refused for a lease that has ende
   refusedWith(apply(store, renew(1n, 9500)), 'lease-not-found');
 });
 
-test('[E28] a revocation deletes the keys in sorted order in one revision; without keys it makes none', () => {
+test('[E28] revoking a lease deletes its keys in order in one revision; an empty lease adds no revision', () => {
   const store = open(1n, 2n);
   for (const key of ['c', 'a\0', 'a', 'b']) apply(store, put(key, key, { lease: 1n }));
   assert.deepEqual(store.leaseKeys(1n), ['a', 'a\0', 'b', 'c']);
@@ -68,7 +68,7 @@ test('[E28] a revocation deletes the keys in sorted order in one revision; witho
   assert.equal(store.leaseCount, 0);
 });
 
-test('an expiry ends only leases that are due by cluster time, each in a revision of its own', () => {
+test('expiry removes only leases that are due by cluster time, each in its own revision', () => {
   const store = open(1n, 2n, 3n);
   apply(store, put('x', '', { lease: 2n }));
   apply(store, put('y', '', { lease: 1n }));
@@ -86,7 +86,7 @@ test('an expiry ends only leases that are due by cluster time, each in a revisio
   assert.deepEqual(apply(store, expire(14_000, 3n)), { kind: 'lease-end', revision: 6, ended: [] });
 });
 
-test('[E9] a put without lease detaches the key, one with another lease moves it, one that keeps the lease leaves it', () => {
+test("[E9] a put detaches, moves or keeps the key's lease, depending on its lease options", () => {
   const store = open(1n, 2n);
   apply(store, put('k', '', { lease: 1n }));
   apply(store, put('k', 'kept', { ignoreLease: true }));
@@ -101,7 +101,7 @@ test('[E9] a put without lease detaches the key, one with another lease moves it
   store.checkInvariants();
 });
 
-test('an undone transaction undoes the changes of its keys\u2019 leases', () => {
+test('rolling back a transaction restores the leases of its keys', () => {
   const store = open(1n, 2n);
   apply(store, put('a', '', { lease: 1n }));
   const before = [store.stateHash(), store.bytes];
@@ -137,7 +137,7 @@ test('[E30] leases are listed by deadline, then by id', () => {
   assert.equal(store.nextLeaseDeadline(), 10_000);
 });
 
-test('[E38] a no-space alarm refuses new leases, puts, and transactions with a put in any branch, and nothing else', () => {
+test('[E38] a no-space alarm blocks only lease grants, puts, and transactions that contain a put', () => {
   const store = open(1n);
   apply(store, put('a', '', { lease: 1n }));
   assert.deepEqual(apply(store, alarm('activate', 'no-space', 4)), {
@@ -163,7 +163,7 @@ test('[E38] a no-space alarm refuses new leases, puts, and transactions with a p
   assert.equal(apply(store, put('b', '')).kind, 'put');
 });
 
-test('[E38] a corrupt alarm refuses all changes but renewals and alarms, before a no-space alarm does', () => {
+test('[E38] a corrupt alarm blocks all writes except renewals and alarms, and overrides no-space', () => {
   const store = open(1n);
   apply(store, alarm('activate', 'no-space'));
   apply(store, alarm('activate', 'corrupt', 2));
@@ -185,7 +185,7 @@ test('[E38] a corrupt alarm refuses all changes but renewals and alarms, before 
   refusedWith(apply(store, put('a', '')), 'no-space');
 });
 
-test('[E14] a query runs a transaction that only reads, and no other', () => {
+test('[E14] a query accepts only read-only transactions', () => {
   const store = open(1n);
   apply(store, put('a', 'x', { lease: 1n }));
   const { compares } = txn([{ key: 'a', rangeEnd: undefined, result: 'equal', target: 'lease', operand: 1n }], []);
@@ -197,7 +197,7 @@ test('[E14] a query runs a transaction that only reads, and no other', () => {
   assert.throws(() => store.query(txn([], [txn([], [del('a')])])));
 });
 
-test('the heap of deadlines stays in order through grants, renewals and ends, and finds exactly what is due', () => {
+test('the deadline heap finds exactly the due leases as leases are granted, renewed and removed', () => {
   const anyStep = fc.tuple(fc.constantFrom('grant', 'renew', 'end'), fc.nat(40), fc.nat(100));
   fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 200, size: 'max' }), fc.nat(110), (steps, timeMs) => {
@@ -242,7 +242,7 @@ test('frozen leases keep their content and order through thousands of changes', 
   for (const { grants, expected } of frozen) assert.deepEqual([...grants], expected);
 });
 
-test('the keys of a lease are not copied for a check of permissions', () => {
+test("a lease's keys are not copied for a permission check", () => {
   const store = open(1n);
   apply(store, put('key', '', { lease: 1n }));
   const { leases } = store.keyspace;

@@ -182,7 +182,7 @@ function walk(clusterVersion: number, seed: number): void {
 }
 
 for (const clusterVersion of [6, 7]) {
-  test(`leases follow a model through promotions, sweeps and snapshots, at cluster version ${clusterVersion}`, () => {
+  test(`leases match the model across promotions, sweeps and snapshots at cluster version ${clusterVersion}`, () => {
     fc.assert(
       fc.property(fc.noShrink(fc.noBias(fc.nat())), (seed) => walk(clusterVersion, seed)),
       { numRuns: 3 },
@@ -207,7 +207,7 @@ test('leases find their keys after the sweep has moved them', () => {
   store.checkInvariants();
 });
 
-test('packed leases take no more memory than they are charged, whichever of them last', () => {
+test('packed leases stay within their accounted memory as other leases are removed', () => {
   const { leases } = open(7).keyspace;
   const count = 60_000;
   for (let number = 1; number <= count; number++) leases.grant(keyTtlLease(BigInt(number), 1_000, 0));
@@ -236,12 +236,12 @@ function readsWith(hashSeed: number): number {
   return field.mock.callCount();
 }
 
-test('ids that were chosen to share a hash are spread by the seed', () => {
+test('the hash seed spreads out lease ids that were chosen to collide', () => {
   assert.ok(readsWith(0) >= 1_000);
   assert.equal(readsWith(12_345), 2);
 });
 
-test('the list omits the leases of keys if the heap is too small for it', () => {
+test('the lease list omits per-key TTL leases if the heap is too small to list them', () => {
   const store = new Store({ ...platform, heapBytes: 100_000 });
   store.raiseClusterVersion(7);
   apply(store, grant(-1n));
@@ -251,7 +251,7 @@ test('the list omits the leases of keys if the heap is too small for it', () => 
   assert.deepEqual(store.leases(), [store.lease(-1n)]);
 });
 
-test('the cost of a put covers the promotion of its lease', () => {
+test("a put's estimated cost includes promoting a packed lease to a full one", () => {
   const store = open(7);
   apply(store, lasting('a'.repeat(128), 1n));
   const command = { operation: put('b', '', { lease: 1n }), limits: undefined };
@@ -262,7 +262,7 @@ test('the cost of a put covers the promotion of its lease', () => {
   assert.ok(store.heapBytes - heapBytes <= cost.heapBytes);
 });
 
-test('a million leases of keys leave no room at cluster version 6, and do not count from version 7 on', () => {
+test('per-key TTL leases count towards the lease limit at cluster version 6, but not from version 7', () => {
   const store = open(6);
   const { leases } = store.keyspace;
   for (let number = 1; number <= LEASES_MAX; number++) leases.grant(keyTtlLease(BigInt(number), 1_000, 0));

@@ -38,7 +38,7 @@ function roundsIn(walk: RangeWalk): readonly [readonly number[], number] {
   return [[...new Set(rounds)], rounds.length];
 }
 
-test('a snapshot and a list hold one version of each key, however often the keys are overwritten', () => {
+test('a snapshot or range read pins one version per key, however often the keys are overwritten', () => {
   const store = new Store(platform);
   writeRound(store, 0);
   const [snapshot, hash] = [store.freeze(), store.stateHash()];
@@ -64,7 +64,7 @@ test('a snapshot and a list hold one version of each key, however often the keys
   assert.deepEqual([store.keyspace.versions.count, store.pinnedBytes], [KEYS, 0]);
 });
 
-test('a reader holds nothing of the keys that come and go after it began', () => {
+test('a reader does not pin keys that are created and deleted after it starts', () => {
   const store = new Store(platform);
   writeRound(store, 0);
   stalledList(store);
@@ -77,7 +77,7 @@ test('a reader holds nothing of the keys that come and go after it began', () =>
   assert.deepEqual([store.keyspace.keys.count, store.pinnedBytes], [KEYS + 1, 0]);
 });
 
-test('deleted keys that a reader holds count towards neither quota, until they are put again', () => {
+test('deleted keys pinned by a reader do not count towards the quotas until they are recreated', () => {
   const store = new Store(platform);
   writeRound(store, 0);
   const { bytes, heapBytes } = store;
@@ -91,7 +91,7 @@ test('deleted keys that a reader holds count towards neither quota, until they a
   assert.deepEqual(roundsIn(list), [[0], KEYS]);
 });
 
-test('small values that stalled lists hold do not keep the slabs around them', () => {
+test('small values pinned by stalled reads do not keep whole slabs in memory', () => {
   const store = new Store(platform, { slabBytes: 64 * 1024 });
   for (let round = 0; round < 6; round++) {
     for (let at = 0; at < KEYS; at++) {
@@ -105,7 +105,7 @@ test('small values that stalled lists hold do not keep the slabs around them', (
   assert.ok(store.slabBytes <= 4 * 64 * 1024, `${store.slabBytes} bytes of slabs`);
 });
 
-test('the costliest reader is aborted, and the others go on', () => {
+test('the reader that pins the most memory is aborted, and the others continue', () => {
   const store = new Store(platform, { slowReadersBytesMax: 1.2 * ROUND_BYTES });
   writeRound(store, 0);
   const costly = stalledList(store);
@@ -135,7 +135,7 @@ test('readers that share their versions are charged once, and aborted together',
   assert.equal(store.viewCount, 0);
 });
 
-test('readers are aborted if the copies of the tree that they hold fill the heap', () => {
+test('readers are aborted when their copies of the tree exceed the heap limit', () => {
   const store = new Store(platform);
   store.readers.limits = () => ({ bytes: Number.POSITIVE_INFINITY, heapBytes: 10_000 });
   for (let round = 0; round < 20; round++) {
@@ -146,7 +146,7 @@ test('readers are aborted if the copies of the tree that they hold fill the heap
   assert.ok(store.viewCount >= 2 && store.viewCount <= 5, `${store.viewCount} readers`);
 });
 
-test('a reader that cannot be aborted learns that it holds too much', () => {
+test('a reader that cannot be aborted is flagged when it exceeds the memory limit', () => {
   const store = new Store(platform, { slowReadersBytesMax: ROUND_BYTES / 2 });
   writeRound(store, 0);
   const [snapshot, hash] = [store.freeze(), store.stateHash()];
@@ -170,7 +170,7 @@ function abortedReaders(): {
   return { walk, backup, versions: new WeakRef(store.keyspace.versions) };
 }
 
-test('an aborted list or backup does not keep the store in memory', async () => {
+test('an aborted range read or backup does not keep the store in memory', async () => {
   setFlagsFromString('--expose-gc');
   const { walk, backup, versions } = abortedReaders();
   await setImmediate();
@@ -178,7 +178,7 @@ test('an aborted list or backup does not keep the store in memory', async () => 
   assert.deepEqual([walk.isAborted, backup.keyCount, versions.deref() === undefined], [true, KEYS, true]);
 });
 
-test('a large deletion is read and completed without visiting the keys that were deleted before', (t) => {
+test('reading and sweeping a large deletion does not visit previously deleted keys', (t) => {
   const store = new Store(platform, { markedKeysMin: KEYS, collectEvents: false });
   const fill = (round: number): void => {
     for (let at = 0; at < KEYS; at++) apply(store, put(`job/${1e6 + round * KEYS + at}`, ''));

@@ -5,7 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { BLOCK_KEYS_MAX, SortedKeys } from '../../src/keyspace/sorted-keys.js';
 
-test('deleted keys give their memory back, even if each block keeps a key', () => {
+test('deleting keys frees their memory, even if one key remains in each block', () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   const names = Array.from({ length: 200_000 }, (_, number) => String(1_000_000 + number));

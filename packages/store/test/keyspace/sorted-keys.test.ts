@@ -18,7 +18,7 @@ const anyRun = fc.record({
   stride: fc.constantFrom(1, 7, KEYS - 1),
 });
 
-test('sorted keys behave as a set whose keys are in order', () => {
+test('SortedKeys behaves like an ordered set', () => {
   fc.assert(
     fc.property(fc.array(anyRun, { maxLength: 8 }), (runs) => {
       const keys = new SortedKeys();
@@ -43,7 +43,7 @@ test('sorted keys behave as a set whose keys are in order', () => {
   );
 });
 
-test('a loop that deletes the keys skips none', () => {
+test('deleting keys during iteration does not skip any', () => {
   const keys = new SortedKeys();
   for (let number = 0; number < KEYS; number++) keys.add(name(number));
   for (const key of keys) keys.delete(key);

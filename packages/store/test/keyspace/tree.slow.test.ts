@@ -23,7 +23,7 @@ for (const [name, order] of [
   ['descending', Array.from({ length: 5000 }, (_, index) => 4999 - index)],
   ['mixed', mixed(5000)],
 ] as const) {
-  test(`5000 keys in ${name} order: every one is found, counted and in order`, () => {
+  test(`5000 keys inserted in ${name} order are all found, counted and sorted`, () => {
     const store = filled(order);
     store.checkInvariants();
     assert.equal(store.keyCount, 5000);
@@ -67,7 +67,7 @@ test('deleting in any order, compacting and sweeping empties the tree down to it
   );
 });
 
-test('a delete of a range touches only that range, and many frozen views each keep their own state', () => {
+test('a range deletion affects only its range, and each frozen view keeps its own state', () => {
   const store = filled(mixed(1000));
   const views = [store.freeze()];
   for (let start = 0; start < 1000; start += 100) {
@@ -85,7 +85,7 @@ test('a delete of a range touches only that range, and many frozen views each ke
 
 const long = (index: number): string => key(index).padEnd(200, 'x');
 
-test('no separator keeps a long key that has left the tree', () => {
+test('separators do not retain long keys that were removed from the tree', () => {
   fc.assert(
     fc.property(fc.constantFrom(1, 7, 64, 4_999), fc.integer({ min: 1, max: 4_999 }), (stride, count) => {
       const store = new Store(platform, { collectEvents: false });

@@ -29,7 +29,7 @@ function table(): Versions {
   return new Versions(new Slabs(platform, 4096), new KeyTable(platform));
 }
 
-test('versions read back unchanged while others are added and freed, with revisions above 32 bits too', () => {
+test('versions stay intact as others are added and freed, even with revisions above 32 bits', () => {
   const anyStep = fc.tuple(fc.constantFrom('add', 'add', 'free'), fc.integer({ min: 1, max: 3000 }), fc.nat());
   fc.assert(
     fc.property(
@@ -70,7 +70,7 @@ test('versions read back unchanged while others are added and freed, with revisi
   );
 });
 
-test('empty pages are dropped, and no version is freed twice', () => {
+test('empty pages are released, and freeing a version twice throws', () => {
   const versions = table();
   const all = Array.from({ length: 50_000 }, (_, index) => versions.add(KEY, index + 2, NO_SLAB, 0, NO_VERSION));
   const { allocatedBytes } = versions;
@@ -102,7 +102,7 @@ test('deleting and compacting many keys frees the memory of their versions', () 
   assert.ok(store.keyspace.versions.allocatedBytes < allocatedBytes / 5, `${store.keyspace.versions.allocatedBytes}`);
 });
 
-test('a frozen view and its unfinished stream never see a version that reuses the row of a dropped tombstone', () => {
+test('a frozen view and its open stream are unaffected by the reuse of tombstone rows', () => {
   const store = new Store(platform, { slabBytes: 4096 });
   for (const key of ['a', 'b', 'c', 'd']) apply(store, put(key, key));
   apply(store, del('b', 'd'));
@@ -125,7 +125,7 @@ test('a frozen view and its unfinished stream never see a version that reuses th
   assert.equal(view.keyCount, 3);
 });
 
-test('a dropped tombstone waits for the views that may read it, and for no others', () => {
+test('a dropped tombstone is retained only while a view can still read it', () => {
   const store = new Store(platform);
   apply(store, put('a', ''));
   apply(store, put('b', ''));
@@ -144,7 +144,7 @@ test('a dropped tombstone waits for the views that may read it, and for no other
   after.release();
 });
 
-test('a stream of a view that was released is refused', () => {
+test('streaming from a released view throws', () => {
   const store = new Store(platform);
   for (let index = 0; index < 100; index++) apply(store, put(`${index}`, ''));
   const view = store.freeze();
@@ -158,7 +158,7 @@ test('a stream of a view that was released is refused', () => {
   assert.throws(() => view.range(ALL), /view that has been released/);
 });
 
-test('a search gives the same result wherever it begins', () => {
+test('a leaf search returns the same result for any starting hint', () => {
   const anyKey = fc.string({ unit: fc.constantFrom('a', 'b', 'x'.repeat(70)), minLength: 1, maxLength: 5 });
   fc.assert(
     fc.property(fc.uniqueArray(anyKey, { maxLength: 20 }), anyKey, (keys, wanted) => {
@@ -174,7 +174,7 @@ test('a search gives the same result wherever it begins', () => {
   );
 });
 
-test('most keys are found again with one comparison', (t) => {
+test('repeated lookups find most keys with a single comparison', (t) => {
   const store = new Store(platform);
   const keys = Array.from({ length: 5000 }, (_, at) => `key/${String((at * 7919) % 5000).padStart(10, '0')}/kkkk`);
   const { tree, keys: keyTable } = store.keyspace;

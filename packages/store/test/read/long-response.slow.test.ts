@@ -92,7 +92,7 @@ test('only large reads are postponed', () => {
   assert.equal(walksOf(ALL, del('k', 'l', true)), 2);
 });
 
-test('a member where nobody awaits the response reads no range', (t) => {
+test('a member skips range reads if no client is waiting for the response', (t) => {
   const store = filled(3000);
   const read = t.mock.method(store.keyspace.record, 'read');
   const newest = range('k', 'l', { limit: 1, sortTarget: 'mod', sortOrder: 'descending' });
@@ -102,7 +102,7 @@ test('a member where nobody awaits the response reads no range', (t) => {
   assert.notEqual(store.get('a'), undefined);
 });
 
-test('a transaction of very many operations postpones nothing', () => {
+test('reads are not postponed in a transaction with too many operations', () => {
   const store = filled(3000);
   const walksOf = (gets: number): number | undefined => {
     const nested = txn(
@@ -128,7 +128,7 @@ function overwrite(store: Store, prefix: string, from: number, keys: number): vo
   for (let sweeps = 0; sweeps < 20; sweeps++) store.sweep(1000);
 }
 
-test('a series of unread responses of writes ties up no more history than one', () => {
+test('unread transaction responses pin a bounded amount of history', () => {
   const store = new Store(platform, { slowReadersBytesMax: 100_000 });
   overwrite(store, 'k', 0, 5000);
   const { bytes } = store;
@@ -141,7 +141,7 @@ test('a series of unread responses of writes ties up no more history than one', 
   assert.ok(peakBytes < 400_000, `${peakBytes} bytes`);
 });
 
-test('a list is not given up for the history that a snapshot ties up', () => {
+test('a range read is not aborted because of history pinned by a snapshot', () => {
   const store = new Store(platform, { slowReadersBytesMax: 100_000 });
   overwrite(store, 'k', 0, 5000);
   const snapshot = store.freeze();
@@ -154,7 +154,7 @@ test('a list is not given up for the history that a snapshot ties up', () => {
   snapshot.release();
 });
 
-test('history is freed while a series of slow lists is open', () => {
+test('history is still freed while slow range reads keep overlapping', () => {
   const store = filled(3000);
   const lists: RangeWalk[] = [];
   for (let step = 0; step < 50; step++) {

@@ -15,7 +15,7 @@ function draws(): (below: number) => number {
   };
 }
 
-test('pages at an earlier revision have the count of that revision, whatever is written meanwhile', () => {
+test("pages at a past revision report that revision's key count despite later writes", () => {
   const store = new Store(platform);
   const draw = draws();
   const key = (): string => `k${draw(KEYS)}`;
@@ -59,7 +59,7 @@ test('pages at an earlier revision have the count of that revision, whatever is 
   for (const view of views) view.release();
 });
 
-test('only the first page from before a large deletion visits all keys', () => {
+test('paging at a revision before a large deletion scans all keys only for the first page', () => {
   const store = new Store(platform);
   const keys = 20_000;
   for (let i = 0; i < keys; i++) apply(store, put(`k${i}`, ''));

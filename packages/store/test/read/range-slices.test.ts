@@ -19,21 +19,21 @@ function plain({ key, value, ...rest }: KeyValue): object {
   return { key, value: Buffer.from(value).toString(), ...rest };
 }
 
-describe('a range in slices', () => {
+describe('an incremental range read', () => {
   const operations: readonly (readonly [name: string, operation: RangeOperation])[] = [
     ['every key', ALL],
-    ['a part of them', range('key-1', 'key-3')],
+    ['a subrange', range('key-1', 'key-3')],
     ['one key', range('key-1')],
-    ['none', range('other', 'others')],
-    ['as many as a limit allows', range('key-', 'key.', { limit: 1_200 })],
+    ['no matching keys', range('other', 'others')],
+    ['with a limit', range('key-', 'key.', { limit: 1_200 })],
     ['an earlier revision', range('key-', 'key.', { revision: KEYS })],
     ['a limit at an earlier revision', range('key-', 'key.', { revision: KEYS, limit: 10 })],
     ['keys only', range('key-', 'key.', { keysOnly: true })],
-    ['a number only', range('key-', 'key.', { countOnly: true })],
-    ['in another order', range('key-', 'key.', { sortTarget: 'mod', sortOrder: 'descending', limit: 7 })],
+    ['count only', range('key-', 'key.', { countOnly: true })],
+    ['a custom sort order', range('key-', 'key.', { sortTarget: 'mod', sortOrder: 'descending', limit: 7 })],
   ];
   for (const [name, operation] of operations) {
-    test(`equals the whole range at its start: ${name}`, () => {
+    test(`matches a one-shot read at its starting revision: ${name}`, () => {
       const store = filled();
       const whole = store.range(operation);
       assert.equal(whole.kind, 'range');
@@ -59,7 +59,7 @@ describe('a range in slices', () => {
     });
   }
 
-  test('is no whole range when it was released early', () => {
+  test('stays unfinished and throws if it is released early', () => {
     const slices = filled().rangeInSlices(ALL);
     assert.ok(!('kind' in slices));
     slices.next();
@@ -68,7 +68,7 @@ describe('a range in slices', () => {
     assert.throws(() => slices.next(), /released/);
   });
 
-  test('is refused as the whole range is, and then keeps no memory', () => {
+  test('fails with the same errors as a one-shot read, and retains no memory', () => {
     const store = filled();
     apply(store, { kind: 'compact', revision: 100 });
     for (const operation of [range(''), range('a', 'b', { revision: 99 }), range('a', 'b', { revision: 1e6 })]) {

@@ -20,8 +20,8 @@ function begun(store: Store, revision?: number): StateHasher {
   return hashing;
 }
 
-describe('a hash in slices', () => {
-  test('is the hash of the state at its start', () => {
+describe('an incremental hash', () => {
+  test('reflects the state at the time it started', () => {
     const store = filled();
     const expected = store.hash();
     const hashing = begun(store);
@@ -38,7 +38,7 @@ describe('a hash in slices', () => {
     store.checkInvariants();
   });
 
-  test('does not change when history is compacted at its revision or before', () => {
+  test('is unaffected by compaction at or before its revision', () => {
     const store = new Store(platform);
     // Keys are overwritten, deleted and created again, so that a compaction drops something at each revision.
     for (let i = 0; i < 300; i++) apply(store, i % 7 === 3 ? del(`key-${i % 11}`) : put(`key-${i % 11}`, `${i}`));
@@ -56,7 +56,7 @@ describe('a hash in slices', () => {
     }
   });
 
-  test('may be of an earlier revision', () => {
+  test('can be computed for a past revision', () => {
     const store = filled();
     const hashing = begun(store, KEYS / 2);
     while (hashing.step());
@@ -65,7 +65,7 @@ describe('a hash in slices', () => {
     assert.equal(result.revision, KEYS / 2);
   });
 
-  test('skips dropped keys in slices too, as a snapshot does', () => {
+  test('spreads the skipping of compacted keys over several steps, as a snapshot does', () => {
     const store = new Store(platform);
     for (let i = 0; i < 30_000; i++) apply(store, put(`key-${i}`, 'v'));
     apply(store, del('key-', 'key.'));
@@ -85,7 +85,7 @@ describe('a hash in slices', () => {
     assert.deepEqual(store.hash(), hashing.finish());
   });
 
-  test('keeps memory until it is finished or given up', () => {
+  test('retains memory until it is finished or abandoned', () => {
     for (const end of ['finish', 'release'] as const) {
       const store = filled();
       const hashing = begun(store);
@@ -104,7 +104,7 @@ describe('a hash in slices', () => {
     }
   });
 
-  test('is refused for a revision that cannot be read, and then keeps no memory', () => {
+  test('fails for an unavailable revision, and retains no memory', () => {
     const store = filled();
     apply(store, { kind: 'compact', revision: 100 });
     assert.deepEqual(store.hashInSlices(99), { kind: 'error', code: 'compacted' });

@@ -15,9 +15,9 @@ function weightOf(store: Store): number {
   return bytes;
 }
 
-describe('the estimated length of a snapshot', () => {
+describe('the snapshot size estimate', () => {
   for (const valueBytes of [0, 10, 256, 5_000]) {
-    test(`is right to a tenth for values of ${valueBytes} bytes, and not too small by more with history`, () => {
+    test(`is within 10% for ${valueBytes}-byte values, and at most 10% too low with history`, () => {
       const store = new Store(platform, { collectEvents: false });
       for (let i = 0; i < KEYS; i++) apply(store, put(`key-${i}`.padEnd(32, 'k'), 'v'.repeat(valueBytes)));
       const weight = weightOf(store);

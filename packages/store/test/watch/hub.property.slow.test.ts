@@ -441,7 +441,7 @@ class World {
   }
 }
 
-test('every watcher receives exactly the filtered history from its start, or learns that it is compacted', () => {
+test('every watcher receives exactly the matching history from its start revision, or a compaction notice', () => {
   fc.assert(
     fc.property(anyLimits, fc.array(anyStep, { minLength: 1, maxLength: 60, size: 'max' }), (limits, steps) => {
       const world = new World(limits);
@@ -452,7 +452,7 @@ test('every watcher receives exactly the filtered history from its start, or lea
   );
 });
 
-test('after a compaction at a revision, only its last change of a key is reported', () => {
+test('only the last change to each key is reported at the compacted revision', () => {
   const world = new World({});
   const written = put('a', 'v');
   const options = { key: 'a', rangeEnd: undefined, startRevision: 0, previous: false, noPut: false, noDelete: false };

@@ -5,7 +5,7 @@ import { del, load, platform, put, serialise, sweepAll, txn } from '@quorate/tes
 import { Store } from '../../src/index.js';
 import { Bench, Recorder, watchOf } from './support.js';
 
-test('a watch without a start sees what comes after it, and never within watch()', () => {
+test('a watch without a start revision receives later events, and never during the watch() call', () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   const { sink, watcher } = bench.watch(watchOf('a'));
@@ -20,7 +20,7 @@ test('a watch without a start sees what comes after it, and never within watch()
   assert.equal(bench.hub.hasWork, false);
 });
 
-test('a start in the past replays history, calls wake once, and needs poll', () => {
+test('watches from a past revision call wake() once and replay history on poll()', () => {
   const bench = new Bench();
   for (const value of ['0', '1', '2']) {
     bench.apply(put('a', value));
@@ -44,7 +44,7 @@ test('a start in the past replays history, calls wake once, and needs poll', () 
   assert.deepEqual(sink.take(), ['put a=3 @8 (was 2 @6)']);
 });
 
-test('a watcher with a start in the future reports nothing before it, not even progress', () => {
+test('a watch from a future revision reports no events or progress until that revision', () => {
   const bench = new Bench();
   const { sink, watcher } = bench.watch(watchOf('a', undefined, { startRevision: 4 }));
   bench.apply(put('a', '0'));
@@ -57,7 +57,7 @@ test('a watcher with a start in the future reports nothing before it, not even p
   assert.equal(watcher.isSynced, true);
 });
 
-test('a start in the future keeps its silence when a lagging member gets a snapshot [B80]', () => {
+test('a watch from a future revision stays silent when a lagging member installs a snapshot [B80]', () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   const early = bench.watch(watchOf('a', undefined, { startRevision: 4 }));
@@ -81,7 +81,7 @@ test('a start in the future keeps its silence when a lagging member gets a snaps
   assert.deepEqual(late.sink.lines, ['put a=7 @9 (was 6 @8)']);
 });
 
-test('after a snapshot, watchers continue without repetition or gap [B73]', () => {
+test('watchers continue without duplicates or gaps after a snapshot is installed [B73]', () => {
   const bench = new Bench();
   const { sink, watcher } = bench.watch(watchOf('a', '\0'));
   bench.apply(put('a', '0'));
@@ -101,7 +101,7 @@ test('after a snapshot, watchers continue without repetition or gap [B73]', () =
   );
 });
 
-test('a snapshot whose history does not reach back ends the watchers that need it', () => {
+test('installing a snapshot cancels watchers that need older history than it contains', () => {
   const bench = new Bench();
   const { sink, watcher } = bench.watch(watchOf('a'));
   bench.apply(put('a', '0'));
@@ -118,7 +118,7 @@ test('a snapshot whose history does not reach back ends the watchers that need i
   assert.equal(bench.store.collectEvents, false);
 });
 
-test('a watcher from the compacted revision sees it, deletes included, without previous values [B76]', () => {
+test('a watch from the compacted revision gets its events, including deletes, without previous values [B76]', () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   bench.apply(put('b', '0'));
@@ -135,7 +135,7 @@ test('a watcher from the compacted revision sees it, deletes included, without p
   assert.deepEqual(lost.sink.lines, []);
 });
 
-test('compaction ends the watchers that it passes, and no others', () => {
+test('compaction cancels only the watchers that it overtakes', () => {
   const bench = new Bench({ changesPerReadMax: 1, sliceSteps: 1 });
   for (let index = 0; index < 10; index++) bench.apply(put('a', String(index)));
   const slow = bench.watch(watchOf('a', undefined, { startRevision: 2 }));
@@ -152,7 +152,7 @@ test('compaction ends the watchers that it passes, and no others', () => {
   assert.equal(synced.watcher.isSynced, true);
 });
 
-test('a sink that wants no more is paused, and continues from the history when it resumes [B74]', () => {
+test('a sink that signals backpressure is paused, and catches up from history on resume [B74]', () => {
   const bench = new Bench();
   const sink = new Recorder(1);
   const { watcher } = bench.watch(watchOf('a', '\0'), sink);
@@ -201,7 +201,7 @@ test('a full sink receives nothing, live or from history, until it has capacity'
   assert.deepEqual([live.watcher.isSynced, behind.watcher.isSynced], [true, true]);
 });
 
-test('a sink that resumes before anything has happened is synced at once', () => {
+test('a sink that resumes without having missed any events is synced immediately', () => {
   const bench = new Bench();
   const sink = new Recorder(1);
   const { watcher } = bench.watch(watchOf('a'), sink);
@@ -211,7 +211,7 @@ test('a sink that resumes before anything has happened is synced at once', () =>
   assert.equal(bench.hub.hasWork, false);
 });
 
-test('all events of a revision come in one call, live and from history', () => {
+test('all events of a revision are delivered in one call, whether live or from history', () => {
   const bench = new Bench({ changesPerReadMax: 2, bytesPerCallMax: 1 });
   const live = bench.watch(watchOf('a', 'c'));
   bench.apply(put('x', '0'));
@@ -231,7 +231,7 @@ test('all events of a revision come in one call, live and from history', () => {
   }
 });
 
-test('filters drop events, and a call that would be empty is not made', () => {
+test('filters drop events, and empty batches are not delivered', () => {
   const bench = new Bench();
   const puts = bench.watch(watchOf('a', '\0', { noDelete: true }));
   const deletes = bench.watch(watchOf('a', '\0', { noPut: true }));
@@ -248,7 +248,7 @@ test('filters drop events, and a call that would be empty is not made', () => {
   assert.equal(nothing.watcher.isSynced, true);
 });
 
-test('watchers with the same range and filter receive the same array, so that it can be encoded once', () => {
+test('watchers with the same range and filter share one event array, so it can be encoded once', () => {
   const bench = new Bench();
   const first = bench.watch(watchOf('a', 'c'));
   const second = bench.watch(watchOf('a', 'c', { previous: true }));
@@ -267,7 +267,7 @@ test('watchers with the same range and filter receive the same array, so that it
   assert.equal(past[2]?.sink.lines.length, 2);
 });
 
-test('reported progress is right during a delivery [B72]', () => {
+test('progress is reported correctly during a delivery [B72]', () => {
   const bench = new Bench();
   const seen: string[] = [];
   const watchers = ['a', 'b', 'c'].map((name) => {
@@ -289,7 +289,7 @@ test('reported progress is right during a delivery [B72]', () => {
   assert.deepEqual(seen, ['a', 'a', 'b', 'a', 'b', 'c']);
 });
 
-test('sinks may open, close and resume watchers from within their calls', () => {
+test('sinks can open, close and resume watchers from within their callbacks', () => {
   const bench = new Bench();
   const opened: Recorder[] = [];
   const sink = new Recorder();
@@ -319,7 +319,7 @@ test('sinks may open, close and resume watchers from within their calls', () => 
   assert.equal(bench.hub.stats.watchers, 4);
 });
 
-test('events of a command from within a sink come after the current ones', () => {
+test('events caused by a sink callback are delivered after the current events', () => {
   const bench = new Bench();
   const sink = new Recorder();
   bench.watch(watchOf('a', '\0'), sink);
@@ -382,7 +382,7 @@ test('a closed watcher receives nothing more, whatever its position', () => {
   assert.deepEqual(bench.hub.stats, { watchers: 0, slowWatchers: 0, pendingWatchers: 0, eventsDelivered: 2 });
 });
 
-test('events are collected only while there are watchers, and revisions without watchers are no gap', () => {
+test('events are collected only while there are watchers, and a later watch still works', () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   assert.equal(bench.store.collectEvents, false);
@@ -397,7 +397,7 @@ test('events are collected only while there are watchers, and revisions without 
   assert.deepEqual(second.sink.lines, ['put a=3 @5 (was 2 @4)']);
 });
 
-test('a gap in the publications, a snapshot of the past and one watcher too many fail assertions', () => {
+test('the hub throws on misuse, such as a revision gap, a stale snapshot or too many watchers', () => {
   const bench = new Bench({ watchersMax: 1 });
   const { watcher } = bench.watch(watchOf('a'));
   assert.equal(bench.hub.isFull, true);
@@ -430,7 +430,7 @@ test('a watcher that is far behind does not delay one that is nearly synced', ()
   assert.equal(far.sink.lines.length, 2000);
 });
 
-test('watchers with about the same distance read the history together', () => {
+test('watchers with a similar lag share one history scan', () => {
   const bench = new Bench();
   for (let index = 0; index < 3000; index++) bench.apply(put(`k${index % 100}`, 'v'));
   const watches = Array.from({ length: 100 }, (_, index) =>
@@ -444,7 +444,7 @@ test('watchers with about the same distance read the history together', () => {
   }
 });
 
-test('two cohorts that meet become one, however small the slices', () => {
+test('groups of lagging watchers merge when they meet, however small the catch-up steps', () => {
   const bench = new Bench({ changesPerReadMax: 1, sliceSteps: 1, cohortRevisions: 1 });
   for (let index = 0; index < 20; index++) bench.apply(put('a', String(index)));
   const watches = [2, 5, 5, 2, 5, 2].map((startRevision) => bench.watch(watchOf('a', undefined, { startRevision })));
@@ -461,7 +461,7 @@ function catchUpRecorder(capacity?: number): Recorder & { caughtUp(revision: num
   return Object.assign(sink, { caughtUp: (revision: number) => void sink.lines.push(`all of ${revision}`) });
 }
 
-test('caughtUp() is called after all missed events, and not for a watcher that starts synced', () => {
+test('caughtUp() is called after all missed events, but not for a watcher that starts synced', () => {
   const bench = new Bench({ changesPerReadMax: 2 });
   const { sink: synced } = bench.watch(watchOf('a'), catchUpRecorder());
   for (const value of ['0', '1', '2']) {
@@ -516,7 +516,7 @@ test('the deletion of a large range reaches its watchers, even if a compaction a
   ]);
 });
 
-test('a large deletion reads only the keys that somebody watches', () => {
+test('a large deletion reads only the watched keys', () => {
   const bench = new Bench();
   for (let number = 1000; number < 3000; number++) bench.apply(put(`k${number}`, '1'));
   const ranges = [
@@ -541,7 +541,7 @@ test('a large deletion reads only the keys that somebody watches', () => {
   assert.equal(bench.hub.revision, bench.store.revision);
 });
 
-test('the end of a large lease of scattered keys reaches current watchers and those that catch up', () => {
+test('ending a lease with many scattered keys notifies both synced and lagging watchers', () => {
   const bench = new Bench();
   bench.apply({ kind: 'lease-grant', lease: 1n, ttlSeconds: 9, timeMs: 0 });
   for (let number = 1000; number < 4000; number++) {
@@ -577,7 +577,7 @@ test('a watcher that is opened between a large deletion and its publication miss
   assert.deepEqual(sink.take(), [`delete k1500 @${revision}`, `delete k1501 @${revision}`]);
 });
 
-test('the events of one turn come in one call, up to the limits of a call', () => {
+test('events from one event loop turn are delivered together, up to the batch limits', () => {
   const bench = new Bench({ changesPerReadMax: 3, bytesPerCallMax: 100 });
   const { sink } = bench.watch(watchOf('a', 'c'));
   bench.hub.gather();
@@ -599,7 +599,7 @@ test('the events of one turn come in one call, up to the limits of a call', () =
   assert.equal(sink.arrays.length, 5);
 });
 
-test('a watcher that is opened after a large deletion of the same turn misses nothing', () => {
+test('a watcher opened after a large deletion in the same event loop turn misses no events', () => {
   const bench = new Bench();
   bench.watch(watchOf('a'));
   for (let number = 1000; number < 3000; number++) bench.apply(put(`k${number}`, '1'));
@@ -619,7 +619,7 @@ test('a watcher that is opened after a large deletion of the same turn misses no
   }
 });
 
-test('a watcher that is resumed after a large deletion of the same turn misses nothing', () => {
+test('a watcher resumed after a large deletion in the same event loop turn misses no events', () => {
   const bench = new Bench();
   for (let number = 1000; number < 3000; number++) bench.apply(put(`k${number}`, '1'));
   const { sink, watcher } = bench.watch(watchOf('k1500'), new Recorder(1));
@@ -635,7 +635,7 @@ test('a watcher that is resumed after a large deletion of the same turn misses n
   assert.deepEqual(sink.take(), [`delete k1500 @${bench.store.revision}`]);
 });
 
-test('previous values count towards the limit of a call if a watcher wants them', () => {
+test('previous values count towards the batch size limit if a watcher requests them', () => {
   for (const previous of [false, true]) {
     const bench = new Bench({ bytesPerCallMax: 100 });
     for (const key of ['a', 'b', 'c']) bench.apply(put(key, 'x'.repeat(60)));
@@ -647,7 +647,7 @@ test('previous values count towards the limit of a call if a watcher wants them'
   }
 });
 
-test('a watcher may report no progress while the hub is held', () => {
+test('a watcher does not count as synced while the hub is suspended', () => {
   const bench = new Bench();
   const { watcher } = bench.watch(watchOf('a'));
   bench.hub.setSuspended(true);

@@ -39,7 +39,7 @@ for (const [name, lease, operation] of [
   ['a range', 0n, del('k', 'l')],
   ['a lease', 1n, { kind: 'lease-revoke', lease: 1n }],
 ] as const) {
-  test(`the deletion of ${name} with many watched keys is read in slices, prepared, and delivered in one call`, () => {
+  test(`deleting ${name} with many watched keys builds the events incrementally and delivers one batch`, () => {
     const bench = filled(lease);
     const sink = new Preparing();
     bench.watch(watchOf('k', 'l', { previous: true }), sink);
@@ -62,7 +62,7 @@ for (const [name, lease, operation] of [
   });
 }
 
-test('compactions during a large revision end no watcher, and the history is freed afterwards', () => {
+test('compacting while a large revision is read cancels no watchers, and history is freed afterwards', () => {
   const bench = filled();
   const { sink, watcher } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -91,7 +91,7 @@ test('a watcher that closes in the middle of a large revision releases the histo
   assert.deepEqual([bench.store.viewCount, sink.slices, sink.lines], [0, 2, []]);
 });
 
-test('a large revision from the old store is completed after a snapshot has replaced that store', () => {
+test('delivery of a large revision completes even after a snapshot replaces the store', () => {
   const bench = filled();
   const { sink } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -103,7 +103,7 @@ test('a large revision from the old store is completed after a snapshot has repl
   assert.deepEqual([sink.lines.length, sink.lines.at(-1)], [KEYS + 1, `put k=new @${bench.store.revision}`]);
 });
 
-test('watchers that arrive one after another share the reading of a large revision', () => {
+test('watchers that arrive at different times share one read of a large revision', () => {
   const bench = filled();
   bench.apply(del('k', 'l'));
   const sinks = Array.from({ length: 20 }, () => {
@@ -118,7 +118,7 @@ test('watchers that arrive one after another share the reading of a large revisi
   assert.ok(readings <= 3, `${readings} readings`);
 });
 
-test('a later large deletion right after a compaction does not disturb the reading', () => {
+test('reading a large revision is unaffected by a compaction followed by another large deletion', () => {
   const bench = filled();
   for (let number = 0; number < KEYS; number++) bench.apply(put(`x${number}`, ''));
   const { sink } = bench.watch(watchOf('k', 'l'));
@@ -130,7 +130,7 @@ test('a later large deletion right after a compaction does not disturb the readi
   assert.equal(sink.lines.length, KEYS);
 });
 
-test('the history stays held through a second large deletion', () => {
+test('history stays pinned through a second large deletion', () => {
   const bench = filled();
   for (let number = 0; number < KEYS; number++) bench.apply(put(`x${number}`, ''));
   const { sink } = bench.watch(watchOf('k', 'y'));
@@ -143,7 +143,7 @@ test('the history stays held through a second large deletion', () => {
   assert.deepEqual([sink.compactedAt, sink.lines.length, bench.store.viewCount], [undefined, 2 * KEYS, 0]);
 });
 
-test('a sink that was full for a large revision learns that the next reading is a retry', () => {
+test('a sink that was too full for a large revision is told that the next attempt is a retry', () => {
   const bench = filled();
   const asked: boolean[] = [];
   const sink = Object.assign(new Recorder(), { isFull: (isRetry = false) => asked.push(isRetry) > 0 && !isRetry });
@@ -155,7 +155,7 @@ test('a sink that was full for a large revision learns that the next reading is 
   assert.deepEqual([asked, sink.lines.length], [[false, true], KEYS]);
 });
 
-test('the watchers of a large deletion are soon up to date again, however much else is written and compacted', () => {
+test('watchers catch up soon after a large deletion despite ongoing writes and compactions', () => {
   const bench = filled();
   const watches = [bench.watch(watchOf('k', 'l')), bench.watch(watchOf('k1500'))];
   bench.apply(del('k', 'l'));
@@ -186,7 +186,7 @@ test('the revisions after a large deletion are delivered in small batches, one p
   assert.deepEqual(calls, [[KEYS], [10], [10], [10], [5]]);
 });
 
-test('delayed watchers whose hold on the history is aborted end as compacted', () => {
+test('delayed watchers are cancelled as compacted when they pin too much history', () => {
   const bench = filled();
   bench.store.readers.limits = () => ({ bytes: 1_000, heapBytes: 1_000 });
   const { sink } = bench.watch(watchOf('k', 'l'));
@@ -200,7 +200,7 @@ test('delayed watchers whose hold on the history is aborted end as compacted', (
   assert.deepEqual([sink.lines, sink.compactedAt], [[], bench.store.revision]);
 });
 
-test('a compaction right after the delivery of a large deletion ends no watcher', () => {
+test('compacting right after a large deletion is delivered cancels no watchers', () => {
   const bench = filled();
   const { sink, watcher } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -216,7 +216,7 @@ test('a compaction right after the delivery of a large deletion ends no watcher'
   assert.equal(bench.store.viewCount, 0);
 });
 
-test('delayed watchers learn that the revision was raised', () => {
+test('delayed watchers get their events, then a compaction notice, when the revision is raised', () => {
   const bench = filled();
   const { sink } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -226,7 +226,7 @@ test('delayed watchers learn that the revision was raised', () => {
   assert.deepEqual([sink.lines.length, sink.compactedAt], [KEYS, bench.store.revision]);
 });
 
-test('delayed watchers get more later events than one revision may have', () => {
+test('delayed watchers can catch up on more events than the per-revision limit', () => {
   const bench = filled(0n, { eventsPerRevisionMax: KEYS });
   const { sink, watcher } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -257,7 +257,7 @@ async function watchDeletions(
   return { deletions };
 }
 
-test('the reader of an embedded watch survives a compaction after a large deletion', async (t) => {
+test('an embedded watch survives a compaction after a large deletion', async (t) => {
   const store = openStandalone();
   t.after(() => store.close());
   const { deletions } = await watchDeletions(store);
@@ -268,7 +268,7 @@ test('the reader of an embedded watch survives a compaction after a large deleti
   assert.equal(await deletions, 3000);
 });
 
-test('a test store has delivered a large deletion once its clock has advanced', async (t) => {
+test("advancing a test store's clock finishes delivering a large deletion", async (t) => {
   const store = testStore();
   t.after(() => store.close());
   const { deletions } = await watchDeletions(store);
@@ -278,7 +278,7 @@ test('a test store has delivered a large deletion once its clock has advanced', 
   assert.equal(await Promise.race([deletions, Promise.resolve('not yet')]), 3000);
 });
 
-test('a prepared batch is converted once, in slices', () => {
+test('a prepared event batch is converted incrementally and only once', () => {
   let conversions = 0;
   const converted = new ConvertedEvents(() => conversions++);
   const events = Array.from({ length: 2500 }, () => ({}) as WatchEvent);
@@ -291,7 +291,7 @@ for (const [eventsPerRevisionMax, served] of [
   [1_000, 60],
   [100, 2],
 ] as const) {
-  test(`a write that matches many overlapping ranges is matched in slices, and ${served} of them fit`, () => {
+  test(`a write is matched incrementally against many overlapping watches, and ${served} fit the event limit`, () => {
     const bench = new Bench({ pairsAtOnceMax: 100, eventsPerRevisionMax });
     const sinks = Array.from({ length: 60 }, () => new Recorder());
     for (const [at, sink] of sinks.entries()) bench.watch(watchOf('k', `l${at}`), sink);
@@ -308,7 +308,7 @@ for (const [eventsPerRevisionMax, served] of [
   });
 }
 
-test('keys that are too long for a hash table are watched like others', () => {
+test('keys that are too long to hash can be watched like any other key', () => {
   const bench = new Bench();
   const keys = ['1', '2'].map((last) => 'k'.repeat(HASHED_CHARS_MAX) + last);
   const sinks = keys.map(() => new Recorder());
@@ -322,7 +322,7 @@ test('keys that are too long for a hash table are watched like others', () => {
   );
 });
 
-test('a watch of a long key keeps no copy of it, and sees only that key in a large deletion', (t) => {
+test('a watch on a long key does not copy the key, and sees only that key in a large deletion', (t) => {
   const bench = filled(0n, { changesPerReadMax: 1_000, eventsAtOnceMax: 1_000 });
   const [key, neighbour] = ['1', '2'].map((last) => `k${'x'.repeat(HASHED_CHARS_MAX)}${last}`) as [string, string];
   for (const one of [key, neighbour]) bench.apply(put(one, 'v'));
@@ -339,7 +339,7 @@ test('a watch of a long key keeps no copy of it, and sees only that key in a lar
   );
 });
 
-test("the event of a long key has the store's own string, which a watcher may keep", (t) => {
+test("an event for a long key reuses the store's own key string, which watchers can retain", (t) => {
   const bench = new Bench();
   const key = 'k'.repeat(200);
   bench.watch(watchOf(key, undefined), new Recorder());

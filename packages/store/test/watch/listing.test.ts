@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { put } from '@quorate/testkit/common/store';
 import { Bench, Recorder, watchOf } from './support.js';
 
-test('the list begins with the watchers that are furthest behind, and is bounded', () => {
+test('the watcher list is bounded, and starts with the watchers that are furthest behind', () => {
   const bench = new Bench();
   bench.watch(watchOf('live'));
   // Each of these watchers takes one event and then pauses. They pause in another order than they were opened in.

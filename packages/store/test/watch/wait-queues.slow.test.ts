@@ -37,7 +37,7 @@ function isWoken({ arrays }: Recorder): boolean {
   return arrays.some(([event]) => event?.type === 'put' && event.keyValue.version === 0);
 }
 
-test('the places are read once, and each hand-over wakes the oldest waiter alone', (t) => {
+test('lock keys are read only once, and each release wakes only the oldest waiter', (t) => {
   for (const holdersMax of [1, 5, 100]) {
     const queue = new Queue();
     const holders = Array.from({ length: holdersMax }, () => queue.join());
@@ -63,7 +63,7 @@ test('the places are read once, and each hand-over wakes the oldest waiter alone
   }
 });
 
-test('waiters are woken exactly when a read would find them among the holders', () => {
+test('a waiter is woken exactly when it becomes a lock holder', () => {
   let seed = 1;
   const below = (limit: number): number => (seed = (seed * 48_271) % 2_147_483_647) % limit;
   for (const holdersMax of [1, 3]) {
@@ -92,7 +92,7 @@ test('waiters are woken exactly when a read would find them among the holders', 
   }
 });
 
-test('keys without their own lease and the keys of nested names are no places', () => {
+test('keys without their own lease and keys under nested names do not count as lock keys', () => {
   const queue = new Queue();
   const { lease } = queue.join('lock/a');
   for (const key of ['lock/0', 'lock/00', 'lock/7']) queue.apply(putOf(key, new Uint8Array(0)));
@@ -103,7 +103,7 @@ test('keys without their own lease and the keys of nested names are no places', 
   assert.equal(isWoken(sink), true);
 });
 
-test('a waiter learns that its place has ended, also before its watch', () => {
+test('a waiter is notified when its lock key is deleted, even if that happened before the watch', () => {
   const queue = new Queue();
   const [, second, third] = [queue.join(), queue.join(), queue.join()] as const;
   const { sink } = queue.wait(second.revision);
@@ -115,7 +115,7 @@ test('a waiter learns that its place has ended, also before its watch', () => {
   assert.equal(late.sink.compactedAt, queue.store.revision + 1);
 });
 
-test('a waiter needs no history, and may be ahead of its member', () => {
+test('a waiter can start from a compacted or future revision', () => {
   const queue = new Queue();
   const [first, second] = [queue.join(), queue.join()] as const;
   queue.join('other');
@@ -129,7 +129,7 @@ test('a waiter needs no history, and may be ahead of its member', () => {
   assert.equal(isWoken(early.sink), true);
 });
 
-test('a watch with another number of holders is an ordinary one while others wait', () => {
+test('a watch whose holdersMax differs from that of the current waiters acts as an ordinary watch', () => {
   const queue = new Queue();
   const [, second, third] = [queue.join(), queue.join(), queue.join()] as const;
   const { watcher } = queue.wait(second.revision);
@@ -142,14 +142,14 @@ test('a watch with another number of holders is an ordinary one while others wai
   assert.equal(isWoken(sink), true);
 });
 
-test('waiters count towards the limit of watchers', () => {
+test('waiters count towards the watcher limit', () => {
   const queue = new Queue({ watchersMax: 3 });
   queue.join();
   for (let waiters = 0; waiters < 2; waiters += 1) queue.wait(queue.join().revision);
   assert.equal(queue.hub.isFull, true);
 });
 
-test('places that come and go behind a lasting holder leave nothing in memory', () => {
+test('lock keys created and deleted behind a long-lived holder do not leak memory', () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   const heapBytes = (): number => {
@@ -177,7 +177,7 @@ test('places that come and go behind a lasting holder leave nothing in memory', 
   assert.deepEqual([queue.hub.eventsDelivered, queue.faults], [100_000, []]);
 });
 
-test('queues without a waiter give way, and those with waiters take a bounded share of the heap', () => {
+test('idle wait queues are evicted, and active ones use a bounded share of the heap', () => {
   const queue = new Queue();
   Object.assign(queue.store.keyspace, { heapLimitBytes: 16 * 25_000 });
   const waitAt = (name: string) =>

@@ -39,7 +39,7 @@ function versionsWrittenBy(store: Store, operation: Command['operation']): numbe
   return store.keyspace.versions.count - count;
 }
 
-test('a descending page visits only its own keys, also at an earlier revision', () => {
+test('a descending page visits only its own keys, even at a past revision', () => {
   const store = filled();
   apply(store, put('later', ''));
   for (const revision of [0, store.revision - 1]) {
@@ -51,7 +51,7 @@ test('a descending page visits only its own keys, also at an earlier revision', 
   }
 });
 
-test('a sweep reports the keys that it worked on, not its budget', () => {
+test('a sweep reports the number of keys it processed, not its budget', () => {
   const store = filled();
   sweepAll(store);
   store.sweep(2_000);
@@ -67,7 +67,7 @@ test('a large deletion stays lazy in a transaction that may fail', () => {
   }
 });
 
-test('a transaction that fails takes back its lazy deletions, and the changes around them', () => {
+test('a failed transaction rolls back its lazy deletions along with its other changes', () => {
   const store = filled();
   apply(store, del(name(100), name(3_000)));
   const before = [store.stateHash(), store.keyCount, store.leaseKeys(1n)];
@@ -93,7 +93,7 @@ test('many ranges below the threshold are deleted lazily, and swept together', (
   store.checkInvariants();
 });
 
-test('no command visits the lazily deleted keys of a lease to learn whether others are left', () => {
+test('checking whether a lease is empty does not visit its lazily deleted keys', () => {
   const expiry = { kind: 'lease-expire', leases: [1n], timeMs: 1 } as const;
   for (const [operation, leases] of [
     [lasting('z', 2n), 1],
@@ -108,14 +108,14 @@ test('no command visits the lazily deleted keys of a lease to learn whether othe
   }
 });
 
-test('building an index creates no string for a slot', (t) => {
+test("building a rate limit's slot index allocates no key strings", (t) => {
   const store = filled((at) => `quorate/limits/a/${at}`);
   const { mock } = t.mock.method(store.keyspace.keys, 'text');
   const { size, oldest, lowestFree } = store.keyspace.slots.of('quorate/limits/a/');
   assert.deepEqual([size, oldest, lowestFree, mock.callCount()], [KEYS, 0, KEYS, 0]);
 });
 
-test("deleted keys count towards an index's work, and the leader's early checks are bounded for a whole command", () => {
+test("the leader's rate limit prechecks are bounded per command, and deleted keys count as work", () => {
   const store = filled((at) => `a/${at % 250}x/${100 + Math.floor(at / 250)}`);
   const checks = times(250, (at) => check(`a/${at}x/`, at + 2));
   const early = (count: number) =>
@@ -130,7 +130,7 @@ test("deleted keys count towards an index's work, and the leader's early checks 
   assert.ok((sparse as number) > (single as number));
 });
 
-test('a write with over 128 limits counts the keys of all', () => {
+test('a transaction with over 128 rate limit checks is rejected if they cover too many keys in total', () => {
   const store = filled((at) => `quorate/limits/${at % 128}x/${at}`);
   for (const round of [1, 2]) {
     apply(
@@ -152,7 +152,7 @@ test('a write with over 128 limits counts the keys of all', () => {
   assert.deepEqual([run(128).kind, run(129)], ['txn', { kind: 'error', code: 'too-many-operations' }]);
 });
 
-test('validation does not sort or copy the writes of nested transactions again for each', () => {
+test("validation does not re-sort or copy a transaction's writes at each nesting level", () => {
   let reads = 0;
   // Each comparison of such a key calls valueOf().
   const counted = (text: string): string =>
@@ -168,7 +168,7 @@ test('validation does not sort or copy the writes of nested transactions again f
   assert.ok(reads < 40_000, String(reads));
 });
 
-test('a deletion that is taken back counts as more work the more keys it has', () => {
+test('a rolled-back deletion counts as work in proportion to its number of keys', () => {
   const store = filled();
   const before = store.keyspace.workBytes;
   // A deletion of all keys opens no leaf, so it writes no tombstone.
@@ -182,7 +182,7 @@ test('a deletion that is taken back counts as more work the more keys it has', (
   assert.ok(store.keyspace.workBytes - before >= KEYS / 16);
 });
 
-test('small ranges leave nothing on the heap, and lazy deletions count until a compaction', () => {
+test('lazy deletions still count towards the heap after a sweep, but small range deletions do not', () => {
   const store = filled();
   const deleted = (from: number, keys: number): number => {
     apply(

@@ -23,7 +23,7 @@ function commandOf(operation: Command['operation']): Command {
   return { operation, limits: undefined };
 }
 
-test('a refused increment undoes the writes before it, and its repetition is refused even after a refill', () => {
+test('an out-of-bounds increment rolls back earlier writes, and a retry fails even after a refill', () => {
   let store = new Store(platform);
   store.raiseClusterVersion(9);
   store.dates.record(NOW_MS / 1000, store);
@@ -37,7 +37,7 @@ test('a refused increment undoes the writes before it, and its repetition is ref
   assert.deepEqual(store.apply(sale), refusal);
 });
 
-test('a command with a bound in any branch needs version 9, also with a ticket, an author and a time', () => {
+test('a bounded increment in any branch needs version 9, even with a request id, author and timestamp', () => {
   const update = { computation: 'increment', ttlMs: 5, bounds: { min: -1, max: 1 } } as const;
   const operation = txn([], [], [txn([], [put('a', '1', { lease: 5n, update })])]);
   const author = { user: 'anna', revision: 1 };

@@ -217,7 +217,7 @@ class Run {
   }
 }
 
-test('[K1] [K2] a large deletion looks like the deletion of each key, to commands, reads, watchers, views and snapshots', () => {
+test('[K1] [K2] a large deletion is indistinguishable from deleting each key individually', () => {
   const frozen = filled(1).freeze();
   const content = serialise(frozen, 100_000);
   fc.assert(
@@ -230,7 +230,7 @@ test('[K1] [K2] a large deletion looks like the deletion of each key, to command
   );
 });
 
-test('[K1] a put with a time to live renews or grants a lease, whether a large deletion before it is settled or not', () => {
+test('[K1] a put with a TTL gets the same lease whether an earlier deletion was lazy or eager', () => {
   const stores = [1, Number.POSITIVE_INFINITY].map((markedKeysMin) => {
     const store = filled(markedKeysMin);
     const update = { computation: undefined, ttlMs: 5_000 };
@@ -243,7 +243,7 @@ test('[K1] a put with a time to live renews or grants a lease, whether a large d
   assert.equal(stores[0]?.stateHash(), stores[1]?.stateHash());
 });
 
-test('a large deletion touches a few nodes, and the rest in slices', () => {
+test('a large deletion touches only a few nodes, and leaves the rest to the sweep', () => {
   const store = filled(1000);
   const { historyBytes: before } = store;
   assert.deepEqual(apply(store, del('\0', '\0')), {

@@ -34,7 +34,7 @@ function loaded(bytes: Uint8Array): Store {
   return loader.finish();
 }
 
-test('a revision has the second that was noted before it, and a date has the revision at the start of its second', () => {
+test('revisions map to timestamps and back with one-second resolution', () => {
   const store = dated();
   assert.deepEqual(secondsOf(store), [undefined, 10, 10, 20]);
   assert.deepEqual(
@@ -43,14 +43,14 @@ test('a revision has the second that was noted before it, and a date has the rev
   );
 });
 
-test('a compaction drops the dates of the revisions that can no longer be read', () => {
+test('compaction drops the timestamps of compacted revisions', () => {
   const store = dated();
   apply(store, { kind: 'compact', revision: 5 });
   assert.deepEqual(secondsOf(store), [undefined, undefined, undefined, 20]);
   assert.deepEqual([store.dates.revisionAt(20_999, 5), store.dates.revisionAt(21_000, 5)], [undefined, 5]);
 });
 
-test('dates never go back, and a date in the future ends with the history that has it', () => {
+test('timestamps never go backwards until compaction drops a timestamp that lies in the future', () => {
   const store = dated();
   store.dates.record(25, store);
   apply(store, put('key', ''));
@@ -61,7 +61,7 @@ test('dates never go back, and a date in the future ends with the history that h
   assert.deepEqual([store.dates.dateOf(6), store.dates.dateOf(7)], [undefined, 26_000]);
 });
 
-test('a snapshot has the dates from cluster version 6 on, and a copy with a raised revision has none', () => {
+test('snapshots include revision timestamps from cluster version 6, and raising the revision clears them', () => {
   const store = dated();
   const bytes = bytesOf(store);
   assert.deepEqual([bytes[4], bytesOf(dated(5))[4]], [7, 6]);
@@ -74,13 +74,13 @@ test('a snapshot has the dates from cluster version 6 on, and a copy with a rais
   assert.deepEqual(Buffer.concat(pieces), bytesOf(store));
 });
 
-test('dates that no store could have written are refused', () => {
+test('malformed revision timestamps are rejected', () => {
   for (const bytes of [[1], [1, 0x80], [6, 1], [1, 1, 1, 0], [1, 1, 1, 1, 0, 1]]) {
     assert.throws(() => decodeDates(platform, Uint8Array.from(bytes), 5), StoreCodecError);
   }
 });
 
-test('the record forgets its oldest dates', () => {
+test('the revision timeline evicts its oldest timestamps when full', () => {
   const dates = new RevisionDates();
   for (let revision = 1; revision <= 140_000; revision++) {
     dates.record(revision, { revision: revision - 1, compactRevision: 0 });

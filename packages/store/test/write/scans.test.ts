@@ -15,7 +15,7 @@ function isCutShort(store: Store, operations: Operation[], resultsMax = 10_000):
   return store.apply({ operation: txn([], operations), limits: undefined }, resultsMax).hasTooManyResults === true;
 }
 
-test('a command stops reading once it has passed too many keys, and its writes are applied', () => {
+test('a command stops reading after scanning too many keys, but its writes are still applied', () => {
   const store = new Store(platform);
   const read = rangeOf('a', 'b', { minModRevision: 1e9 });
   const puts = times(2_000, (at) => put(`a${at}`, ''));
@@ -30,7 +30,7 @@ test('a command stops reading once it has passed too many keys, and its writes a
   );
 });
 
-test('the versions of one key count as steps, and a long key as several results', () => {
+test("old versions and long keys count towards a command's read limits", () => {
   const store = new Store(platform);
   for (let count = 0; count < 2_000; count++) apply(store, put('a', ''));
   assert.equal(
@@ -50,7 +50,7 @@ test('the versions of one key count as steps, and a long key as several results'
   );
 });
 
-test('the keys of a lease are checked by ranges, and no key outside the ranges is left out', () => {
+test("checking a lease's keys skips permitted ranges, but never a key outside them", () => {
   const keys = new SortedKeys();
   for (let at = 0; at < 10_000; at++) keys.add(`${at % 2 === 0 ? 'a' : 'c'}${at}`);
   keys.add('b');
@@ -64,7 +64,7 @@ test('the keys of a lease are checked by ranges, and no key outside the ranges i
   assert.ok(visited.includes('b') && visited.length <= 128 && calls < 20, `${visited.length} keys, ${calls} calls`);
 });
 
-test('comparisons are bounded when they are applied, and reads count as work', () => {
+test('a transaction fails if its comparisons scan too many keys, and its reads count as work', () => {
   const store = new Store(platform);
   store.raiseClusterVersion(7);
   apply(
@@ -93,7 +93,7 @@ test('comparisons are bounded when they are applied, and reads count as work', (
   assert.ok(store.keyspace.workBytes - workBytes >= 20_000);
 });
 
-test("a marker's name is parsed only as far as its first denied range", () => {
+test("parsing a once marker's name stops at the first denied range", () => {
   const owners: string[] = [];
   const marker = { key: 'quorate/once/a%2c%2|b%,,c,d#1', rangeEnd: undefined };
   assert.equal(
@@ -103,7 +103,7 @@ test("a marker's name is parsed only as far as its first denied range", () => {
   assert.deepEqual(owners, ['a,%2 b%', ' undefined', 'c undefined']);
 });
 
-test('a costly verdict on a lease is kept until its keys or the cluster version change', () => {
+test('an expensive lease permission check is cached until the keys or the cluster version change', () => {
   const [verdicts, keys, ranges] = [new LeaseCheckCache(() => 0), new SortedKeys(), [new KeyRanges()]];
   verdicts.set(keys, 4, ranges, false, 100);
   assert.equal(verdicts.get(keys, 4, ranges), undefined);

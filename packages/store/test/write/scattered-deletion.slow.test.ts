@@ -173,7 +173,7 @@ function checkHistory(store: Store, model: StoreModel, keys: KeyRange, from: num
   assert.deepEqual(events.map(showEvent), model.history(keys, from, model.revision).map(showModelEvent));
 }
 
-test('[K1] [K2] [E28] large leases end as in the model, for commands, reads, watchers, views and snapshots', () => {
+test('[K1] [K2] [E28] ending a large lease has the same visible effects as in the reference model', () => {
   const content = serialise(filled().freeze(), 100_000);
   const model = new StoreModel(TXN_OPERATIONS_MAX);
   for (const operation of FILLING) model.apply({ operation, limits: undefined });
@@ -187,7 +187,7 @@ test('[K1] [K2] [E28] large leases end as in the model, for commands, reads, wat
   );
 });
 
-test('leases of scattered keys that end together touch a few nodes, and the rest in slices', () => {
+test('ending several leases with scattered keys touches few nodes, and defers the rest', () => {
   const store = filled();
   const rows = store.keyspace.versions.count;
   for (const lease of LEASES) apply(store, revoke(lease));
@@ -200,7 +200,7 @@ test('leases of scattered keys that end together touch a few nodes, and the rest
   assert.equal(store.keyspace.versions.count - rows, deleted);
 });
 
-test('a lease whose keys a large deletion has taken ends without a revision, and without expanding the deletion', () => {
+test('revoking a lease emptied by a lazy deletion creates no revision and writes no tombstones', () => {
   const store = filled();
   apply(store, del('\0', '\0'));
   const [revision, rows] = [store.revision, store.keyspace.versions.count];
@@ -208,7 +208,7 @@ test('a lease whose keys a large deletion has taken ends without a revision, and
   assert.deepEqual([store.revision, store.keyspace.versions.count, store.lease(2n)], [revision, rows, undefined]);
 });
 
-test('views from before and after the end of a lease keep their content while the marked leaves change', () => {
+test('views frozen before or after a lease is revoked are unaffected by later writes', () => {
   for (const isFrozenAfter of [false, true]) {
     const [store, expected] = [filled(), filled()];
     const before = store.freeze();
@@ -235,7 +235,7 @@ function interleaved(leases: number, markedKeysMin: number): Store {
   return store;
 }
 
-test('a slice of the sweep does not write the tombstones of every lease that has keys in its leaves', () => {
+test('one sweep step writes a bounded number of tombstones, even if many revoked leases share leaves', () => {
   const store = interleaved(9, 5);
   for (let lease = 1n; lease <= 8n; lease++) apply(store, revoke(lease));
   for (let hasMore = true; hasMore; ) {
@@ -249,7 +249,7 @@ test('a slice of the sweep does not write the tombstones of every lease that has
   assert.equal(store.keyspace.versions.count, 2 * KEYS - store.keyCount);
 });
 
-test('leases that end faster than the sweep runs leave little work to the next reader, and each does little work', () => {
+test('revoking leases faster than the sweep runs keeps the backlog and the work per lease bounded', () => {
   const leases = 60;
   const leaseKeys = KEYS / leases;
   const [store, eager] = [interleaved(leases, 5), interleaved(leases, Number.POSITIVE_INFINITY)];

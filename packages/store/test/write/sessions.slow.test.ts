@@ -60,7 +60,7 @@ function enableAuth(store: Store): void {
   assert.equal(apply(store, { kind: 'auth', change: 'enable', tokenKey: new Uint8Array(32) }).kind, 'auth');
 }
 
-test('a repeated write gets the first result, also from a snapshot, and makes no key, revision or event', () => {
+test('a retried write returns the original result without side effects, even after a snapshot', () => {
   const store = newStore();
   const first = send(store, INCREMENT);
   send(store, INCREMENT, { number: 1 });
@@ -71,7 +71,7 @@ test('a repeated write gets the first result, also from a snapshot, and makes no
   }
 });
 
-test('an error is final: a late attempt gets it too, although it could now succeed', () => {
+test('a retry returns the original error, even if the write could now succeed', () => {
   const store = newStore();
   const leased = put('key', 'value', { lease: 5n });
   const final = { kind: 'error', code: 'lease-not-found', isFinal: true };
@@ -80,14 +80,14 @@ test('an error is final: a late attempt gets it too, although it could now succe
   assert.deepEqual([send(store, leased), store.keyCount], [final, 0]);
 });
 
-test('a number that the client has passed is refused, whether or not it was applied', () => {
+test("a request number below the client's lowest pending one is rejected, applied or not", () => {
   const store = newStore();
   send(store, INCREMENT);
   send(store, INCREMENT, { number: 2, lowest: 2 });
   assert.deepEqual([send(store, INCREMENT), send(store, INCREMENT, { number: 1 }), countOf(store)], [LOST, LOST, '2']);
 });
 
-test('an idle session ends, and never returns', () => {
+test('an idle session expires and cannot be revived', () => {
   const store = newStore();
   send(store, INCREMENT);
   date(store, (NOW_MS + SESSION_IDLE_TIMEOUT_MS) / 1000 - 1);
@@ -102,11 +102,11 @@ test('an idle session ends, and never returns', () => {
   );
 });
 
-test('a session that starts far ahead is refused, because its end would lock out all others', () => {
+test('a session starting far in the future is rejected, because its expiry would lock out all others', () => {
   assert.deepEqual(send(newStore(), INCREMENT, { sinceMs: NOW_MS + 61_000 }), LOST);
 });
 
-test('another write under a used number is refused instead of dropped', () => {
+test('a different write that reuses a request number is rejected, not silently dropped', () => {
   const store = newStore();
   send(store, INCREMENT);
   assert.deepEqual(
@@ -115,7 +115,7 @@ test('another write under a used number is refused instead of dropped', () => {
   );
 });
 
-test('a result that is too large is not kept, and its write is still applied once', () => {
+test('an oversized result is not cached, but its write is still applied only once', () => {
   const store = newStore();
   for (let at = 0; at <= CACHED_RESULT_KEYS_MAX; at++) apply(store, put(`many/${at}`, ''));
   apply(store, put('large', 'x'.repeat(CACHED_RESULT_BYTES_MAX)));
@@ -140,7 +140,7 @@ test('a client that never acknowledges loses its oldest results', () => {
   assert.equal(store.revision, 101);
 });
 
-test("a flood of sessions stays bounded, and costs only its own user's", () => {
+test("a flood of sessions uses bounded memory, and evicts only the same user's sessions", () => {
   const store = newStore();
   enableAuth(store);
   const first = send(store, INCREMENT, {}, 'other');
@@ -153,14 +153,14 @@ test("a flood of sessions stays bounded, and costs only its own user's", () => {
   assert.equal(copyOf(store).stateHash(), store.stateHash());
 });
 
-test('a write is not applied again under the name that its caller gets when authentication is enabled', () => {
+test('an anonymous write is not reapplied when it is retried after authentication is enabled', () => {
   const store = newStore();
   send(store, INCREMENT);
   enableAuth(store);
   assert.deepEqual([send(store, INCREMENT, {}, 'root'), countOf(store)], [LOST, '1']);
 });
 
-test('a user who is deleted and created again gets no result of the old user, and other users keep theirs', () => {
+test("deleting and recreating a user discards only that user's cached results", () => {
   const store = newStore();
   enableAuth(store);
   const asRoot = (operation: Command['operation']): Response =>
@@ -179,14 +179,14 @@ test('a user who is deleted and created again gets no result of the old user, an
   }
 });
 
-test('a numbered command that deletes its own user keeps no result', () => {
+test('a command that deletes its own user leaves no cached result', () => {
   const store = newStore();
   enableAuth(store);
   assert.equal(send(store, { kind: 'auth', change: 'delete-user', user: 'other' }, {}, 'other').kind, 'auth');
   assert.deepEqual([store.deduplicator.sessions.count, store.deduplicator.sessions.bytes], [0, 0]);
 });
 
-test('a numbered deletion works in a full store', () => {
+test('a delete with a request id succeeds when the store is full', () => {
   const store = newStore();
   apply(store, put('key', 'value'));
   apply(store, { kind: 'alarm', action: 'activate', alarm: 'no-space', member: 1 });
@@ -194,13 +194,13 @@ test('a numbered deletion works in a full store', () => {
   assert.deepEqual([send(store, del('key')), send(store, del('key'))], [deleted, deleted]);
 });
 
-test('a cluster of version 6 writes the snapshot that release 0.6.0 reads', () => {
+test('cluster version 6 uses the snapshot format that release 0.6.0 can read', () => {
   const store = new Store(platform);
   store.raiseClusterVersion(6);
   assert.deepEqual([serialise(store.freeze())[4], serialise(newStore().freeze())[4]], [7, 8]);
 });
 
-test('a ticket can be added to any encoded command, and leaves its timestamp in place', () => {
+test('a request id can be added to any encoded command without moving its timestamp', () => {
   const property = fc.property(anyCommand, (command) => {
     const [ticket, author] = [ticketOf({ number: 300, lowest: 2 }), { user: 'name', revision: 3 }];
     const plain = encodeCommand(platform, command);
@@ -214,7 +214,7 @@ test('a ticket can be added to any encoded command, and leaves its timestamp in 
   fc.assert(property, { numRuns: rounds(300) });
 });
 
-test('tickets change no result, and members keep the same whatever they read, sweep or load', () => {
+test('request ids do not change results, and all members keep identical session state', () => {
   const property = fc.property(fc.array(fc.tuple(anyCommand, fc.nat(5)), { maxLength: 40, size: 'max' }), (steps) => {
     const [plain, asked] = [newStore(), newStore()];
     let follower = newStore();

@@ -27,7 +27,7 @@ function answerIn(response: Response): number {
   return Number(text(response.value));
 }
 
-test('a bucket answers as a counter of tokens does, also across snapshots and before a check is applied', () => {
+test('a token bucket matches a simple token counter, including in prechecks and across snapshots', () => {
   const pauses = fc.array(fc.oneof(fc.constant(0), fc.nat(20), fc.nat(400)), { size: 'large' });
   const property = fc.property(
     fc.integer({ min: 1, max: 12 }),
@@ -55,7 +55,7 @@ test('a bucket answers as a counter of tokens does, also across snapshots and be
   fc.assert(property, { numRuns: rounds(150) });
 });
 
-test('the largest limit is exact, stays within its cost, and needs cluster version 7', () => {
+test('the largest token bucket counts exactly, stays within its cost, and needs cluster version 7', () => {
   const store = newStore();
   const { bytes } = store;
   assert.equal(answerIn(store.apply(take(Number.MAX_SAFE_INTEGER, 9e12)).response), Number.MAX_SAFE_INTEGER - 1);
@@ -65,7 +65,7 @@ test('the largest limit is exact, stays within its cost, and needs cluster versi
   assert.equal(data[0], 7);
 });
 
-test('a key that is no bucket counts as a full one', () => {
+test('a key with an invalid bucket value is treated as a full bucket', () => {
   for (const value of ['', 'text', '0/0/0', '1/1000/0']) {
     const store = newStore();
     store.apply({ operation: put(KEY, value), limits: undefined });

@@ -16,7 +16,7 @@ function expire(store: Store, timeMs: number): void {
   store.apply({ operation: { kind: 'lease-expire', leases: store.leasesDue(timeMs, 9), timeMs }, limits: undefined });
 }
 
-test('a key lives for its milliseconds, also after a snapshot, and a later put renews its lease', () => {
+test("a key's TTL is exact to the millisecond, survives a snapshot, and is renewed by a later put", () => {
   let store = new Store(platform);
   store.raiseClusterVersion(3);
   store.apply(lasting(1_500, 5n, 100));
@@ -30,7 +30,7 @@ test('a key lives for its milliseconds, also after a snapshot, and a later put r
   assert.deepEqual([store.keyCount, store.leaseCount], [0, 0]);
 });
 
-test('a lease that was made for a key ends with the command that takes its last key', () => {
+test('a per-key TTL lease is removed as soon as it loses its last key', () => {
   const store = new Store(platform, { collectEvents: false, markedKeysMin: 2 });
   const plain = encodeCommand(platform, { operation: put('a', 'y'), limits: undefined });
   for (const end of [
@@ -54,7 +54,7 @@ test('a lease that was made for a key ends with the command that takes its last 
   assert.equal(store.leaseCount, 0);
 });
 
-test('a refused transaction leaves neither a lease nor a renewal', () => {
+test('a rejected transaction neither grants nor renews a lease', () => {
   const store = new Store(platform);
   store.apply(lasting(1_000, 5n, 0));
   const before = store.stateHash();
@@ -66,7 +66,7 @@ test('a refused transaction leaves neither a lease nor a renewal', () => {
   assert.equal(store.stateHash(), before);
 });
 
-test('a computed value keeps the lease of its key, and is answered', () => {
+test("an increment returns the new value and keeps the key's lease", () => {
   const store = new Store(platform);
   store.apply({ operation: { kind: 'lease-grant', lease: 3n, ttlSeconds: 9, timeMs: 0 }, limits: undefined });
   store.apply({ operation: put('a', '41', { lease: 3n }), limits: undefined });
@@ -76,7 +76,7 @@ test('a computed value keeps the lease of its key, and is answered', () => {
   assert.deepEqual([store.get('a')?.lease, events[0]?.type], [3n, 'put']);
 });
 
-test('the computed values of a command have together the limit of what a client puts', () => {
+test("the value size limit applies to the total of a command's computed values", () => {
   const store = new Store(platform);
   const add = { operation: put('a', 'x'.repeat(2 ** 20), { update: { computation: 'append', ttlMs: 0 } }) } as const;
   assert.equal(store.apply({ ...add, limits: undefined }).response.kind, 'put');
@@ -89,7 +89,7 @@ test('the computed values of a command have together the limit of what a client 
   }
 });
 
-test('commands of earlier versions have no updates', () => {
+test('a put with an update is rejected if the command declares an older version', () => {
   const operation = put('a', '1', { update: { computation: 'increment', ttlMs: 0 } });
   const bytes = encodeCommand(platform, { operation, limits: undefined });
   assert.equal(bytes[0], 3);
