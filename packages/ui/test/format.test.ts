@@ -7,17 +7,17 @@ function all(texts: readonly string[]): string {
   return texts.join(' | ').replaceAll('\u00a0', ' ');
 }
 
-test('sizes and counts', () => {
+test('sizes are formatted in binary units, and counts are pluralized', () => {
   assert.equal(all([0, 1023, 1536, 2 ** 20 - 1, 2 ** 31].map(formatSize)), '0 B | 1,023 B | 1.5 KiB | 1 MiB | 2 GiB');
   assert.equal(all([formatCount(1, 'key'), formatCount(1200, 'key')]), '1 key | 1,200 keys');
 });
 
-test('durations', () => {
+test('durations are formatted in the largest suitable unit', () => {
   const spans = [0, 0.01, 0.42, 999.7, 2500, 59_999, 60_000, 3 * 3_600_000, 72 * 3_600_000];
   assert.equal(all(spans.map(formatDuration)), '0 ms | <0.1 ms | 0.4 ms | 1 s | 2.5 s | 59 s | 1 min | 3 h | 3 days');
 });
 
-test('times', () => {
+test('times are formatted as relative or UTC, and invalid times are labelled', () => {
   assert.equal(all([-90_000, 0, 5000].map((at) => formatRelative(at, 0))), '1 min ago | now | in 5 s');
   assert.equal(formatTime(Date.UTC(2026, 0, 31, 12, 3), 'utc'), '2026-01-31 12:03:00 UTC');
   assert.equal(formatTime(1e20), 'an invalid time');

@@ -12,7 +12,7 @@ import {
 } from '../src/pages/keys/formats.js';
 import { problemOf } from '../src/pages/work/job-value.js';
 
-test('JSON keeps its numbers, escapes, order and repeated members when it is indented and compacted', () => {
+test('reformatting JSON preserves numbers, escapes, key order and duplicate keys', () => {
   const compact = '{"2":1e400,"1":[-0.10,9007199254740993,{},[]],"1":"\\u00e4 \\" , {\\\\"}';
   const lines = [
     '{',
@@ -30,11 +30,11 @@ test('JSON keeps its numbers, escapes, order and repeated members when it is ind
   assert.equal(compactJson(lines.join('\r\n').replace('[]', '[ \n]')), compact);
 });
 
-test('deeply nested JSON grows only linearly', () => {
+test('indenting deeply nested JSON increases its size only linearly', () => {
   assert.ok(indentJson(`${'['.repeat(3000)}${']'.repeat(3000)}`).length < 300_000);
 });
 
-test('hex gives back every byte, and refuses half a byte', () => {
+test('hex round-trips every byte, and rejects an odd number of digits', () => {
   const bytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
   assert.deepEqual(bytesOfHex(hexOf(bytes)), bytes);
   assert.deepEqual(
@@ -48,14 +48,14 @@ test('a value opens in the format that shows it best', () => {
   assert.deepEqual(best, ['json', 'text', 'text', 'text', 'hex']);
 });
 
-test('JSON of several lines is shown with its own line ends and indentation', () => {
+test('multi-line JSON keeps its original line endings and indentation', () => {
   for (const text of ['{\r\n\t"a": 1\r\n}\r\n', '{"a":1}\n']) {
     assert.equal(formatValue({ base64: '', text }, 'json'), text);
   }
   assert.equal(formatValue({ base64: '', text: '{"a":1}' }, 'json'), '{\n  "a": 1\n}');
 });
 
-test('a job may have no number that the queue would round', () => {
+test('a job value is rejected if it contains a number that would lose precision', () => {
   for (const json of ['{"id":9007199254740993}', '[-1e999]']) assert.match(problemOf(json) ?? '', /lose precision/);
   assert.equal(problemOf('[9007199254740991, 0.1, "9007199254740993"]'), undefined);
 });
