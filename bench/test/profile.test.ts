@@ -41,12 +41,12 @@ const TREE: CallTree = callTree(
 `),
 );
 
-test('idle time is counted apart', () => {
+test('idle time is counted separately', () => {
   assert.equal(TREE.idle, 50);
   assert.equal(TREE.root.total, 100);
 });
 
-test('samples count for the area of their file, native ones for their caller, socket calls for themselves', () => {
+test('samples are attributed by source file, native code to its caller, and socket calls separately', () => {
   const shares = [...areaShares(TREE)].filter(([, share]) => share > 0);
   assert.deepEqual(Object.fromEntries(shares), {
     grpc: 0.03,
@@ -61,7 +61,7 @@ test('samples count for the area of their file, native ones for their caller, so
   });
 });
 
-test('the text chart indents a call below its caller, largest first, and leaves the small ones out', () => {
+test('the text chart nests calls under their callers, largest first, and omits small ones', () => {
   const lines = textChart(TREE.root, 10, 0.05).split('\n');
   assert.deepEqual(lines, [
     '100.0 %    10.00 µs  (all but idle)',
@@ -77,7 +77,7 @@ test('the text chart indents a call below its caller, largest first, and leaves 
   ]);
 });
 
-test('the drawn chart has a bar for each function, with its figures, and needs nothing else', () => {
+test('the flame chart is a self-contained SVG with a labelled bar for each function', () => {
   const svg = flameChart(TREE.root, 10, 'puts & reads');
   assert.match(svg, /puts &amp; reads: 10\.0 µs/);
   assert.match(svg, /<title>put store\/write\/writer\.js:7\nstore; +25\.0 % +2\.50 µs, itself 20\.0 %<\/title>/);

@@ -41,13 +41,13 @@ function assertLine(section: string, line: string): void {
   assert.ok(TEXTS[section]?.split('\n').includes(line), `${line} is not in\n${TEXTS[section]}`);
 }
 
-test('the README and the page give the same medians, and a ratio compares the systems within each round', () => {
+test('the README and the benchmarks page show the same medians, and ratios are computed per round', () => {
   const rates = '2,000 (1,000-4,000) | 4,000 (4,000-12,000)';
   assertLine('summary', `| puts a second, 64 at once | ${rates} |`);
   assertLine('throughput', `| put of random keys, 64 in flight | ${rates} | 3.0 (2.0-4.0) | 3 |`);
 });
 
-test('the README compares failovers through the same client, even if connect() is faster', () => {
+test('the README compares failover times using the same client, even if connect() is faster', () => {
   assertLine('summary', '| longest wait, leader killed, ms | 800 (700-900) | 55 (50-60) |');
   assertLine('failover', `| leader killed | ${GO} | 800 (700-900) | 55 (50-60) | 2 (2-2) | 1 (1-1) |`);
   assertLine('failover', '| leader killed | `connect()` |  | 20 (10-30) |  | 0 (0-0) |');
@@ -64,7 +64,7 @@ test('only the text between the markers is replaced', () => {
   assert.throws(() => withSections('a', TEXTS), /no markers/);
 });
 
-test('the benchmarks page has a place for every section but the summary', () => {
+test('the benchmarks page has a placeholder for every section except the summary', () => {
   const page = readFileSync(new URL('../../../docs/reference/benchmarks.md', import.meta.url), 'utf8');
   const written = withSections(page, TEXTS);
   assert.deepEqual(
