@@ -44,7 +44,7 @@ function checkCallback<Result>(name: string, value: unknown): LockedWork<Result>
 function checkArgumentOrder(method: string, given: readonly unknown[]): void {
   const workAt = given.findIndex((argument) => typeof argument === 'function');
   if (workAt !== -1 && given.slice(workAt + 1).some((argument) => argument !== undefined)) {
-    throw invalid(`${method} takes its options before the callback: ${method}(name, options, work)`);
+    throw invalid(`${method} expects its options before the callback: ${method}(name, options, work)`);
   }
 }
 

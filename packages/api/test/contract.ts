@@ -316,7 +316,7 @@ export function testContract(kind: StoreKind): void {
       const { revision } = await store.kv.put('app/i', 'a');
       const watch = store.watch({ key: 'app/i' });
       const batches = watch.batches();
-      assert.throws(() => watch.batches(), { code: 'invalid-argument', message: /iterated once/ });
+      assert.throws(() => watch.batches(), { code: 'invalid-argument', message: /iterated only once/ });
       assert.deepEqual([(await batches.next()).value, watch.nextRevision], [{ revision, events: [] }, revision + 1]);
       await store.kv.put('app/i', 'b');
       assert.deepEqual([(await batches.next()).value?.events.length, watch.nextRevision], [1, revision + 2]);
@@ -367,11 +367,11 @@ export function testContract(kind: StoreKind): void {
       const wrong: readonly (readonly [() => Promise<unknown>, RegExp])[] = [
         [() => store.kv.put('', 'x'), /key/],
         [() => store.kv.put('app/a', { b: 1 } as never, { previous: true }), /value.*JSON\.stringify/],
-        [() => store.kv.put('app/a', 'b', { ttl: 5 } as never), /no option 'ttl'; there are .*ttlMs, fence, once/],
+        [() => store.kv.put('app/a', 'b', { ttl: 5 } as never), /no option 'ttl'; allowed: .*ttlMs, fence, once/],
         [() => store.watch({ from: 'app/b', to: 'app/a' }).batches().next(), /range.* is empty/],
         [() => store.kv.put('app/a', 'b', { ttlMs: 5, lease: 1n } as never), /ttlMs/],
-        [() => store.kv.range({ prefix: undefined } as never), /prefix.* undefined, which names no key/],
-        [() => store.kv.deleteRange({} as never), /needs a key/],
+        [() => store.kv.range({ prefix: undefined } as never), /prefix.* must not be undefined/],
+        [() => store.kv.deleteRange({} as never), /requires a key/],
         [() => store.leases.grant(0), /ttlSeconds/],
         [() => store.lock('a', { waitMs: -1 }), /waitMs/],
       ];

@@ -89,7 +89,7 @@ export function testTransactions(opened: () => Opened): void {
       let runs = 0;
       await store.transact(async (tx) => {
         const page = await tx.range({ prefix, limit: 1 });
-        assert.throws(() => page.count, /no count/);
+        assert.throws(() => page.count, /count is unavailable/);
         if (++runs === 1) await other.txn().do(change).commit();
         assert.deepEqual(await tx.range({ prefix, limit: 1 }), page);
         tx.put('app/part', '');
@@ -255,8 +255,8 @@ export function testTransactions(opened: () => Opened): void {
     const misused = store.value('app/misused').text();
     const ended = await store.transact((tx) => tx);
     const misuses: readonly (readonly [RegExp, (tx: Tx) => unknown])[] = [
-      [/after its function had ended/, () => ended.put('app/misused', '')],
-      [/after its function had ended/, () => ended.get('app/misused')],
+      [/after its function returned/, () => ended.put('app/misused', '')],
+      [/after its function returned/, () => ended.get('app/misused')],
       [/await every read/, (tx) => void tx.get('app/other')],
       [
         /cannot be read/,
@@ -269,7 +269,7 @@ export function testTransactions(opened: () => Opened): void {
       [/only one of them/, (tx) => tx.do(op.txn([when.exists('app/misused')], []))],
       [/only one operation may write app\/x$/, (tx) => tx.do(op.put('app/x', ''), op.increment('app/x'))],
       [/only one operation may write app\/x$/, (tx) => tx.do(op.put('app/x', ''), op.delete({ prefix: 'app/x' }))],
-      [/keepLease needs a key that exists.*app\/new$/, (tx) => tx.put('app/new', '', { keepLease: true })],
+      [/keepLease requires an existing key.*app\/new$/, (tx) => tx.put('app/new', '', { keepLease: true })],
       [/app\/new does not exist/, (tx) => tx.update(store.value('app/new').text(), String)],
       [/await every read and update/, (tx) => void tx.update(misused, String)],
       [/written during its tx.update/, (tx) => tx.update(misused, () => String(tx.delete(misused) as unknown))],

@@ -46,7 +46,7 @@ export class Checks {
 
   unknownName(problem: string, given: string, known: readonly string[]): Error {
     return this.#invalid(
-      `${problem} ${describeValue(given)}${spellingHint(given, known) || `; there are ${known.join(', ')}`}`,
+      `${problem} ${describeValue(given)}${spellingHint(given, known) || `; allowed: ${known.join(', ')}`}`,
     );
   }
 
@@ -68,12 +68,12 @@ export class Checks {
 
   /** A name. It has no lone surrogates (from slicing an emoji, say), because UTF-8 cannot encode them. */
   readonly name: Check<string> = this.kind(
-    'a string that is not empty, of whole characters',
+    'a non-empty, well-formed Unicode string',
     (value) => typeof value === 'string' && value !== '' && !/\p{Surrogate}/u.test(value),
   );
 
   readonly leaseId: Check<bigint> = this.kind(
-    'a bigint of 64 bits, such as 5n',
+    'a 64-bit bigint, such as 5n',
     (value) => typeof value === 'bigint' && BigInt.asIntN(64, value) === value,
   );
 
@@ -141,7 +141,8 @@ export class Checks {
    */
   readonly textOrBytes: Check<Bytes> = (name, value) => {
     if (typeof value === 'string' || (isUint8Array(value) && !isDetached(value))) return value;
-    const advice = typeof value === 'object' && !isBytes(value) ? '; JSON.stringify() makes a string of an object' : '';
+    const advice =
+      typeof value === 'object' && !isBytes(value) ? '; use JSON.stringify() to convert an object to a string' : '';
     throw this.#invalid(`${name} is ${describeType(value)}; allowed: ${BYTES_DESCRIPTION}${advice}`);
   };
 
@@ -182,7 +183,9 @@ export class Checks {
     if (given === undefined) return checked as Options;
     if (!isObject(given)) {
       const names = Object.keys(table).join(', ');
-      throw this.#invalid(`${method} takes an object of options, not ${describeValue(given)}; there are ${names}`);
+      throw this.#invalid(
+        `${method} expects an options object, not ${describeValue(given)}; allowed options: ${names}`,
+      );
     }
     this.#refuseUnknown(`${method} has no option`, given, table);
     for (const option in table) {
@@ -202,7 +205,7 @@ export class Checks {
     const fields = this.lenientRecord(shape);
     return (name, value) => {
       if (isObject(value)) {
-        this.#refuseUnknown(name === '' ? 'there is no option' : `${name}: there is no option`, value, shape);
+        this.#refuseUnknown(name === '' ? 'unknown option' : `${name}: unknown option`, value, shape);
       }
       return fields(name, value);
     };

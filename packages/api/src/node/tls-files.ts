@@ -30,20 +30,20 @@ export function parseCertificates(file: TlsFile): readonly [X509Certificate, ...
   const text = file.content.toString('latin1');
   const blocks = text.match(CERTIFICATE) ?? [];
   if (blocks.length !== text.split('-----BEGIN CERTIFICATE-----').length - 1) {
-    throw unusableFileError(file, 'a certificate in it is truncated');
+    throw unusableFileError(file, 'the file contains a truncated certificate');
   }
   const [first, ...others] = blocks.map((block) => {
     try {
       return new X509Certificate(block);
     } catch (cause) {
-      throw unusableFileError(file, 'a certificate in it is damaged', cause);
+      throw unusableFileError(file, 'the file contains a corrupt certificate', cause);
     }
   });
   if (first !== undefined) return [first, ...others];
   if (text.includes('PRIVATE KEY-----')) {
-    throw unusableFileError(file, 'it holds a private key in place of a certificate');
+    throw unusableFileError(file, 'expected a certificate, but found a private key');
   }
-  throw unusableFileError(file, describeWrongEncoding(text, 'x509') ?? 'it holds no certificate in PEM');
+  throw unusableFileError(file, describeWrongEncoding(text, 'x509') ?? 'no PEM certificate found');
 }
 
 export function parsePrivateKey(file: TlsFile, passphrase?: string): KeyObject {
@@ -57,9 +57,9 @@ export function parsePrivateKey(file: TlsFile, passphrase?: string): KeyObject {
     }
     if (text.includes('PRIVATE KEY-----')) throw unusableFileError(file, 'the key is truncated or damaged', cause);
     if (text.includes('CERTIFICATE-----')) {
-      throw unusableFileError(file, 'it holds a certificate in place of a key', cause);
+      throw unusableFileError(file, 'expected a private key, but found a certificate', cause);
     }
-    throw unusableFileError(file, describeWrongEncoding(text, 'pkey') ?? 'it holds no private key in PEM', cause);
+    throw unusableFileError(file, describeWrongEncoding(text, 'pkey') ?? 'no PEM private key found', cause);
   }
 }
 
@@ -70,7 +70,7 @@ export function parsePrivateKey(file: TlsFile, passphrase?: string): KeyObject {
 export function checkKeyPair(cert: TlsFile, key: TlsFile, passphrase?: string): ReturnType<typeof parseCertificates> {
   const chain = parseCertificates(cert);
   if (chain[0].checkPrivateKey(parsePrivateKey(key, passphrase))) return chain;
-  throw new Error(`${cert.name} with ${key.name} cannot be used: the key does not belong to the certificate`);
+  throw new Error(`${cert.name} with ${key.name} cannot be used: the key does not match the certificate`);
 }
 
 export function allowsPurpose(certificate: X509Certificate, purpose: CertificatePurpose): boolean {
@@ -88,7 +88,7 @@ export function describeWrongPurpose(
   purpose: CertificatePurpose,
 ): string | undefined {
   if (allowsPurpose(certificate, purpose)) return undefined;
-  return `${name} is not for ${purpose === 'serverAuth' ? 'servers' : 'clients'}: its extended key usage lacks ${purpose}`;
+  return `${name} is not valid for ${purpose === 'serverAuth' ? 'servers' : 'clients'}: its extended key usage lacks ${purpose}`;
 }
 
 /**
@@ -120,10 +120,10 @@ export function parseTrustAnchors(file: TlsFile): string {
  * the file.
  */
 function describeWrongEncoding(text: string, command: string): string | undefined {
-  if (text.includes('-\0-\0-\0')) return 'it is in UTF-16: save the file as UTF-8';
+  if (text.includes('-\0-\0-\0')) return 'the file is encoded as UTF-16: save it as UTF-8';
   // DER begins with a SEQUENCE, and the version number is an INTEGER of one byte.
   if (text.charCodeAt(0) !== SEQUENCE || !text.includes('\u0002\u0001')) return undefined;
-  return `it is in DER or PKCS #12, not in PEM: convert it with "openssl ${command} -inform DER" or "openssl pkcs12 -nodes"`;
+  return `expected PEM, but found DER or PKCS #12: convert the file with "openssl ${command} -inform DER" or "openssl pkcs12 -nodes"`;
 }
 
 function unusableFileError({ name }: TlsFile, reason: string, cause?: unknown): Error {
@@ -163,5 +163,5 @@ export function nearExpiryOf({ file, fromMs, atMs }: Validity): Expiry | undefin
 }
 
 export function describeExpiry({ file, expireAt, isOver }: Omit<Expiry, 'isUrgent'>): string {
-  return `the certificate in ${file} ${isOver ? 'expired' : 'expires'} at ${expireAt}: renew it, because new connections need it`;
+  return `the certificate in ${file} ${isOver ? 'expired' : 'expires'} at ${expireAt}: renew it, because new connections require a valid certificate`;
 }

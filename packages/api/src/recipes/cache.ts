@@ -189,7 +189,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       deadline.throwIfMissed();
     } catch (error) {
       this.#error = error;
-      this.#warn('has ended', error);
+      this.#warn('has stopped updating', error);
     } finally {
       deadline.clear();
       controller.end();
@@ -213,7 +213,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
         return;
       } catch (error) {
         if (this.#fullReadCount === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;
-        if (warnedAt !== this.#fullReadCount) this.#warn('waits for its permission', error);
+        if (warnedAt !== this.#fullReadCount) this.#warn('is waiting for its permission to be restored', error);
         warnedAt = this.#fullReadCount;
       }
     }

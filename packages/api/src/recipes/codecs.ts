@@ -68,7 +68,7 @@ export function asJson<Type>(): Codec<Type, Type> {
  */
 export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
   if (typeof (schema as Partial<Schema> | null)?.['~standard']?.validate !== 'function') {
-    throw new StoreError('invalid', 'invalid', 'schema is not a Standard Schema, such as z.object({ … }) of Zod');
+    throw new StoreError('invalid', 'invalid', "schema is not a Standard Schema, such as Zod's z.object({ … })");
   }
   const check = async (value: unknown): Promise<Output> => {
     const result = await schema['~standard'].validate(value);
@@ -98,7 +98,7 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
       const path = await findDoubleTransform(old, String(next), (json) => check(JSON.parse(json)));
       if (path === undefined) return;
       throw invalid(
-        `the schema would transform ${path.join('.') || 'the value'} a second time: return it as put() takes it`,
+        `the schema would transform ${path.join('.') || 'the value'} a second time: return it in the form that put() accepts`,
       );
     },
     absent: async () => {

@@ -41,7 +41,7 @@ export function storedTimesAfter(
       return isDate || hasTimeSoon(times, pattern, timeZone, date) ? times.nextRun(date)?.getTime() : undefined;
     });
   } catch {
-    return 'the pattern is wrong, or this runtime lacks its time zone';
+    return 'the pattern is invalid, or this runtime does not support its time zone';
   }
 }
 

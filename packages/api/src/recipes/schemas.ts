@@ -4,6 +4,6 @@ import { checks } from '../arguments/store-checks.js';
 import type { Schema } from './codecs.js';
 
 export const standardSchema: Check<Schema> = checks.kind(
-  'a Standard Schema, such as z.object({ … }) of Zod',
+  "a Standard Schema, such as Zod's z.object({ … })",
   (value) => typeof (value as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function',
 );

@@ -220,7 +220,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
   ): Promise<UpdatedValue<Output>> {
     const old = await this.#decode(found);
     if (old === undefined) {
-      const advice = 'put a first value, or pass { initial } where you define the value';
+      const advice = 'write a value first, or pass { initial } where you define the value';
       throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
     }
     // The callback may mutate its argument, and the check needs the old value.

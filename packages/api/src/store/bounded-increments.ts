@@ -18,7 +18,7 @@ export interface IncrementBounds {
  */
 export function boundsFor(by: number, { min, max }: IncrementBounds): IncrementBounds {
   if (min !== undefined && max !== undefined && min > max) {
-    throw invalid(`min is ${min}, and max is ${max}; allowed: a min that is at most max`);
+    throw invalid(`min (${min}) must not be greater than max (${max})`);
   }
   return { min: by < 0 ? min : undefined, max: by > 0 ? max : undefined };
 }
@@ -29,7 +29,7 @@ export function boundsFor(by: number, { min, max }: IncrementBounds): IncrementB
  */
 export function amountFor(by: number | undefined, { min, max }: IncrementBounds): number {
   if (by === undefined && min !== undefined && max === undefined) {
-    throw invalid('min limits only a decrement, and by is missing; allowed: a negative by, such as -1');
+    throw invalid('min applies only to a decrement, but by is missing; pass a negative by, such as -1');
   }
   return by ?? 1;
 }

@@ -247,7 +247,7 @@ export function hasLifetime({ lease, keepLease, ttlMs }: PutSettings): boolean {
 
 export function checkLifetime({ lease, keepLease, ttlMs }: PutSettings): void {
   if (ttlMs !== undefined && (lease !== undefined || keepLease === true)) {
-    throw invalid('a put takes ttlMs or a lease, not both');
+    throw invalid('a put accepts ttlMs or a lease, not both');
   }
 }
 

@@ -22,7 +22,7 @@ function detailOf(message: string, branches: readonly (readonly Operation[])[]):
   const keys = leavesOf(branches.flat()).flatMap(({ requestPut: put }) =>
     put?.key !== undefined && put.ignoreLease === true && !put.lease ? [textOfId(keyIdOf(put.key))] : [],
   );
-  return keys.length === 0 ? undefined : `keepLease needs a key that exists, and was given for ${formatNameList(keys)}`;
+  return keys.length === 0 ? undefined : `keepLease requires an existing key, and was set for ${formatNameList(keys)}`;
 }
 
 function branchesOf({ requestTxn }: Operation): readonly (readonly Operation[])[] {

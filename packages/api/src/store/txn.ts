@@ -73,7 +73,8 @@ export class Txn {
 }
 
 export function checkedCondition(condition: Condition): Condition {
-  if (!isUint8Array(condition?.key)) throw checks.invalidValue('a condition', condition, 'one made with `when`');
+  if (!isUint8Array(condition?.key))
+    throw checks.invalidValue('a condition', condition, 'a condition created with `when`');
   return condition;
 }
 
@@ -82,7 +83,7 @@ export function checkedOperation(operation: Operation): Operation {
     throw checks.invalidValue(
       'an operation',
       operation,
-      operation instanceof Promise ? 'its result: await it' : 'one made with `op`',
+      operation instanceof Promise ? "the promise's result, so await it first" : 'an operation created with `op`',
     );
   }
   return operation;

@@ -125,7 +125,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   #iterate<Item>(itemsOf: (batch: WatchBatch) => readonly Item[]): AsyncGenerator<Item, void, undefined> {
     // A second loop would miss the events that the first loop has buffered.
     if (this.#isIterated) {
-      throw this.#dialect.errorOf(invalid('a watch can be iterated once; start a new one at nextRevision'));
+      throw this.#dialect.errorOf(invalid('a watch can be iterated only once; start a new one at nextRevision'));
     }
     this.#isIterated = true;
     return withReturnHook(this.#read(itemsOf), () => void this.close());

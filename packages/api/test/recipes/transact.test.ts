@@ -124,6 +124,6 @@ test('a failed update fails its transaction although nobody awaits it, and so do
   });
   await assert.rejects(unawaited, /no money/);
   const nested = store.transact((tx) => tx.update(to, () => tx.update(to, (old) => old + 1)));
-  await assert.rejects(nested, /of b is called inside its own change/);
+  await assert.rejects(nested, /of b was called inside its own callback/);
   assert.equal(await to.get(), 0);
 });

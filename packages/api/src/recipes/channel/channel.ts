@@ -129,7 +129,7 @@ export class BytesChannel extends Channel<Bytes, Buffer> {
 /** Implements Store.channel(). */
 export function channel(store: BasicStore, name: string, options: unknown): BytesChannel | Channel<unknown> {
   if (Object(options)['~standard'] !== undefined) {
-    throw invalid('give the schema as an option: channel(name, { schema })');
+    throw invalid('pass the schema as an option: channel(name, { schema })');
   }
   const { schema } = checks.optionsOf<{ schema?: Schema }>('channel', options, { schema: standardSchema });
   return schema === undefined ? new BytesChannel(store, name) : new Channel(store, name, schemaCodec(schema));

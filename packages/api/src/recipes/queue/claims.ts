@@ -312,7 +312,8 @@ export class Claims {
   ): Promise<Result | undefined> {
     return retryUntilAborted(this.#store, signal, write, (error) => {
       if (!shouldRetry(error)) return false;
-      if (error instanceof StoreError && error.kind === 'no-space') this.#warn('waits for space in the store', error);
+      if (error instanceof StoreError && error.kind === 'no-space')
+        this.#warn('is waiting for free space in the store', error);
       return true;
     });
   }

@@ -134,7 +134,7 @@ export class Eviction {
     const oldest = { prefix, sort: { by: 'mod' }, limit, keysOnly: true } as const;
     const { keyValues } = await store.kv.range({ ...oldest, signal, deadlineMs: SORT_DEADLINE_MS });
     this.#warn(
-      'deletes its oldest results early',
+      'is deleting its oldest results early',
       `the store has used ${Math.round(100 * share)} % of its quota; lower keepDoneMs, or raise the quota`,
     );
     // A later job with the same id may have replaced a result meanwhile.

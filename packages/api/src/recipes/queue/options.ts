@@ -94,7 +94,7 @@ export const JOB_CHECKS: OptionChecks<JobSettings> = {
   id: checks.name,
   delayMs: checks.ttlMs(0),
   priority: checks.integer(-1_000_000, 1_000_000),
-  group: checks.kind(`a string of 1 to ${GROUP_LENGTH_MAX} whole characters`, isGroup),
+  group: checks.kind(`a well-formed Unicode string of 1 to ${GROUP_LENGTH_MAX} characters`, isGroup),
   attempts: QUEUE_CHECKS.attempts,
   timeoutMs: QUEUE_CHECKS.timeoutMs,
 };

@@ -379,7 +379,7 @@ export class Queue<Type, Input = Type> {
     await commit(this.#store, [], [unregisterOperation(this.#store, keys.name)], [], remaining()).catch(
       (error: unknown) => {
         if (!(error instanceof StoreError) || error.kind !== 'denied') {
-          throw errorAfterWrite('the jobs are deleted', error);
+          throw errorAfterWrite('the jobs were deleted', error);
         }
       },
     );

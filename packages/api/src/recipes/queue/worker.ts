@@ -23,7 +23,7 @@ import { OwnClaims } from './own-claims.js';
 import { WorkerLease } from './worker-lease.js';
 
 const NOT_A_JOB =
-  'its value is not a job, which is JSON such as {"value":"hello","failures":0}. ' +
+  'its value is not a job: expected JSON such as {"value":"hello","failures":0}. ' +
   'To delete the key, run: quorate queue remove QUEUE ID';
 
 export async function work<Type>(
@@ -339,12 +339,12 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
   /** Leaves a key as it is, because it may belong to the application. */
   #skip({ id, modRevision }: ChosenJob, reason: unknown): void {
     this.#offers.skip({ id, revision: modRevision });
-    warn(`a worker skips the key ${describeValue(id)} below ${this.#context.queue.keys.of('jobs', '')}`, reason);
+    warn(`a worker skipped the key ${describeValue(id)} under ${this.#context.queue.keys.of('jobs', '')}`, reason);
   }
 
   async #drop(claim: Claim, error: unknown): Promise<void> {
     const { queue, claims } = this.#context;
-    warn(`the job ${describeValue(claim.id)} of ${queue.keys.name} could not be recorded`, error);
+    warn(`failed to record the outcome of job ${describeValue(claim.id)} in queue ${queue.keys.name}`, error);
     await claims.drop(claim, Math.max(queue.retryAfterMs, UNRECORDED_DELAY_MS)).catch(this.fail);
   }
 

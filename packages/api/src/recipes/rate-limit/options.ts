@@ -49,7 +49,7 @@ const DATE_MS_MAX = Date.UTC(2200, 0);
 const resetAt: Check<number> = (name, value) => {
   const dateMs = Object.prototype.toString.call(value) === '[object Date]' ? Number(value) : value;
   if (typeof dateMs === 'number' && dateMs >= 0 && dateMs <= DATE_MS_MAX) return Math.ceil(dateMs);
-  throw checks.invalidValue(name, value, 'a Date before the year 2200, or its milliseconds since 1970');
+  throw checks.invalidValue(name, value, 'a time before the year 2200, as a Date or in milliseconds since 1970');
 };
 
 export const RATE_LIMIT_CHECKS: OptionChecks<RateLimitOptions & { readonly resetAt: number }> = {

@@ -35,9 +35,10 @@ import { type FixedWindowOptions, RATE_LIMIT_CHECKS, type RateLimitOptions, type
 /** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
 const NO_SPACE_WINDOW_ADVICE =
-  "rate limits may use half of the space that other data leaves free, and a sliding window keeps a key for each allowed call; use algorithm: 'token-bucket', which keeps one key for each name, or raise the quota";
+  'rate limits can use at most half of the space not used by other data, and a sliding window stores one key per ' +
+  "allowed call; use algorithm: 'token-bucket', which stores one key per name, or raise the quota";
 const NO_SPACE_NAMES_ADVICE =
-  'rate limits may use half of the space that other data leaves free; use fewer names, or raise the quota';
+  'rate limits can use at most half of the space not used by other data; use fewer names, or raise the quota';
 
 /** The state of one store's rate limits. */
 class RateLimiter {

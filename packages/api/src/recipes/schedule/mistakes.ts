@@ -8,11 +8,11 @@ const MISTAKES = {
     'is already running in this store, and each run calls only one of its functions. ' +
     "Give each function its own name, or abort the earlier call's signal first",
   year:
-    'has "?" as its hour or month: a pattern of six fields begins with the second, and does not end with the year as at Amazon. ' +
+    'has "?" as its hour or month: a six-field pattern starts with seconds and, unlike in AWS, has no year field. ' +
     'Drop the year, and write weekdays as names, such as MON',
   zone:
-    "has an empty timeZone, so it follows each machine's own zone, and status() cannot show its next run. " +
-    'Name a zone, or omit the option for UTC',
+    "has an empty timeZone, so it uses each machine's local time zone, and status() cannot show its next run. " +
+    'Specify a time zone, or omit the option to use UTC',
 } as const;
 
 type Mistake = keyof typeof MISTAKES;

@@ -160,7 +160,7 @@ export class Schedule {
         throw new StoreError(
           'conflict',
           'rejected',
-          `${process} still runs the schedule ${this.#name}: stop its processes first`,
+          `${process} is still running the schedule ${this.#name}: stop its processes first`,
         );
       }
       if ((await commit(store, unchanged, deletions, [], remaining())).succeeded) return;
@@ -173,8 +173,8 @@ export class Schedule {
 }
 
 function problemOf([first, ...others]: readonly Uint8Array[]): string | undefined {
-  const more = others.length === 0 ? '' : `, like ${others.length} more of its keys`;
-  return first && `the value of ${truncateText(textOf(first))} is too large or is not the record of a schedule${more}`;
+  const more = others.length === 0 ? '' : ` (the same applies to ${others.length} more of the schedule's keys)`;
+  return first && `the value of ${truncateText(textOf(first))} is too large or is not a schedule record${more}`;
 }
 
 async function timesAfter(

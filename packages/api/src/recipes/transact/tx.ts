@@ -164,7 +164,7 @@ export class Tx {
       checkLifetime(settings);
       if (this.#updatingKeyId === keyIdOf(typed.key)) {
         throw invalid(
-          `tx.update() of ${textOf(typed.key)} is called inside its own change, and would wait for itself: return the new value`,
+          `tx.update() of ${textOf(typed.key)} was called inside its own callback and would deadlock: return the new value instead`,
         );
       }
       const run = (): Promise<unknown> =>
@@ -318,7 +318,7 @@ export class Tx {
   #checkOpen(): void {
     if (this.#hasEnded) {
       throw invalid(
-        'tx was used after its function had ended, so the commit lacks this call: await all work inside the function',
+        'tx was used after its function returned, so this call is not part of the commit: await all work inside the function',
       );
     }
   }
@@ -330,5 +330,5 @@ function rangeThrough({ key, rangeEnd }: KeyRange, last: Uint8Array, isDescendin
 }
 
 function refuseCount(): never {
-  throw invalid('tx.range() has no count for a range that exceeds its limit: use `more`, or read without a limit');
+  throw invalid('count is unavailable when tx.range() exceeds its limit: use `more`, or read without a limit');
 }

@@ -31,7 +31,7 @@ export class WriteSet {
     if (this.#isChangedByOperation(spanOf(write))) throw mixedWriteError(write.key);
     const earlier = write.settings?.keepLease === true ? this.#writes.get(id) : undefined;
     if (earlier !== undefined && earlier.value === undefined) {
-      throw invalid(`keepLease needs a key that exists, and this transaction has deleted ${textOf(write.key)}`);
+      throw invalid(`keepLease requires an existing key, but this transaction deleted ${textOf(write.key)}`);
     }
     this.#writes.set(id, earlier?.settings === undefined ? write : { ...write, settings: earlier.settings });
   }
@@ -54,7 +54,7 @@ export class WriteSet {
   seenBy(read: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }): readonly Write[] {
     const span = spanOf(read);
     if (!this.#isChangedByOperation(span)) return this.#writesIn(span);
-    const cause = 'an operation of tx.do() changes it, and runs only at the commit';
+    const cause = 'it is changed by a tx.do() operation, which does not run until the commit';
     throw invalid(`${textOf(read.key)} cannot be read: ${cause}. Read before tx.do(), or write with tx.put()`);
   }
 

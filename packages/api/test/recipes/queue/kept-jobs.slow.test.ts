@@ -142,7 +142,7 @@ test('near the quota, the oldest results make room for new jobs', async (t) => {
   }
   assert.deepEqual([await queue.get('0'), await queue.get('9')], [undefined, undefined]);
   assert.ok(((await queue.counts()).done ?? 0) >= 16);
-  assert.ok(warnings.calls.some((call) => String(call.arguments[0]).includes('deletes its oldest results early')));
+  assert.ok(warnings.calls.some((call) => String(call.arguments[0]).includes('is deleting its oldest results early')));
 });
 
 test('results that take little room stay when other data fills the store', async (t) => {

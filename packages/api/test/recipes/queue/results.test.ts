@@ -100,7 +100,7 @@ test('wrong jobs and errors are refused before anything is written', async () =>
   const store = testStore();
   const queue = store.queue('q');
   await assert.rejects(queue.addMany('a' as never), /a list of jobs/);
-  await assert.rejects(queue.addMany([{ value: 1 }, 2 as never]), /jobs\[1\] takes an object/);
+  await assert.rejects(queue.addMany([{ value: 1 }, 2 as never]), /jobs\[1\] expects an options object/);
   await assert.rejects(queue.addMany([{ value: 1 }, { data: 2 } as never]), /jobs\[1\] has no option/);
   await assert.rejects(queue.addMany([{ value: 1 }, { value: undefined }]), /the value of jobs\[1\]/);
   await assert.rejects(queue.add(1, { timeoutMs: 0 }), /timeoutMs is 0/);

@@ -329,8 +329,8 @@ test("a warning escapes the control characters of a job's key", async (t) => {
   void store.queue('q').work(() => {});
   await store.clock.advance(10);
   assert.deepEqual(warnings(), [
-    "a worker skips the key '\\x1B[2J\\x9B' below q/jobs/: " +
-      'its value is not a job, which is JSON such as {"value":"hello","failures":0}. ' +
+    "a worker skipped the key '\\x1B[2J\\x9B' under q/jobs/: " +
+      'its value is not a job: expected JSON such as {"value":"hello","failures":0}. ' +
       'To delete the key, run: quorate queue remove QUEUE ID',
   ]);
   await store.close();
