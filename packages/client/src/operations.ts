@@ -12,9 +12,9 @@ import { conditionsOf } from './conditions.js';
 export const operationsOf: Check<readonly Operation[]> = checks.listOf((name, value) => {
   const operation = checkAndCopyMessage(name, value, RequestOp);
   const isAny = Object.values(operation).some((request) => request !== undefined);
-  if (!isAny) throw invalidRequest(`${name} is not an operation; make it with \`op\``);
+  if (!isAny) throw invalidRequest(`${name} is not an operation; create it with \`op\``);
   return operation;
-}, 'a list of operations, each made with `op`');
+}, 'a list of operations created with `op`');
 
 /** Builds transaction operations. A list of operations must not contain two put operations for the same key. */
 export const op: Operations = {

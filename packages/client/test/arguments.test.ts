@@ -79,30 +79,30 @@ describe('arguments', () => {
     };
     await refused(
       () => deleteRange(),
-      /^deleteRange needs a key, a prefix, or from and to; \{ prefix: '' \} is every key/,
+      /^deleteRange requires a key, a prefix, or from and to; use \{ prefix: '' \} to select all keys/,
     );
-    await refused(() => deleteRange({}), /^deleteRange needs/);
-    await refused(() => deleteRange({ previous: true }), /^deleteRange needs/);
-    await refused(() => deleteRange('d/'), /^deleteRange takes an object of options, not 'd\/'/);
+    await refused(() => deleteRange({}), /^deleteRange requires/);
+    await refused(() => deleteRange({ previous: true }), /^deleteRange requires/);
+    await refused(() => deleteRange('d/'), /^deleteRange expects an options object, not 'd\/'/);
     for (const ask of [deleteRange, range, scan, (options: unknown) => client.watch(options as object)]) {
       for (const field of ['key', 'prefix', 'from', 'to']) {
-        await refused(() => ask({ [field]: user.id }), new RegExp(`${field}: undefined, which names no key`));
+        await refused(() => ask({ [field]: user.id }), new RegExp(`${field} must not be undefined`));
         await refused(() => ask({ [field]: 5 }), new RegExp(`^${field} is a number; allowed`));
         await refused(() => ask({ [field]: null }), new RegExp(`^${field} is null; allowed`));
       }
-      await refused(() => ask({ from: 'a', to: user.id }), /to is undefined; leave it out for no end/);
-      await refused(() => ask({ from: user.id, to: 'b' }), /from is undefined; leave it out for the first key/);
-      await refused(() => ask({ key: 'a', prefix: 'b' }), /takes either a key, a prefix, or from and to/);
+      await refused(() => ask({ from: 'a', to: user.id }), /to is undefined; omit it to continue to the last key/);
+      await refused(() => ask({ from: user.id, to: 'b' }), /from is undefined; omit it to start at the first key/);
+      await refused(() => ask({ key: 'a', prefix: 'b' }), /accepts only one of: a key, a prefix, or from and to/);
       await refused(() => ask({ prefx: 'a' }), /has no option 'prefx'; did you mean prefix/);
     }
     const make = { ...op, ...when } as unknown as Loose;
     await refused(() => make['delete']?.(5), /^key is 5; allowed/);
-    await refused(() => make['delete']?.({}), /^delete needs a key/);
-    await refused(() => make['delete']?.({ prefix: user.id }), /names no key/);
-    await refused(() => make['value']?.({}, '=', 'x'), /^a condition needs a key/);
+    await refused(() => make['delete']?.({}), /^delete requires a key/);
+    await refused(() => make['delete']?.({ prefix: user.id }), /must not be undefined/);
+    await refused(() => make['value']?.({}, '=', 'x'), /^a condition requires a key/);
     await refused(() => make['absent']?.(user.id), /^key is missing/);
     await refused(() => make['exists']?.({ prefix: 'a' }), /^key is \[Object\]/);
-    await refused(() => make['range']?.({ prefix: user.id }), /names no key/);
+    await refused(() => make['range']?.({ prefix: user.id }), /must not be undefined/);
   });
 
   test('every key is selected where that is said, and by reads that name none', async () => {
@@ -227,9 +227,12 @@ describe('arguments', () => {
     const kv = client.kv as unknown as Loose;
     await refused(() => kv['put']?.('a', 'b', { leese: 5n }), /^put has no option 'leese'; did you mean lease\?$/);
     for (const put of [kv['put'], kv['create'], op.put as unknown as Loose['put']]) {
-      await refused(() => put?.call(kv, 'a', 'b', { lease: 5n, ttlMs: 5 }), /^a put takes ttlMs or a lease, not both$/);
+      await refused(
+        () => put?.call(kv, 'a', 'b', { lease: 5n, ttlMs: 5 }),
+        /^a put accepts ttlMs or a lease, not both$/,
+      );
     }
-    await refused(() => kv['put']?.('a', 'b', { ttl: 5n }), /^put has no option 'ttl'; there are deadlineMs, signal/);
+    await refused(() => kv['put']?.('a', 'b', { ttl: 5n }), /^put has no option 'ttl'; allowed: deadlineMs, signal/);
     await refused(() => kv['get']?.('a', { consistency: 'serialisable' }), /did you mean serializable\?$/);
     await refused(
       () => kv['get']?.('a', { signal: new AbortController() }),
@@ -241,7 +244,7 @@ describe('arguments', () => {
     );
     await refused(
       () => kv['get']?.('a', { metadata: { token: 's\u00e9cret' } }),
-      /^metadata.token has characters beyond printable ASCII$/,
+      /^metadata.token must contain only printable ASCII characters$/,
     );
     const range = SERVICES['etcdserverpb.KV'].Range;
     const call = client as unknown as Loose;
@@ -256,7 +259,7 @@ describe('arguments', () => {
     );
     await refused(
       () => call['call']?.(SERVICES['etcdserverpb.Watch'].Watch, {}),
-      /Watch is a duplex method; call takes/,
+      /Watch is a duplex method; call accepts only/,
     );
   });
 
@@ -264,12 +267,12 @@ describe('arguments', () => {
     const txn = client.kv.txn() as unknown as Loose;
     await refused(
       () => txn['do']?.([op.get('a')]),
-      /^operations\[0\] is \[Array\]; allowed: one etcdserverpb.RequestOp/,
+      /^operations\[0\] is \[Array\]; allowed: a single etcdserverpb.RequestOp/,
     );
-    await refused(() => txn['do']?.(Promise.resolve()), /^operations\[0\] is not an operation; make it with `op`/);
+    await refused(() => txn['do']?.(Promise.resolve()), /^operations\[0\] is not an operation; create it with `op`/);
     await refused(() => txn['do']?.({ requestPut: { key: 'a' } }), /^operations\[0\].requestPut.key is 'a'/);
     await refused(() => txn['otherwise']?.(undefined), /^operations\[0\] is missing/);
-    await refused(() => txn['when']?.({}), /^conditions\[0\] has no key; make it with `when`/);
+    await refused(() => txn['when']?.({}), /^conditions\[0\] has no key; create it with `when`/);
     await refused(() => txn['when']?.([when.absent('a')]), /^conditions\[0\] is \[Array\]/);
     const nested = { requestTxn: { success: [] as unknown[] } };
     nested.requestTxn.success.push(nested);

@@ -168,21 +168,18 @@ describe('a repeated call', () => {
     // Invalid values that a JavaScript caller could pass.
     const wrong: readonly (readonly [string, unknown])[] = [
       ['endpoints is missing; allowed: a list of host:port', undefined],
-      ['Client takes an object of options, not null', null],
+      ['Client expects an options object, not null', null],
       ['endpoints is missing', {}],
       ["endpoints is 'a:1'; allowed: a list", { endpoints: 'a:1' }],
       ['endpoints\\[0] is 5n; allowed', { endpoints: [5n] }],
-      ['tls takes an object of options, not true', { endpoints, tls: true }],
-      ['auth is not { user, password }', { endpoints, auth: null }],
-      ['auth is not { user, password }', { endpoints, auth: { user: 'root' } }],
+      ['tls expects an options object, not true', { endpoints, tls: true }],
+      ['auth must be { user, password }', { endpoints, auth: null }],
+      ['auth must be { user, password }', { endpoints, auth: { user: 'root' } }],
       ['callsMax is 5n; allowed: an integer from 1', { endpoints, callsMax: 5n }],
       ['backoffMs is \\[Object: null prototype]', { endpoints, backoffMs: Object.create(null) }],
       ["Client has no option 'callTimeoutsMs'; did you mean callTimeoutMs", { endpoints, callTimeoutsMs: 5 }],
       ["tls has no option 'caa'", { endpoints, tls: { caa: 5 } }],
-      [
-        'tls: the option cert cannot be used: it holds no certificate in PEM',
-        { endpoints, tls: { cert: 'no certificate' } },
-      ],
+      ['tls: the option cert cannot be used: no PEM certificate found', { endpoints, tls: { cert: 'no certificate' } }],
     ];
     for (const [message, options] of wrong) {
       const construct = (): Client => new Client(options as ConstructorParameters<typeof Client>[0]);

@@ -154,7 +154,10 @@ describe('requests', () => {
       assert.deepEqual([arrived, upgrade, timeout], [long, undefined, undefined]);
       assert.match(String(seen.at(-2)?.['grpc-timeout']), /^(10000|\d{4})m$/);
       const refused = await failure(client.call(Range, {}, { metadata: { a: long, b: long } }));
-      assert.deepEqual([refused.outcome, refused.message], ['invalid', 'metadata has 80066 bytes, more than 65536']);
+      assert.deepEqual(
+        [refused.outcome, refused.message],
+        ['invalid', 'metadata has 80066 bytes, which exceeds the limit of 65536'],
+      );
     });
   }
 
@@ -321,9 +324,14 @@ describe('failures', () => {
     [[head(1), data(1, EMPTY_MESSAGE), lastHeaders(1, { 'grpc-status': '' })], 'UNKNOWN', 'unknown', /^$/],
     [[head(1), lastHeaders(1)], 'INTERNAL', 'unknown', /no message/],
     [[head(1), data(1, Buffer.alloc(10))], 'INTERNAL', 'unknown', /more than one message/],
-    [[head(1), data(1, Buffer.of(0, 0, 0, 0, 2, 8)), lastHeaders(1)], 'INTERNAL', 'unknown', /within a message/],
+    [
+      [head(1), data(1, Buffer.of(0, 0, 0, 0, 2, 8)), lastHeaders(1)],
+      'INTERNAL',
+      'unknown',
+      /in the middle of a message/,
+    ],
     [[head(1), data(1, Buffer.of(0, 0, 0, 0, 1, 0)), lastHeaders(1)], 'INTERNAL', 'unknown', /malformed/],
-    [[head(1), data(1, Buffer.of(0, 255, 0, 0, 0))], 'RESOURCE_EXHAUSTED', 'unknown', /more than 268435456/],
+    [[head(1), data(1, Buffer.of(0, 255, 0, 0, 0))], 'RESOURCE_EXHAUSTED', 'unknown', /exceeds the limit of 268435456/],
     [[head(1), data(1, Buffer.of(1, 0, 0, 0, 0))], 'RESOURCE_EXHAUSTED', 'unknown', /compressed/],
     [[data(1, EMPTY_MESSAGE)], 'INTERNAL', 'unknown', /before its headers/],
   ];
@@ -352,7 +360,7 @@ describe('failures', () => {
     [[openBlock, ...continued(65, 16_384)], /above 1048576 bytes/],
     [continued(1, 1), /unexpected frame/],
     [[frame(FrameType.pushPromise, Flag.endHeaders, 1, u32(2))], /unexpected frame/],
-    [[windowUpdate(0, 2 ** 31 - 1)], /window above/],
+    [[windowUpdate(0, 2 ** 31 - 1)], /window larger than/],
     [[windowUpdate(0, 0)], /WINDOW_UPDATE of 0/],
     [[frame(FrameType.ping, Flag.none, 0)], /PING of the wrong size/],
     [[frame(FrameType.goAway, Flag.none, 0)], /GOAWAY of the wrong size/],
@@ -380,6 +388,6 @@ describe('failures', () => {
       if (!error) socket.write(pings, (failed) => setImmediate(flood, failed));
     };
     flood();
-    assert.match((await put).message, /the server does not read/);
+    assert.match((await put).message, /the server is not reading/);
   });
 });

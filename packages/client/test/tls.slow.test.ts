@@ -65,20 +65,24 @@ test('errors of certificates say what to do', async (t) => {
   const request = ['req', '-x509', '-key', keyFile, '-subj', '/CN=web', '-addext', 'extendedKeyUsage=serverAuth'];
   execFileSync('openssl', [...request, ...signer, '-out', forServers], { stdio: 'pipe' });
   const rows: readonly (readonly [string, TlsOptions, RegExp])[] = [
-    [`https://${address}`, { caFile: ca.caFile }, /it may need a certificate/],
+    [`https://${address}`, { caFile: ca.caFile }, /the client certificate may be missing/],
     [`https://${address}`, { caFile: other.caFile, certFile, keyFile }, /signed by an unknown CA \(tls.caFile\)/],
-    [address, {}, /if the server uses TLS, the endpoint begins with https/],
+    [address, {}, /if the server uses TLS, the endpoint must begin with https/],
     [
       address,
       { certFile: keyFile, keyFile: certFile },
-      /client.key cannot be used: it holds a private key in place of a certificate/,
+      /client.key cannot be used: expected a certificate, but found a private key/,
     ],
-    [address, { certFile, keyFile: other.issue('x', 'client').keyFile }, /the key does not belong to the certificate/],
-    [address, { certFile, key: generateKeyPairSync('ed25519').privateKey.export(pem) }, /the key does not belong/],
+    [address, { certFile, keyFile: other.issue('x', 'client').keyFile }, /the key does not match the certificate/],
+    [address, { certFile, key: generateKeyPairSync('ed25519').privateKey.export(pem) }, /the key does not match/],
     [address, { certFile, keyFile: ca.write('locked.key', String(locked)) }, /locked.key .* the key has a passphrase/],
     [address, { certFile, key: locked, passphrase: 'other' }, /the option key .* the passphrase is wrong/],
-    [address, { ca: new X509Certificate(ca.pair.cert).raw }, /the option ca cannot be used: it is in DER/],
-    [`https://${address}`, { caFile: ca.caFile, certFile: forServers, keyFile }, /web.crt is not for clients/],
+    [
+      address,
+      { ca: new X509Certificate(ca.pair.cert).raw },
+      /the option ca cannot be used: expected PEM, but found DER/,
+    ],
+    [`https://${address}`, { caFile: ca.caFile, certFile: forServers, keyFile }, /web.crt is not valid for clients/],
   ];
   for (const [endpoint, tls, expected] of rows) await assert.rejects(dial(endpoint, tls), expected);
 });
@@ -90,7 +94,7 @@ test('a reset right after the handshake is explained as a refused certificate', 
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.after(() => server.close());
   const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  await assert.rejects(dial(endpoint, { caFile: ca.caFile }), /it may need a certificate/);
+  await assert.rejects(dial(endpoint, { caFile: ca.caFile }), /the client certificate may be missing/);
 });
 
 test('an endpoint that begins with https:// gets advice on its balancer or proxy, and none on its scheme', async (t) => {
@@ -191,7 +195,7 @@ test('revocation lists are refused on Bun and Deno, which ignore them', (t) => {
   for (const runtime of ['bun', 'deno']) {
     Reflect.set(process.versions, runtime, '1.0.0');
     try {
-      assert.throws(() => new Client(options), { outcome: 'invalid', message: /tls.crl needs Node.js/ });
+      assert.throws(() => new Client(options), { outcome: 'invalid', message: /tls.crl requires Node.js/ });
     } finally {
       Reflect.deleteProperty(process.versions, runtime);
     }

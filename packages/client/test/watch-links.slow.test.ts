@@ -79,7 +79,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await waitUntil(() => watch.nextRevision > 0, 'the watch stands');
       assert.deepEqual(await events.return(undefined), { done: true, value: undefined });
       assert.deepEqual(await next, { done: true, value: undefined });
-      assert.throws(() => watch.batches(), { name: 'ClientError', outcome: 'invalid', message: /iterated once/ });
+      assert.throws(() => watch.batches(), { name: 'ClientError', outcome: 'invalid', message: /iterated only once/ });
     });
   });
 }

@@ -6,7 +6,7 @@ import { ClientError, invalidRequest } from '../common/errors.js';
 export const checks: Checks = new Checks(invalidRequest);
 
 export const memberId: Check<bigint> = checks.kind(
-  'a bigint of 64 bits, such as 5n',
+  'a 64-bit bigint, such as 5n',
   (value) => typeof value === 'bigint' && BigInt.asUintN(64, value) === value,
 );
 

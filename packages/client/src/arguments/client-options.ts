@@ -73,7 +73,9 @@ const checkCredentials: Check<PasswordSource> = (_, value) => {
   const { user, password } = (value ?? {}) as Partial<Credentials>;
   // Error messages omit the value, which may contain a password.
   if (typeof user !== 'string' || password === undefined || !['string', 'function'].includes(typeof password)) {
-    throw invalidRequest('auth is not { user, password }, two strings; the password may also be a function');
+    throw invalidRequest(
+      'auth must be { user, password }, where user is a string and password is a string or a function',
+    );
   }
   return { user, password };
 };

@@ -17,7 +17,7 @@ export function originsOf(endpoints: unknown): readonly string[] {
     throw checks.invalidValue('endpoints', endpoints, "a list of host:port, such as ['127.0.0.1:2379']");
   }
   if (endpoints.length < 1 || endpoints.length > ENDPOINTS_MAX) {
-    throw invalidRequest(`from 1 to ${ENDPOINTS_MAX} endpoints are needed, not ${endpoints.length}`);
+    throw invalidRequest(`expected 1 to ${ENDPOINTS_MAX} endpoints, got ${endpoints.length}`);
   }
   return [...new Set(Array.from(endpoints, (endpoint, index) => originOf(`endpoints[${index}]`, endpoint)))];
 }

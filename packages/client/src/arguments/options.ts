@@ -32,7 +32,7 @@ const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
     }
     // Error messages omit the value, which may be a password.
     if (!METADATA_VALUE.test(checks.text(`${name}.${header}`, content))) {
-      throw invalidRequest(`${name}.${header} has characters beyond printable ASCII`);
+      throw invalidRequest(`${name}.${header} must contain only printable ASCII characters`);
     }
   }
   return Object.fromEntries(entries) as Record<string, string>;

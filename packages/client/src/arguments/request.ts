@@ -81,7 +81,7 @@ export function checkMessage(name: string, given: unknown, message: string, dept
   if (fields === undefined) return;
   if (depth > MAX_DEPTH) throw invalidRequest(`${name}: messages are nested deeper than ${MAX_DEPTH}`);
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-    throw checks.invalidValue(name, given, `one ${message}`);
+    throw checks.invalidValue(name, given, `a single ${message}`);
   }
   for (const property in given) {
     const check = fields.get(property);
@@ -118,6 +118,6 @@ export function checkMethod(apiName: string, given: unknown, ...kinds: readonly 
     throw checks.invalidValue('method', given, "one of SERVICES, such as SERVICES['etcdserverpb.KV'].Range");
   }
   if (kind !== undefined && !kinds.includes(kind)) {
-    throw invalidRequest(`${path} is a ${kind} method; ${apiName} takes those that are ${kinds.join(' or ')}`);
+    throw invalidRequest(`${path} is a ${kind} method; ${apiName} accepts only ${kinds.join(' or ')} methods`);
   }
 }

@@ -112,7 +112,7 @@ export interface TlsConnectOptions extends ConnectionOptions {
 export function tlsConnectOptionsOf(options: TlsOptions): TlsConnectOptions {
   const { rejectUnauthorized, servername, checkServerIdentity, caFile, certFile, keyFile, ...material } = options;
   if (material.crl !== undefined && ('bun' in process.versions || 'deno' in process.versions)) {
-    throw invalidRequest('tls.crl needs Node.js: Bun and Deno would accept a revoked certificate');
+    throw invalidRequest('tls.crl requires Node.js: Bun and Deno would accept a revoked certificate');
   }
   const context = new ReloadingSecureContext(material, { ca: caFile, cert: certFile, key: keyFile });
   return {

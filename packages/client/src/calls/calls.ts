@@ -543,7 +543,7 @@ function interruptionFailure(call: PendingCall): UnaryAttemptFailure {
   const failure = call.interruption as CallFailure;
   const isLate = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
   return new UnaryAttemptFailure(
-    isLate ? { ...failure, message: 'no connection before the deadline' } : failure,
+    isLate ? { ...failure, message: 'no connection was established before the deadline' } : failure,
     undefined,
   );
 }

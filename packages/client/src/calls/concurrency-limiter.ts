@@ -30,7 +30,7 @@ export class ConcurrencyLimiter {
   }
 
   get refusal(): CallFailure {
-    const message = `the client already has ${this.#slotsMax} calls (callsMax)`;
+    const message = `the client has reached its limit of ${this.#slotsMax} concurrent calls (callsMax)`;
     return { grpcCode: GRPC_CODES.RESOURCE_EXHAUSTED, message, stage: 'unsent' };
   }
 

@@ -49,7 +49,7 @@ export async function findLeader(
       await connection.ready;
       const { status, tookMs } = await timedStatus(deps, connection);
       if (!isLeaderOf(known, status) || tookMs > LATENCY_RATIO_MAX * preferredMs + NOISE_MS) {
-        throw new Error('no near leader');
+        throw new Error('the member is not the leader, or its latency is too high');
       }
       connection.memberId = known.leader;
       return connection;

@@ -60,7 +60,7 @@ export class Logins {
     if (!this.#hasLoggedIn || typeof this.#credentials.password === 'string' || this.#limits.signal.aborted) {
       return cause;
     }
-    const message = `the user ${JSON.stringify(this.#credentials.user)} waits for a valid password: ${messageOf(cause)}`;
+    const message = `the user ${JSON.stringify(this.#credentials.user)} is waiting for a valid password: ${messageOf(cause)}`;
     // Emit a warning, because a program that only watches has no failing call to report the bad password.
     if (this.#failures === 1) process.emitWarning(message, { code: 'QUORATE_BACKGROUND' });
     return new UnaryAttemptFailure({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'unsent' }, undefined);

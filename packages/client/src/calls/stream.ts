@@ -68,7 +68,7 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
     } catch (error) {
       return Promise.reject(error instanceof ClientError ? error : invalidRequest(String(error), error));
     }
-    if (this.#isHalfClosed) return Promise.reject(invalidRequest('send() after end()'));
+    if (this.#isHalfClosed) return Promise.reject(invalidRequest('cannot call send() after end()'));
     if (this.#call.send(frame)) return Promise.resolve();
     return new Promise((resolve) => {
       this.#drainWaiters.push(resolve);

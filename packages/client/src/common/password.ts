@@ -16,7 +16,7 @@ export async function passwordOf({ password }: PasswordSource, limits: CallOptio
   if (typeof password !== 'function') return password;
   const result: unknown = await bounded(systemClock, limits, 'rejected', async () => await password()).catch(
     (error: unknown) => {
-      throw invalidRequest(`auth.password() has failed: ${messageOf(error)}`, error);
+      throw invalidRequest(`auth.password() failed: ${messageOf(error)}`, error);
     },
   );
   // The message omits the value, which may contain a password.

@@ -166,7 +166,7 @@ export class WireBackend implements Backend {
       const created = (latest <= revision ? latest : await createdAt(revision)) === revision;
       return { revision, created, previous: undefined };
     } catch (error) {
-      throw tagAsDeduplicated(errorAfterWrite('the put is applied', error));
+      throw tagAsDeduplicated(errorAfterWrite('the put was applied', error));
     }
   }
 

@@ -308,7 +308,7 @@ export class Connection implements CallConnection {
       // counts, so that an unresponsive connection is eventually closed.
       isBusy: () => this.#callCount > 0 || this.#socket.writableLength > 0 || this.#detector.isPingPending,
       ping: () => this.#detector.ping(),
-      giveUp: () => this.#fail(new Error(`${origin} no longer responds`)),
+      giveUp: () => this.#fail(new Error(`${origin} stopped responding`)),
     };
     return new Heartbeat(deps, this.#deps.settings);
   }
@@ -377,7 +377,7 @@ export class Connection implements CallConnection {
     if (!this.#receiver.hasSettings) return this.#fail(wrongProtocolError(this.origin, error));
     this.#control.goAway(0, error.code, error.message);
     this.#output.flush();
-    this.#fail(new Error(`the server broke the HTTP/2 protocol: ${error.message}`, { cause: error }));
+    this.#fail(new Error(`the server violated the HTTP/2 protocol: ${error.message}`, { cause: error }));
   }
 
   /** Schedules a write if calls wait for one. A stream, a window or the socket may have become free. */
@@ -412,7 +412,8 @@ export class Connection implements CallConnection {
     }
     this.#isFlushing = false;
     this.#output.flush();
-    if (this.#socket.writableLength > UNWRITTEN_BYTES_MAX) this.#fail(new Error('the server does not read'));
+    if (this.#socket.writableLength > UNWRITTEN_BYTES_MAX)
+      this.#fail(new Error('the server is not reading from the connection'));
     else if (this.#needsAnotherWrite) this.#resume();
   }
 

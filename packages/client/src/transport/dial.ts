@@ -68,19 +68,21 @@ function verifyIdentity(socket: TLSSocket, host: string, security: TlsConnectOpt
  * client's certificate only after the `secureConnect` event, and disconnects if the certificate is bad.
  */
 export function certificateRejectedError({ certificateProblem: unfitness }: TlsConnectOptions): Error {
-  return new Error(`it closed the connection: ${unfitness ?? CERTIFICATE_ADVICE}`);
+  return new Error(`the server closed the connection: ${unfitness ?? CERTIFICATE_ADVICE}`);
 }
 
 /** Explains a disconnect before the server has sent anything. */
 export function earlyCloseError(origin: string, isSecure: boolean): Error {
-  const advice = isSecure ? 'it closed the connection during the TLS handshake' : HTTPS_ADVICE;
-  return new Error(`no HTTP/2 at ${origin}; ${advice}; if it is a load balancer, it may have no ready member`);
+  const advice = isSecure ? 'the server closed the connection during the TLS handshake' : HTTPS_ADVICE;
+  return new Error(
+    `no HTTP/2 response from ${origin}; ${advice}; if it is a load balancer, it may have no ready member`,
+  );
 }
 
 /** Explains a response in another protocol than HTTP/2. */
 export function wrongProtocolError(origin: string, cause: Error): Error {
   const advice = origin.startsWith('https:') ? 'a proxy must forward TCP or gRPC' : HTTPS_ADVICE;
-  return new Error(`this is not HTTP/2; ${advice}`, { cause });
+  return new Error(`the response is not HTTP/2; ${advice}`, { cause });
 }
 
 /** Replaces a cryptic error from before the server's first frame with advice on how to fix it. */
@@ -96,15 +98,15 @@ export function explainConnectError(
   return advice === undefined ? error : new Error(advice, { cause: error });
 }
 
-const HTTPS_ADVICE = 'if the server uses TLS, the endpoint begins with https://';
-const CERTIFICATE_ADVICE = 'it may need a certificate, or another one (tls.certFile and tls.keyFile)';
-const UNKNOWN_CA = 'the certificate of this server is signed by an unknown CA (tls.caFile)';
+const HTTPS_ADVICE = 'if the server uses TLS, the endpoint must begin with https://';
+const CERTIFICATE_ADVICE = 'the client certificate may be missing or not accepted (tls.certFile and tls.keyFile)';
+const UNKNOWN_CA = "the server's certificate is signed by an unknown CA (tls.caFile)";
 
 /** Troubleshooting hints for errors that occur before the server's first response. */
 const ADVICE: ReadonlyMap<string, string> = new Map([
-  ['ERR_SSL_WRONG_VERSION_NUMBER', 'this server does not use TLS: the endpoint begins with http://'],
+  ['ERR_SSL_WRONG_VERSION_NUMBER', 'this server does not use TLS: the endpoint must begin with http://'],
   ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', CERTIFICATE_ADVICE],
-  ['INVALID_PURPOSE', 'the certificate of this server is not for servers: its extended key usage lacks serverAuth'],
+  ['INVALID_PURPOSE', "the server's certificate is not valid for servers: its extended key usage lacks serverAuth"],
   ['SELF_SIGNED_CERT_IN_CHAIN', UNKNOWN_CA],
   ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', UNKNOWN_CA],
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNKNOWN_CA],

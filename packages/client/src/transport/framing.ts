@@ -121,9 +121,11 @@ export class MessageReader {
   }
 
   #lengthAt(bytes: Buffer, start: number): number {
-    if (bytes[start] !== 0) throw new FrameError('the response is compressed, which the client did not ask for');
+    if (bytes[start] !== 0)
+      throw new FrameError('the response is compressed, but the client did not request compression');
     const length = readU32(bytes, start + 1);
-    if (length > this.#bytesMax) throw new FrameError(`the response has ${length} bytes, more than ${this.#bytesMax}`);
+    if (length > this.#bytesMax)
+      throw new FrameError(`the response is ${length} bytes, which exceeds the limit of ${this.#bytesMax}`);
     return length;
   }
 }

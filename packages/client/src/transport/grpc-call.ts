@@ -61,7 +61,7 @@ export type OnUnresponsive = (call: GrpcCall) => void;
 
 /** Fails a call on an unresponsive member with UNAVAILABLE, which makes the client fail over to the next endpoint. */
 export function abandonCall(call: GrpcCall): void {
-  call.failAsLost('the member does not respond to a ping');
+  call.failAsLost('the member did not respond to a ping');
 }
 
 export interface CallDependencies extends MessageSink {
@@ -259,7 +259,7 @@ export class GrpcCall implements Interruptible, MessageSink {
     while (this.#pausedData !== undefined) this.#readPausedData(this.#pausedData);
     if (status.grpcCode !== GRPC_CODES.OK) this.#finish({ ...status, stage: 'answered' });
     else if (this.#messages.isEmpty) this.#finish(undefined);
-    else this.cancel(GRPC_CODES.INTERNAL, 'the response ended within a message');
+    else this.cancel(GRPC_CODES.INTERNAL, 'the response ended in the middle of a message');
   }
 
   #finish(failure: CallFailure | undefined): void {

@@ -44,7 +44,8 @@ export function metadataOf(given: Readonly<Record<string, string>> | undefined):
   if (given === undefined) return undefined;
   const entries = Object.entries(given).map(([name, value]) => [name.toLowerCase(), value] as const);
   const bytes = entries.reduce((sum, [name, value]) => sum + name.length + value.length + ENTRY_OVERHEAD_BYTES, 0);
-  if (bytes > METADATA_BYTES_MAX) throw invalidRequest(`metadata has ${bytes} bytes, more than ${METADATA_BYTES_MAX}`);
+  if (bytes > METADATA_BYTES_MAX)
+    throw invalidRequest(`metadata has ${bytes} bytes, which exceeds the limit of ${METADATA_BYTES_MAX}`);
   return new Map(entries.filter(([name]) => !RESERVED.test(name)));
 }
 

@@ -34,7 +34,7 @@ const CODES_BY_HTTP_STATUS: ReadonlyMap<number, number> = new Map([
 const TOO_LARGE: ResponseHead = {
   httpStatus: 0,
   isGrpc: false,
-  status: { grpcCode: GRPC_CODES.INTERNAL, message: `the response's headers have more than ${HEADER_BYTES_MAX} bytes` },
+  status: { grpcCode: GRPC_CODES.INTERNAL, message: `the response headers exceed ${HEADER_BYTES_MAX} bytes` },
 };
 
 /** Returns the status of a response that is not gRPC, such as a proxy's error page. */

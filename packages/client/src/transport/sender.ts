@@ -167,5 +167,6 @@ export class Sender {
 }
 
 function checkWindow(bytes: number): void {
-  if (bytes > WINDOW_BYTES_MAX) throw new ConnectionError(ErrorCode.flowControlError, 'a window above 2^31-1');
+  if (bytes > WINDOW_BYTES_MAX)
+    throw new ConnectionError(ErrorCode.flowControlError, 'a flow-control window larger than 2^31-1');
 }
