@@ -128,7 +128,7 @@ export class KeyvStore {
       this.#keyv6Count += 1;
       if (this.#keyv6Count !== 2) return;
       const risk =
-        "several Keyvs share a KeyvStore, so the first one's key NAME::KEY is an entry of the namespace NAME";
+        'several Keyv instances share a KeyvStore, so a key NAME::KEY in the first instance is treated as an entry in the namespace NAME';
       process.emitWarning(`${risk}; ${ADVICE}`, { code: 'QUORATE_KEYV' });
     };
   }

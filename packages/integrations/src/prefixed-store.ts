@@ -14,7 +14,7 @@ export interface AdapterOptions {
 export const ADAPTER_CHECKS: OptionChecks<AdapterOptions> = { prefix: checks.name };
 
 const checkStore = checks.kind<Store>(
-  'what open() or connect() returns',
+  'a store returned by open() or connect()',
   (value) => typeof (value as Partial<Store> | undefined)?.txn === 'function',
 );
 

@@ -97,7 +97,7 @@ export class WebSessions<Session extends StoredSession> {
         all.push([id, this.#parse(value)]);
       } catch {
         // The key is not named, because a session's id is a secret.
-        warn(new Error(`a key below ${this.keys.prefix} is not JSON, and was left out of the list`));
+        warn(new Error(`a key under ${this.keys.prefix} does not contain JSON and was omitted from the list`));
       }
     }
     return Object.fromEntries(all);

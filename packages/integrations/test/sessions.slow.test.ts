@@ -73,9 +73,9 @@ test('a wrong store or option is refused at once, and a failure reaches the call
   const store = storeForUser(t, 'app/');
   assert.throws(
     () => new SessionStore({ client: store } as never),
-    /store is .*; allowed: what open\(\) or connect\(\) returns/,
+    /store is .*; allowed: a store returned by open\(\) or connect\(\)/,
   );
-  assert.throws(() => new SessionStore(store, { prefix: '' }), /prefix is .*not empty/);
+  assert.throws(() => new SessionStore(store, { prefix: '' }), /prefix is .*non-empty/);
   assert.throws(() => new SessionStore(store, { ttl: 5 } as never), /has no option "?'?ttl/);
   await assert.rejects(promised(new SessionStore(store)).user('a'), { kind: 'denied' });
 });
