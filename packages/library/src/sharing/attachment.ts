@@ -164,7 +164,9 @@ async function attachInitially(options: OpenOptions, file: SocketFile, timeoutMs
       if (performance.now() >= endMs) throw hostTimeoutError(found, timeoutMs);
       if (performance.now() >= warningMs) {
         warningMs = Infinity;
-        warn(`open() still waits for a host that runs, but accepts no connections yet: ${found.message}`);
+        warn(
+          `open() is still waiting for the host, which is running but not yet accepting connections: ${found.message}`,
+        );
       }
       await backOff(failures, waiting.signal);
     } finally {
@@ -185,7 +187,7 @@ async function attachOrHost(options: OpenOptions, file: SocketFile, signal: Abor
 }
 
 function hostTimeoutError(cause: DirectoryInUse, timeoutMs: number): QuorateError {
-  const message = `the host has not responded within ${timeoutMs} ms (requestTimeoutMs); it is paused, busy or still starting: ${cause.message}`;
+  const message = `the host did not respond within ${timeoutMs} ms (requestTimeoutMs); it is paused, busy or still starting: ${cause.message}`;
   return new QuorateError('timeout', 'rejected', message, { cause });
 }
 

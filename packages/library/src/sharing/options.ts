@@ -10,10 +10,10 @@ import {
 } from '@quorate/replica/starting';
 import type { SharedOptions } from './types.js';
 
-const NO_CLUSTER = 'a shared store belongs to no cluster; run servers, and use connect()';
+const NO_CLUSTER = 'a shared store cannot be part of a cluster; run servers and use connect()';
 
 const REFUSED_OPTIONS: Readonly<Record<Exclude<keyof OpenOptions, keyof SharedOptions>, string>> = {
-  auth: 'every process that can open the directory has every permission; for users, run a server',
+  auth: 'any process that can open the directory has full access; run a server if you need users',
   clientAddress: NO_CLUSTER,
   clientUrls: NO_CLUSTER,
   cluster: NO_CLUSTER,
@@ -76,13 +76,16 @@ export function compareWithHost(options: OpenOptions, host: Greeting): void {
     const [owner, given] = [host.name, own.name].map((name) => JSON.stringify(name));
     throw unusableDirectoryError(
       new Error(
-        `it belongs to member ${owner}, and cannot be opened as ${given}: give every process the same option name`,
+        `it belongs to member ${owner}, and cannot be opened as ${given}: use the same name option in every process`,
       ),
     );
   }
   const differences = [...COMPARED_OPTIONS, 'backupUrl' as const]
     .filter((option) => own[option] !== host[option])
-    .map((option) => `${option} is ${host[option] ?? 'not set'} there and ${own[option] ?? 'not set'} here`);
+    .map(
+      (option) =>
+        `${option} is ${host[option] ?? 'not set'} in the host but ${own[option] ?? 'not set'} in this process`,
+    );
   if (differences.length === 0) return;
   const text = `the options of the host (pid ${host.pid}) apply to ${options.dir}: ${differences.join('; ')}`;
   process.emitWarning(text, { code: 'QUORATE_OPTIONS_DIFFER' });

@@ -39,7 +39,7 @@ export class SocketFile {
     const bytes = Buffer.byteLength(dir);
     if (bytes > DIR_BYTES_MAX && !hasProc) {
       throw invalidArgument(
-        `with shared, the absolute path of dir may have ${DIR_BYTES_MAX} bytes on this system, not ${bytes}: pass a symbolic link to ${dir}`,
+        `with shared, the absolute path of dir must be at most ${DIR_BYTES_MAX} bytes on this system, but is ${bytes}: pass a symbolic link to ${dir}`,
       );
     }
     try {

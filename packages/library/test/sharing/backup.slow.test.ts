@@ -21,7 +21,7 @@ test('the host uploads, the next host continues its timeline, and a store withou
   assert.equal(guest.backupStatus()?.timeline, timeline);
   await scene.open();
   await waitUntil(
-    () => scene.warnings.some((text) => /backupUrl is file:.* there and not set here/.test(text)),
+    () => scene.warnings.some((text) => /backupUrl is file:.* in the host but not set in this process/.test(text)),
     'a warning',
   );
 });

@@ -113,7 +113,7 @@ test("the host's options apply: another name is refused, and another quota is re
   await assert.rejects(scene.open({ name: 'b' }), { code: 'data-folder', message: /member "default".*as "b"/ });
   await scene.open({ quotaBytes: 200_000_000, historyBytesMax: 0 });
   await waitUntil(() => scene.warnings.length > 0);
-  assert.match(scene.warnings.join('\n'), /^[^;]*: quotaBytes is 100000000 there and 200000000 here$/);
+  assert.match(scene.warnings.join('\n'), /^[^;]*: quotaBytes is 100000000 in the host but 200000000 in this process$/);
 });
 
 test('every store has the permissions and the limits of an embedded member', async (t) => {

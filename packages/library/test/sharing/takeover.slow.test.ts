@@ -120,7 +120,7 @@ test('[D2] a paused host is not replaced: calls and open() wait for it until the
   const [writing, opening] = [guest.kv.increment('count'), scene.open()];
   await assert.rejects(scene.open({ requestTimeoutMs: 200 }), {
     code: 'timeout',
-    message: new RegExp(`not responded within 200 ms.*paused.*pid ${child.pid}`),
+    message: new RegExp(`not respond within 200 ms.*paused.*pid ${child.pid}`),
   });
   await assert.rejects(scene.open({ signal: AbortSignal.timeout(50) }), { code: 'stopped' });
   child.kill('SIGCONT');
@@ -267,7 +267,7 @@ test('open() outwaits a host that starts for longer than the default timeout, un
   t.after(() => starting.release());
   const opening = scene.open();
   await assert.rejects(scene.open({ requestTimeoutMs: 22_000 }), { code: 'timeout' });
-  await waitUntil(() => scene.warnings.some((text) => text.includes('still waits')));
+  await waitUntil(() => scene.warnings.some((text) => text.includes('still waiting')));
   starting.release();
   assert.equal((await opening).isHost, true);
 });
