@@ -429,7 +429,7 @@ function readRange(reader: FieldReader): RangeOperation {
     maxCreateRevision: bound(),
   };
   if (hasBounds && boundsOf(operation).every((value) => value === 0)) {
-    throw new StoreCodecError('invalid encoding: revision bounds must be omitted if they are all 0');
+    throw new StoreCodecError('invalid encoding: limit and revision fields must be omitted if they are all 0');
   }
   return operation;
 }
