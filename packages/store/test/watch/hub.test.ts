@@ -453,6 +453,13 @@ test('groups of lagging watchers merge when they meet, however small the catch-u
     watches.map(({ sink }) => sink.lines.length),
     [20, 17, 17, 20, 17, 20],
   );
+
+  // A watcher cannot join a group that is ahead of it, so these two start in separate groups.
+  const ahead = bench.watch(watchOf('a', undefined, { startRevision: 5 })).sink;
+  const behind = bench.watch(watchOf('a', undefined, { startRevision: 2 })).sink;
+  bench.poll();
+  assert.deepEqual([ahead.lines.length, behind.lines.length], [17, 20]);
+  assert.equal(ahead.arrays.at(-1), behind.arrays.at(-1), 'merged groups share one event array');
 });
 
 /** A recorder that also records when its watcher has caught up. */
