@@ -67,6 +67,7 @@ export class FaultyBucket {
             user.name,
             `bucket: ${operation} ${name}: ${isFull ? 'full' : isLocked ? 'locked' : outcome}`,
           );
+
           let respond = fail;
           try {
             const result = outcome === 'rejected' ? undefined : { value: perform() };
@@ -78,6 +79,7 @@ export class FaultyBucket {
           }
           if (isLocked) respond = () => reject(new BucketError('denied', `${name} is locked`));
           if (isFull) respond = () => reject(new BucketError(this.#noSpaceErrorKind, `no space for ${name}`));
+
           const isSilent = outcome !== 'ok' && this.#random.chance(0.3);
           if (!isSilent) this.#world.schedule.after(this.#drawDelayMs(), () => user.runInProcess(respond));
         });

@@ -31,6 +31,7 @@ export async function checkRestores(archive: Archive, oracle: Oracle, expected: 
   const catalog = await readCatalog(archive);
   require(catalog.timelines.length <= 1, RULE, () =>
     `expected one backup timeline for the cluster, found ${catalog.timelines.length}`);
+
   const fulls = catalog.timelines[0]?.fulls.filter(({ record }) => record !== undefined) ?? [];
   const model = new ModelKeys(oracle);
   let reached = 0;
@@ -38,14 +39,17 @@ export async function checkRestores(archive: Archive, oracle: Oracle, expected: 
     const next = fulls[at + 1];
     const { state, problem } = await replay(archive, catalog, full, next?.index ?? Infinity, model);
     reached = state.appliedIndex;
+
     // A full backup may reach the bucket before the log files that precede it.
     const isLogLate = catalog.timelines.every(({ runs }) => runs.every(({ last }) => last <= reached));
     const isGap = problem?.kind === 'missing' && (expected.hasGaps || isLogLate);
     require(problem === undefined || isGap, RULE, () => `failed to restore from ${full.name}: ${problem?.message}`);
+
     if (reached !== next?.index) continue;
     require(hashOf(state) === next.record?.stateHash, RULE, () =>
       `replaying the log from ${full.name} does not produce the state in ${next.name}`);
   }
+
   require(reached >= expected.index, RULE, () =>
     `index ${expected.index} was uploaded, but the restore reached index ${reached}`);
   return model.comparedRevisions;
@@ -70,6 +74,7 @@ async function replay(
     model.compare(state);
     if (state.appliedIndex === lastIndex) throw new ReplayEndReached();
   };
+
   try {
     const options = {
       catalog,
@@ -114,12 +119,14 @@ class ModelKeys {
     const { store } = state;
     this.#oracle.checkSummary(0, state);
     if (store.revision === this.#revision) return;
+
     for (const { key, keyValue } of this.#oracle.history(ALL_KEYS, this.#revision + 1, store.revision)) {
       if (keyValue === undefined) this.#keys.delete(key);
       else this.#keys.set(key, keyValue);
     }
     this.#revision = store.revision;
     this.comparedRevisions += 1;
+
     const response = store.range(rangeOf(ALL_KEYS.key, ALL_KEYS.rangeEnd));
     const found = (response.kind === 'range' ? response.keyValues : []).map(showKeyValue).toSorted().join('\n');
     const expected = [...this.#keys]

@@ -155,6 +155,7 @@ class BackupWorkload implements AsyncWorkload {
       soon: (run) => io.loop.soon(awake(run)),
       timer: (run) => io.loop.timer(awake(run)),
     };
+
     const bucket = this.#bucket.clientOf({
       name: member.name,
       isAlive: () => !incarnation.hasEnded,
@@ -164,6 +165,7 @@ class BackupWorkload implements AsyncWorkload {
       Uint8Array.from({ length: count }, () => this.#random.integer(256));
     const archive = new Archive({ bucket, keys: this.#keys, randomBytes, isInline: true });
     this.#plantBug?.(archive);
+
     const options = { ...ids, clusterVersionMax, url: bucket.url, destination: bucket.url, limits: this.#limits };
     const backup = new ContinuousBackup(options, { ...io, loop, archive }, driver);
     this.#backups.push(backup);

@@ -86,6 +86,7 @@ export class AppliedOnceChecker {
     const code = response?.kind === 'error' ? response.code : '';
     const request = requestId && this.#writes.get(requestIdKey(requestId));
     const dateMs = this.#shadow.store.dates.latestMs ?? 0;
+
     if (request?.index === undefined) {
       if (REFUSALS.has(code)) return false;
       if (requestId === undefined || request === undefined) return true;
@@ -94,6 +95,7 @@ export class AppliedOnceChecker {
       this.#openedSessions.add(requestId.session);
       return true;
     }
+
     if (code === 'session-lost') {
       const isOld = dateMs - (this.#appliedAtMs.get(request) ?? dateMs) >= SESSION_MS;
       this.count(isOld ? 'duplicates after the session' : 'duplicates of forgotten writes');

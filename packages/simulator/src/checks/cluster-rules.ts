@@ -6,7 +6,8 @@
  *   leader completeness    a leader has every entry that an earlier term committed
  *   state machine safety   the entry applied at an index is the same at every member, across restarts
  *   commit of own term     a leader counts replicas only to commit entries of its own term (Raft paper 5.4.2, figure 8)
- *   durable quorum         committed entries are durable on a majority of voters (on both majorities in a joint configuration)
+ *   durable quorum         committed entries are durable on a majority of voters (on both majorities in a joint
+ *                          configuration)
  *   kept promises          everything that a member considered durable survives its restart
  *   early promise          a member sends a vote or acknowledges entries only after it has made them durable
  *   equal hashes           no comparison of the members' states finds a difference
@@ -135,6 +136,7 @@ export class ClusterRules {
         require(entry?.term === durable.lastTerm, rule, text);
       }
     }
+
     for (const entry of entries) {
       if (entry.index > applied.index) break;
       this.#compare(id, entry);
@@ -151,6 +153,7 @@ export class ClusterRules {
       durable = { term: 0, vote: 0, lastIndex: 0, lastTerm: 0 };
       this.#durableStates.set(id, durable);
     }
+
     this.#tracked.set(id, {
       replica,
       durable,
@@ -162,6 +165,7 @@ export class ClusterRules {
       stepsUnchecked: 0,
       config: raft.core.config,
     });
+
     this.#crashedMidStep.delete(id);
     this.#checkPosition(id, replica);
     this.step(id);
@@ -235,6 +239,7 @@ export class ClusterRules {
       `members ${known} and ${id} are both leaders in term ${raft.term}`);
     this.#leaders.set(raft.term, id);
     tracked.commitSeen = raft.commit;
+
     for (let index = this.#lastAppliedIndex; index > 0; index -= 1) {
       const committed = this.#committed[index];
       if (committed === undefined || committed.knownInTerm >= raft.term) continue;
@@ -254,18 +259,22 @@ export class ClusterRules {
     const { state, raft } = tracked.replica;
     const now = state.appliedIndex;
     if (now === tracked.applied) return;
-    if (now < tracked.applied)
+    if (now < tracked.applied) {
       violated('monotonic', `member ${id}: applied index went from ${tracked.applied} to ${now}`);
+    }
+
     const { log } = raft.core;
     for (let index = Math.max(tracked.applied, log.compactedIndex) + 1; index <= now; index += 1) {
       const entry = log.entry(index);
       this.#compare(id, entry);
       this.#recordCommitted(entry, raft.term);
     }
+
     const { revision } = state.store;
     if (revision < tracked.revision) {
       violated('monotonic', `member ${id}: revision went from ${tracked.revision} to ${revision}`);
     }
+
     this.#checkPosition(id, tracked.replica);
     tracked.applied = now;
     tracked.revision = revision;
@@ -298,6 +307,7 @@ export class ClusterRules {
 
   #checkPosition(id: MemberId, { state, snapshots }: Replica): void {
     this.onStateAdvanced(id, state);
+
     const { position, store, directory } = state;
     if (directory.check?.result === 'different' && !this.statesMayDiffer) {
       violated('equal hashes', JSON.stringify(directory.check));
@@ -305,6 +315,7 @@ export class ClusterRules {
     if (snapshots.hasFormerState && !this.statesMayDiffer) {
       violated('equal hashes', `the state of member ${id} does not match a snapshot`);
     }
+
     const { index, term } = position;
     const committed = this.#committed[index];
     const known = this.#revisions.get(index) ?? store.revision;
@@ -336,6 +347,7 @@ export class ClusterRules {
     if (raft.role !== 'leader' || raft.commit <= tracked.commitSeen) return;
     const index = raft.commit;
     tracked.commitSeen = index;
+
     const term = raft.entryTerm(index);
     if (term !== raft.term) {
       violated(
@@ -343,6 +355,7 @@ export class ClusterRules {
         `leader ${id} of term ${raft.term} committed entry ${index} from term ${term} by counting replicas`,
       );
     }
+
     const { config } = raft.core;
     if (this.#isOnQuorum(tracked.config, index, term) || this.#isOnQuorum(config, index, term)) return;
     const { voters, votersOutgoing } = config;

@@ -53,15 +53,18 @@ export function judgeHistory(operations: readonly Operation[]): JudgedHistory {
     if (present === undefined) byKey.set(operation.key, [operation]);
     else present.push(operation);
   }
+
   const violations: string[] = [];
   for (const [key, history] of byKey) {
     const verdict = checkKey(history);
     if (verdict.kind === 'undecided') {
       violations.push(`cannot check the history of ${key}: too many possible orderings`);
     }
-    if (verdict.kind === 'violation')
+    if (verdict.kind === 'violation') {
       violations.push(`no linearizable order explains ${describeOperation(verdict.at)}`);
+    }
   }
+
   const answered = operations.filter(({ outcome, revision }) => outcome === 'ok' && revision > 0);
   const stale = checkRevisions(answered);
   if (stale !== undefined) {
@@ -69,6 +72,7 @@ export function judgeHistory(operations: readonly Operation[]): JudgedHistory {
       `${describeOperation(stale.later)} has a stale revision: it started after the end of ${describeOperation(stale.earlier)}`,
     );
   }
+
   return { operations: operations.length, keys: byKey.size, violations };
 }
 
@@ -76,6 +80,7 @@ function readOperation(line: string, number: number): Operation {
   const refuse = (what: string): never => {
     throw new HistoryFormatError(`line ${number}: ${what}`);
   };
+
   let read: unknown;
   try {
     read = JSON.parse(line);
@@ -83,6 +88,7 @@ function readOperation(line: string, number: number): Operation {
     return refuse('invalid JSON');
   }
   if (typeof read !== 'object' || read === null) return refuse('expected a JSON object');
+
   const fields = read as Readonly<Record<string, unknown>>;
   const numberOf = (name: string, missing?: number): number => {
     const value = fields[name] ?? missing;
@@ -96,19 +102,24 @@ function readOperation(line: string, number: number): Operation {
     const value = fields[name];
     return value === undefined || typeof value === 'boolean' ? value : refuse(`${name} must be true or false`);
   };
+
   const kind = KINDS.find((one) => one === fields['kind']) ?? refuse(`kind must be one of ${KINDS.join(', ')}`);
   const outcome =
     OUTCOMES.find((one) => one === fields['outcome']) ?? refuse(`outcome must be one of ${OUTCOMES.join(', ')}`);
   const isAnswered = outcome === 'ok';
+
   const [key, value, swapped, invokedMs] = [textOf('key'), textOf('value'), flagOf('swapped'), numberOf('invokedMs')];
   if (key === null) return refuse('key is required');
   if ((kind === 'put' || kind === 'swap') && value === null) return refuse(`a ${kind} requires a value`);
-  if (kind === 'get' && isAnswered && fields['found'] === undefined)
+  if (kind === 'get' && isAnswered && fields['found'] === undefined) {
     return refuse('a get with outcome "ok" requires the "found" field');
-  if (kind === 'swap' && isAnswered && swapped === undefined)
+  }
+  if (kind === 'swap' && isAnswered && swapped === undefined) {
     return refuse('a swap with outcome "ok" requires the "swapped" field');
+  }
   const endedMs = isAnswered ? numberOf('endedMs') : numberOf('endedMs', invokedMs);
   if (endedMs < invokedMs) return refuse('endedMs must not be less than invokedMs');
+
   return {
     client: numberOf('client', 0),
     kind,

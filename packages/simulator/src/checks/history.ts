@@ -43,6 +43,7 @@ export function checkRevisions(
   const known = history.filter(({ outcome }) => outcome === 'ok');
   const byEnd = known.toSorted(byEndTime);
   const byBegin = known.toSorted(byStartTime);
+
   let ended = 0;
   let highest: Operation | undefined;
   for (const later of byBegin) {
@@ -50,6 +51,7 @@ export function checkRevisions(
       if (highest === undefined || next.revision > highest.revision) highest = next;
       ended += 1;
     }
+
     if (highest === undefined) continue;
     const minRevision = highest.revision + (isChange(later) ? 1 : 0);
     if (later.revision < minRevision) return { earlier: highest, later };

@@ -4,8 +4,10 @@
  *
  *   lease too early   a lease does not expire until one TTL after its last renewal was requested
  *   cluster time      the timestamps of commands A and B differ by at most the time from A's request to B's commit
- *   key time          the same holds from a put with a TTL on, if the outages that leaders report are added (outage-tracker.ts)
- *   lease standstill  when a paused leader resumes, it must not expire a lease whose renewal arrived in time during the pause [B71]
+ *   key time          the same holds from a put with a TTL on, if the outages that leaders report are added
+ *                     (outage-tracker.ts)
+ *   lease standstill  when a paused leader resumes, it must not expire a lease whose renewal arrived in time during the
+ *                     pause [B71]
  *
  * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/clients/lease-expiry.ts
  * checks that every lease eventually expires.
@@ -152,11 +154,13 @@ export class LeaseRules {
     const expired = this.#expired.get(lease);
     const { code } = response as { readonly code?: string };
     if (request === undefined || arrival?.resumedMs === undefined || expired === undefined) return;
+
     const { clockSkew, tickMs, heartbeatTicks } = this.#options;
     const standstillMs = (PAUSE_HEARTBEATS * heartbeatTicks + 1) * tickMs * (1 + clockSkew);
     const wasPaused = arrival.resumedMs - arrival.pausedMs > standstillMs;
     const isItsOwn = arrival.term === term && code === 'lease-not-found';
     if (!wasPaused || !isItsOwn || arrival.arrivedMs >= this.#deadlineMs(expired)) return;
+
     require(false, 'lease standstill', () => {
       return (
         `lease ${lease} had expired by ${nowMs.toFixed(3)}, ` +

@@ -133,6 +133,7 @@ class Search {
         open.push(position);
         continue;
       }
+
       if (order === 1) {
         const survivors = this.#finish(position);
         if (survivors === undefined) return { kind: 'undecided' };
@@ -156,6 +157,7 @@ class Search {
     const seen = new PrunedStateSet();
     const survivors = new PrunedStateSet();
     const work = this.#configurations.map((configuration) => this.#withMatchingReads(configuration));
+
     for (let current = work.pop(); current !== undefined; current = work.pop()) {
       if (current.known.includes(ending)) {
         survivors.add({ ...current, known: current.known.filter((position) => position !== ending) });
@@ -232,6 +234,7 @@ class Search {
         if (tried.has(step.equivalenceLabel)) continue;
         tried.add(step.equivalenceLabel);
       }
+
       const unknown = insertSorted(from.unknown, position);
       // This write may itself be a compare-and-swap whose expected value must come from another write of unknown
       // outcome. Recurse to find that other write. Each write is used at most once.
@@ -320,11 +323,13 @@ function stepsOf(history: readonly Operation[]): readonly SearchStep[] {
     numbers.set(value, number);
     return number;
   };
+
   const found = new Set<string | null | undefined>();
   for (const operation of history) {
     if (operation.outcome === 'ok') found.add(operation.found);
     if (operation.kind === 'swap' && operation.outcome !== 'rejected') found.add(operation.expected);
   }
+
   const steps: SearchStep[] = [];
   for (const operation of history) {
     if (operation.outcome === 'ok') steps.push(knownStep(operation, numberOf));
@@ -349,6 +354,7 @@ function knownStep(operation: Operation, numberOf: (value: string | null) => num
   let requiredValue = found === undefined ? undefined : numberOf(found);
   let excludedValue: number | undefined;
   let valueAfter = UNCHANGED;
+
   switch (kind) {
     case 'get':
       break;
@@ -367,6 +373,7 @@ function knownStep(operation: Operation, numberOf: (value: string | null) => num
       } else excludedValue = numberOf(expected);
       break;
   }
+
   return { operation, isKnown: true, requiredValue, excludedValue, valueAfter, equivalenceLabel: undefined };
 }
 
@@ -378,11 +385,13 @@ function neededUntil(steps: readonly SearchStep[]): (step: SearchStep) => number
   let anyMs = Number.NEGATIVE_INFINITY;
   const byValue = new Map<number, number>();
   const untilMs = (value: number): number => Math.max(anyMs, byValue.get(value) ?? Number.NEGATIVE_INFINITY);
+
   for (const { isKnown, requiredValue, excludedValue, operation } of steps) {
     if (!isKnown) continue;
     if (requiredValue !== undefined) byValue.set(requiredValue, Math.max(operation.endedMs, untilMs(requiredValue)));
     else if (excludedValue !== undefined) anyMs = Math.max(anyMs, operation.endedMs);
   }
+
   // Suppose a compare-and-swap from A to B has an unknown outcome. If an operation sees B, the explanation may be a
   // write of A followed by that swap. The search must therefore keep writes of A for as long as any operation may see
   // B.
@@ -395,6 +404,7 @@ function neededUntil(steps: readonly SearchStep[]): (step: SearchStep) => number
       isNew = true;
     }
   }
+
   return ({ valueAfter }) => untilMs(valueAfter);
 }
 

@@ -7,11 +7,14 @@
  *   early durability    a member's persisted index advances only when one of its writes completes
  *   matched log         a follower in the leader's term has all entries up to its match index on disk
  *   configuration       the Raft core and the state machine have the same configuration
- *   farewell            once a member has confirmed that a leader's removal is committed, a restart does not make it forget
+ *   farewell            once a member has confirmed that a leader's removal is committed, a restart does not make it
+ *                       forget
  *   honest vote         a member votes only for candidates whose log is at least as up to date as its own
- *   fit to campaign     a candidate has applied all configurations that it knows to be committed; the start of its log is durable
+ *   fit to campaign     a candidate has applied all configurations that it knows to be committed; the start of its log
+ *                       is durable
  *   newest snapshot     an older snapshot never replaces a member's newest one
- *   kept for transfer   while a leader sends a snapshot to a responsive member, it keeps the log entries that follow the snapshot
+ *   kept for transfer   while a leader sends a snapshot to a responsive member, it keeps the log entries that follow
+ *                       the snapshot
  *   fresh read          a linearizable read sees everything that any leader had committed when the read began
  *   at most once        no client write without a request id is committed at two indexes
  */
@@ -92,11 +95,13 @@ export class MemberRules {
     const confirmedIndex = this.#confirmedLeaderRemovals.get(id) ?? 0;
     require(raft.commit >= confirmedIndex, 'farewell', () =>
       `member ${id} confirmed commit index ${confirmedIndex}, but restarted with commit index ${raft.commit}`);
+
     // Accept the first commit index without checking for a quorum. The member that creates the cluster is its only
     // member, so the first entry needs no acknowledgements.
     if (this.#highestCommit === 0) this.#recordCommits(raft, 0);
     this.#checkCommit(id, raft);
     checkConfig(id, replica);
+
     const observed: ObservedMember = {
       replica,
       term: raft.term,
@@ -128,15 +133,18 @@ export class MemberRules {
     const { raft, snapshots } = observed.replica;
     const isLeader = raft.role === 'leader';
     checkConfig(id, observed.replica);
+
     if (raft.commit !== observed.commit) this.#commitMoved(id, observed, raft);
     if (raft.role !== observed.role || raft.term !== observed.term) this.#roleChanged(id, observed, raft);
     if (isLeader) this.#checkMatches(id, observed, raft);
     else if (raft.lastIndex < observed.lastIndex) this.#checkTruncation(id, raft);
+
     const { removalAcks: farewellKnown } = raft.core;
     if (farewellKnown.size > 0) {
       for (const member of farewellKnown) this.#confirmedLeaderRemovals.set(member, raft.core.configCommit);
     }
     this.#checkVotes(id, observed, raft);
+
     const { lastPersistedId } = raft.core;
     if (raft.persistedIndex > observed.persisted && lastPersistedId <= observed.persistedId) {
       violated(
@@ -147,17 +155,20 @@ export class MemberRules {
     }
     observed.persisted = raft.persistedIndex;
     observed.persistedId = lastPersistedId;
+
     const { compactedIndex } = raft.core.log;
     if (compactedIndex !== observed.compacted) {
       observed.compacted = compactedIndex;
       if (isLeader) this.#checkLogKeptForTransfer(id, raft);
     }
+
     observed.lastIndex = raft.lastIndex;
     this.#checkCommittedEntriesKept(id, observed, raft);
     if (snapshots.index < observed.snapshot) {
       violated('newest snapshot', `member ${id}: snapshot index went from ${observed.snapshot} to ${snapshots.index}`);
     }
     observed.snapshot = snapshots.index;
+
     if (raft.leader !== observed.leader) {
       observed.leader = raft.leader;
       if (raft.leader !== 0) this.onLeader(id);

@@ -115,6 +115,7 @@ export class Oracle {
       model.timeMs = Math.max(model.timeMs, 'timeMs' in operation ? operation.timeMs : timeMs);
       return;
     }
+
     const request = this.requests.find(command, index);
     const { response, events } = model.apply(command);
     for (const event of events) this.#events.push(event);
@@ -245,6 +246,7 @@ export class Oracle {
     });
     const read = this.#reads.map((item) => ({ ...item, step: 0, text: () => describeRead(item) }));
     const all = [...written, ...read];
+
     const byEnd = all.toSorted(byEndTime);
     let ended = 0;
     let highest: (typeof all)[number] | undefined;
@@ -253,6 +255,7 @@ export class Oracle {
         if (highest === undefined || next.index > highest.index) highest = next;
         ended += 1;
       }
+
       const earlier = highest;
       require(earlier === undefined || later.index >= earlier.index + later.step, 'order', () => {
         return `${later.text()}\nbegan after the end of\n${earlier?.text()}`;

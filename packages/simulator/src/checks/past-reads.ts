@@ -64,6 +64,7 @@ export class PastReads {
       require(isRight, RULE, () => `${describeRead()}: ${response.code}`);
       return;
     }
+
     require(at <= revision && at >= compactRevision, RULE, () =>
       `${describeRead()}: expected an error, but the read succeeded`);
     this.#record(who, key, at, response.keyValues[0]);
@@ -82,18 +83,22 @@ export class PastReads {
     const { views, changes } = this.#historyOf(key);
     const value = found === undefined ? undefined : this.#values.textOf(found.value);
     const modRevision = found?.modRevision ?? 0;
+
     const before = views.get(at);
     if (before === undefined) views.set(at, { value, modRevision });
     else if (before.value !== value || before.modRevision !== modRevision) {
       const [shown, known] = [describeView({ value, modRevision }), describeView(before)];
       violated(RULE, `${who} returned ${shown} for ${key} at revision ${at}, but an earlier read returned ${known}`);
     }
+
     if (value === undefined) return;
-    if (modRevision > at)
+    if (modRevision > at) {
       violated(
         RULE,
         `${who} returned ${describeView({ value, modRevision })} for ${key} at the earlier revision ${at}`,
       );
+    }
+
     const changed = changes.get(modRevision);
     if (changed === undefined) changes.set(modRevision, value);
     else if (changed !== value) {
@@ -103,6 +108,7 @@ export class PastReads {
         `${who} returned ${stripPadding(value)} for ${change}, but an earlier read returned ${stripPadding(changed)}`,
       );
     }
+
     this.#seenValues.add(value);
   }
 

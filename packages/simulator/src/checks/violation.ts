@@ -12,10 +12,12 @@
  *   one cluster         members created two separate clusters
  *   one identity        a data directory got two ids
  *   stray               a bootstrap member that has lost its data follows another member as leader
- *   reachable majority  a removal leaves the leader without a majority that it can reach (swarm/faults/one-way-removal.ts)
+ *   reachable majority  a removal leaves the leader without a majority that it can reach
+ *                       (swarm/faults/one-way-removal.ts)
  *   equal state         after the faults have ended, the members' states differ
  *   liveness            after the faults have ended, a member does not serve requests
- *   slow progress       while disks or links are slow, a call fails, the leader changes, or nobody is elected (test/runs/swarm/slow-run.ts)
+ *   slow progress       while disks or links are slow, a call fails, the leader changes, or nobody is elected
+ *                       (test/runs/swarm/slow-run.ts)
  *   sent once           a member that catches up is sent much more than it lacks (test/runs/swarm/slow-run.ts)
  *   lease too late      after the faults have ended, a lease does not expire
  *   snapshot transfer   the chunks of a snapshot do not fit together

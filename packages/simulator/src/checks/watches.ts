@@ -95,10 +95,12 @@ export class WatchChecker {
       const shown = events.map(({ text }) => text).join('; ');
       return `${this.#name} (next revision ${from}) received events up to revision ${revision} from ${via}: ${shown}: ${what}`;
     };
+
     const first = events[0]?.revision ?? from;
     require(first >= from, RULE, () => describeBatch('the first event is older than the next expected revision'));
     require((events.at(-1)?.revision ?? from) <= revision, RULE, () =>
       describeBatch('the last event is newer than the revision of its batch'));
+
     const expected = this.#expectedEvents(from, revision);
     let matched = 0;
     expected.forEach((event, i) => {
@@ -107,6 +109,7 @@ export class WatchChecker {
         matched += 1;
         return;
       }
+
       // If one revision changed a key several times, compacting at that revision keeps only the last change.
       const isSuperseded = expected.some(
         (other, j) => j > i && other.key === event.key && other.revision === event.revision,
@@ -114,6 +117,7 @@ export class WatchChecker {
       require(isSuperseded && event.revision <= compactRevision, RULE, () =>
         describeBatch(`missing ${showModelEvent(event)}`));
     });
+
     require(matched === events.length, RULE, () => describeBatch(`unexpected event ${events[matched]?.text}`));
   }
 

@@ -97,10 +97,12 @@ export async function main(args: readonly string[], io: SimulateIo): Promise<num
     io.err(`${messageOf(error)}\n${usage(io.command)}`);
     return 2;
   }
+
   if (values.help) {
     io.out(usage(io.command));
     return 0;
   }
+
   return values.checkHistory === undefined
     ? await simulate(values, io)
     : await checkHistory(values.checkHistory, values.json, io);
@@ -110,6 +112,7 @@ async function simulate(values: ParsedArguments, io: SimulateIo): Promise<number
   tuneEngine();
   const totals = new Totals();
   let reportedMs = 0;
+
   for (let seed = values.seed; shouldContinue(values, totals); seed += 1) {
     const recipe = values.recipes[seed % values.recipes.length];
     const drawn =
@@ -124,6 +127,7 @@ async function simulate(values: ParsedArguments, io: SimulateIo): Promise<number
       io.err(`--set: invalid scenario for seed ${seed}: ${contradiction}\n`);
       return 2;
     }
+
     const result = await runOne(recipe, { seed, change });
     totals.count(result);
     if (values.json) io.out(`${JSON.stringify({ ...result, lines: undefined })}\n`);
@@ -131,12 +135,14 @@ async function simulate(values: ParsedArguments, io: SimulateIo): Promise<number
       await reportFailure(result, recipe, change, values, io);
       if (!values['keep-going']) break;
     }
+
     const { realMs } = totals;
     if (realMs - reportedMs < Math.max(PROGRESS_MS, realMs * PROGRESS_SHARE)) continue;
     reportedMs = realMs;
     const summary = totals.summary();
     io.err(`${describeSummary(summary)}, ${describeBytes(summary.residentBytes)}, next seed ${seed + 1}\n`);
   }
+
   const summary = totals.summary();
   io.out(
     values.json ? `${JSON.stringify({ summary })}\n` : `${describeSummary(summary)}\n${describeDetails(summary)}\n`,
@@ -162,6 +168,7 @@ async function checkHistory(file: string, asJson: boolean, io: SimulateIo): Prom
     io.err(`${file}: ${messageOf(error)}\n`);
     return 2;
   }
+
   const { operations, keys, violations } = judged;
   if (asJson) io.out(`${JSON.stringify(judged)}\n`);
   else {
@@ -194,14 +201,17 @@ interface ParsedArguments {
 
 function parse(args: readonly string[]): ParsedArguments {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
+
   const without = values.without.split(',').filter((name) => name !== '');
   const unknown = without.find((name) => !(FAULT_NAMES as readonly string[]).includes(name));
   if (unknown !== undefined) throw new RangeError(`--without: unknown fault "${unknown}"`);
   if (values.runs !== undefined && values.minutes !== undefined) {
     throw new RangeError('--runs and --minutes cannot be used together');
   }
-  if (values.backups && values.recipe !== undefined)
+  if (values.backups && values.recipe !== undefined) {
     throw new RangeError('--backups and --recipe cannot be used together');
+  }
+
   return {
     ...values,
     seed: wholeNumber('seed', values.seed, 0),
@@ -272,10 +282,12 @@ async function reportFailure(
     ? { change, result: failed, tries: 0 }
     : await shrinkFailure(failed, recipe, change);
   const again = await runOne(recipe, { seed: failed.seed, change: shrunk.change, linesMax: values.lines });
+
   write(`seed ${failed.seed} FAILED ${failed.failure?.message}`);
   for (const line of again.lines) write(line);
   write(again.failure?.stack ?? 'NOT REPEATED: the run is not deterministic');
   write(`scenario: ${JSON.stringify(again.scenario)}`);
+
   const flag = recipe === 'backups' ? ' --backups' : ` --recipe ${recipe}`;
   const command = `${io.command}${recipe === undefined ? '' : flag} --seed ${failed.seed}`;
   const replay = (settings: Partial<Scenario>): string =>

@@ -42,6 +42,7 @@ export class MachineCluster implements HostDependencies {
     this.random = random;
     this.#network = random.stream('network');
     this.log = new EventLog({ linesMax, nowMs: () => this.schedule.nowMs });
+
     const { heartbeatTicks, electionTicks, limits } = scenario;
     const { committedBytesPerTurnMax, ...sizes } = { ...REPLICA_LIMITS, ...limits };
     const elections = random.stream('elections');
@@ -60,6 +61,7 @@ export class MachineCluster implements HostDependencies {
         committedBytesPerReadyMax: committedBytesPerTurnMax,
       },
     });
+
     this.hosts = voters.map((id) => new MachineHost(this, this.cluster.member(id)));
   }
 

@@ -201,11 +201,13 @@ export class MachineHost {
     // Send the outgoing messages first, because a snapshot message must capture the machine's state before further
     // entries are applied.
     this.#deps.flush(this);
+
     const received = this.member.writing.at(-1)?.state;
     if (received !== undefined) {
       this.#restore(this.#deps.snapshotOf(received));
       for (const index of this.#pending.keys()) if (index <= received.metadata.index) this.#pending.delete(index);
     }
+
     const { diskLatencyMinMs, diskLatencyMaxMs } = scenario;
     const latencyMs = this.#random.between(diskLatencyMinMs, isInjectingFaults ? diskLatencyMaxMs : diskLatencyMinMs);
     this.#runAfter(Math.max(latencyMs, this.#hangsUntilMs - schedule.nowMs), () => this.#write());
@@ -228,8 +230,10 @@ export class MachineHost {
         this.#refuse(index);
         continue;
       }
+
       const response = this.#machine.apply(data.slice());
       this.#deps.checkResponse(this, index, response);
+
       const pending = this.#pending.get(index);
       if (pending?.term !== term) {
         this.#refuse(index);
@@ -238,6 +242,7 @@ export class MachineHost {
       this.#pending.delete(index);
       pending.done({ kind: 'response', response: response.slice() });
     }
+
     this.#compactIfDue();
   }
 

@@ -41,6 +41,7 @@ export class MachineClient {
 
   #next(): void {
     if (this.#stopped) return;
+
     const { schedule, scenario, calls, underTest } = this.#group;
     const call: Call = {
       client: this.#caller.number,
@@ -52,6 +53,7 @@ export class MachineClient {
     };
     // Empty commands are reserved for the no-op entry that begins a leader's term.
     if (call.command.length === 0) throw new RangeError('the workload returned an empty command');
+
     calls.push(call);
     this.isIdle = false;
     const attempt = { isOver: false, isInFlight: false };
@@ -65,6 +67,7 @@ export class MachineClient {
       this.#group.schedule.after(RETRY_TICKS * tickMs, () => {
         if (!attempt.isOver) this.#sendRequest(call, attempt);
       });
+
     const host = this.#host;
     attempt.isInFlight = true;
     this.#networkHop(() => {
@@ -80,6 +83,7 @@ export class MachineClient {
           again();
         });
       });
+
       if (isReachable || attempt.isOver) return;
       attempt.isInFlight = false;
       this.#host = this.#random.pick(this.#group.hosts);

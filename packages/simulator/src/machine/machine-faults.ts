@@ -59,6 +59,7 @@ export class MachineFaultInjector {
     const victim = leader !== undefined && this.#random.chance(0.5) ? leader : this.#random.pick(up);
     this.counts.set(fault, (this.counts.get(fault) ?? 0) + 1);
     log.note('fault', victim.name, fault);
+
     switch (fault) {
       case 'crash':
         this.#crash(victim);

@@ -54,6 +54,7 @@ export function drawMachineScenario(random: SeededRandom): MachineScenario {
   const { members, stormMs, faultIntervalMs, faultDurationMs, tickMs, heartbeatTicks, electionTicks } = drawn;
   const { clockSkew, turnDelayMs, latencyMinMs, latencyMaxMs, dropChance, duplicateChance } = drawn;
   const { diskLatencyMinMs, diskLatencyMaxMs, clients, thinkMs, clientTimeoutMs, limits } = drawn;
+
   return {
     members,
     stormMs,

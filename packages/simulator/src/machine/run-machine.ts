@@ -63,6 +63,7 @@ class Run {
     } catch (error) {
       failure = failureOf(error);
     }
+
     const { log, schedule, crashes, calls, scenario } = this.#group;
     const count = (outcome: Call['outcome']): number => calls.filter((call) => call.outcome === outcome).length;
     return {
@@ -87,10 +88,12 @@ class Run {
       host.resume();
       host.start();
     }
+
     for (const client of this.#clients) client.completedCalls = 0;
     this.#requireEventually('clients are still not being served', () =>
       this.#clients.every(({ completedCalls: served }) => served >= COMPLETED_CALLS_MIN),
     );
+
     for (const client of this.#clients) client.stop();
     this.#requireEventually('members have not converged', () => {
       const commit = this.#group.leader?.member.raft.lastIndex;
@@ -116,6 +119,7 @@ class Run {
         return `${hosts[0]?.name} has state ${show(first ?? snapshot)}, but ${name} has ${show(snapshot)}`;
       });
     }
+
     log.note('check', '', show(first ?? new Uint8Array(0)));
     const [host] = hosts;
     if (host === undefined) return;

@@ -47,6 +47,7 @@ export function simulate<M extends Machine>(options: SimulateOptions<M>): Simula
   const { seed: firstSeed = 1, runs: runsMax = RUNS_DEFAULT } = options;
   const totals = { runs: 0, virtualMs: 0, events: 0, crashes: 0 };
   const operations = { ok: 0, rejected: 0, unknown: 0 };
+
   let failed: FailedSimulation | undefined;
   for (let seed = firstSeed; seed < firstSeed + runsMax && failed === undefined; seed += 1) {
     const run = runMachine({ ...options, seed, linesMax: 0 });

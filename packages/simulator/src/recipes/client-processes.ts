@@ -110,6 +110,7 @@ export class ClientProcesses implements AsyncWorkload {
     const random = world.random.stream('processes');
     this.#random = random;
     this.#network = { delayMs: random.pick(faultTiming.delaysMs), losses: random.pick([0, 0.01, 0.05]) };
+
     this.#env = {
       random: () => random.fraction(),
       pick: (choices) => random.pick(choices),
@@ -126,6 +127,7 @@ export class ClientProcesses implements AsyncWorkload {
       kill: (store) => this.#kill(store as TestStore),
       onCommit: (listener) => followCommits(world, listener),
     };
+
     this.#workload = makeWorkload(this.#env);
     this.#readsLocally = this.#workload.readsLocally === true;
   }
@@ -155,6 +157,7 @@ export class ClientProcesses implements AsyncWorkload {
       this.hasPendingMicrotasks = true;
     };
     wake();
+
     const skew = Math.min(scenario.clockSkew, TOLERATED_CLOCK_DRIFT);
     const clock = new ProcessClock(
       schedule,
@@ -162,6 +165,7 @@ export class ClientProcesses implements AsyncWorkload {
       random.between(0, WALL_CLOCK_OFFSET_MS_MAX),
       wake,
     );
+
     // The cast is safe: a store uses only the parts of MemberDoor that DoorConnection implements.
     const door = new DoorConnection(this.#world, random, {
       name: `process-${this.#startedCount + 1}`,
@@ -170,6 +174,7 @@ export class ClientProcesses implements AsyncWorkload {
       nextWriteId: () => (this.#writes += 1),
       counts: this.counts,
     }) as Partial<MemberDoor> as MemberDoor;
+
     const shared = { member: { door }, clock, random: () => random.fraction(), processes: this.#startedCount };
     const store = new TestStore({ ...shared, network: this.#network }, this.#network);
     this.#startedCount += 1;
@@ -225,6 +230,7 @@ export class ClientProcesses implements AsyncWorkload {
     const { schedule, log } = this.#world;
     schedule.after(this.#random.between(0, 2 * this.#faultTiming.faultIntervalMs), () => {
       if (this.#env.isOver || this.#running.size === 0) return;
+
       const store = this.#random.pick([...this.#running]);
       if (this.#random.chance(KILL_CHANCE)) this.#kill(store);
       else {
@@ -237,6 +243,7 @@ export class ClientProcesses implements AsyncWorkload {
           store.resume();
         });
       }
+
       this.#scheduleFault();
     });
   }

@@ -18,6 +18,7 @@ export function followCommits({ rules, platform }: World, listener: CommitListen
   const waiting = new Map<number, Entry>();
   let next = 1;
   let outagesMs = 0;
+
   const apply = ({ type, data }: Entry): void => {
     if (type !== 'normal') return;
     state.raiseClusterVersion(decodeVersionEntry(data) ?? 0);
@@ -27,6 +28,7 @@ export function followCommits({ rules, platform }: World, listener: CommitListen
     const { events } = state.apply(command);
     if (events.length > 0) listener(events, state.timeMs + outagesMs);
   };
+
   const { onCommitted: onDecided } = rules;
   rules.onCommitted = (decided) => {
     onDecided(decided);

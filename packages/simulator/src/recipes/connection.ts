@@ -106,6 +106,7 @@ export class DoorConnection
       });
       return;
     }
+
     this.#sendRequest(
       () => 'read',
       LOST_READ,
@@ -163,20 +164,24 @@ export class DoorConnection
     const { incarnation } = member;
     const begunMs = schedule.nowMs;
     const endMs = begunMs + TIMEOUT_MS;
+
     let isOver = false;
     const respond = (result: Result<Value>): void => {
       if (isOver) return;
       isOver = true;
+
       const outcome = result.ok || result.outcome === 'invalid' ? 'ok' : result.outcome;
       this.#deps.counts[outcome] += 1;
       log.record('client', this.#deps.name, outcome.length, () => {
         const answered = result.ok ? stringify(result.value) : `${result.code}, ${result.outcome}`;
         return `${begunMs.toFixed(3)} via ${member.name}: ${what()}: ${answered}`;
       });
+
       if (!result.ok && result.outcome !== 'invalid') this.#member = undefined;
       done(result);
       this.#deps.onActivity();
     };
+
     const poll = (): void => {
       if (isOver) return;
       if (member.incarnation !== incarnation || schedule.nowMs >= endMs) respond(lost);

@@ -16,6 +16,7 @@ const BUYERS = 5;
 function seatSale(): { buy(store: Store): Promise<void>; verify: NonNullable<RecipeWorkload['verify']> } {
   const outcomes = new Map<string, 'sold' | 'refused'>();
   let buyers = 0;
+
   return {
     async buy(store) {
       const show = Math.floor(buyers / BUYERS);
@@ -31,12 +32,14 @@ function seatSale(): { buy(store: Store): Promise<void>; verify: NonNullable<Rec
         outcomes.set(order, 'refused');
       }
     },
+
     verify(state) {
       for (let show = 0; show * BUYERS < buyers; show++) {
         const orders = entriesOf(state, `orders/${show}/`).map(({ name }) => `orders/${show}/${name}`);
         const seats = Number(entriesOf(state, `seats/${show}/`)[0]?.text ?? 0);
         const evidence = (): string => `show ${show} has sold ${seats} of ${SEATS} seats, to ${orders.join()}`;
         require(seats === orders.length && seats <= SEATS, 'counter', evidence);
+
         for (const [order, outcome] of outcomes) {
           if (!order.startsWith(`orders/${show}/`)) continue;
           const isRight = outcome === 'sold' ? orders.includes(order) : !orders.includes(order) && seats === SEATS;
@@ -54,6 +57,7 @@ function seatSale(): { buy(store: Store): Promise<void>; verify: NonNullable<Rec
 export function counter(env: ProgramEnvironment): RecipeWorkload {
   let [acknowledged, unacknowledged] = [0, 0];
   const seats = seatSale();
+
   return {
     processes: 4,
     program: async (store) => {
@@ -65,6 +69,7 @@ export function counter(env: ProgramEnvironment): RecipeWorkload {
       acknowledged += by;
       await seats.buy(store);
     },
+
     verify: (state) => {
       seats.verify(state);
       const total = Number(entriesOf(state, 'n')[0]?.text ?? 0);
@@ -82,6 +87,7 @@ export function counter(env: ProgramEnvironment): RecipeWorkload {
 export function update(env: ProgramEnvironment): RecipeWorkload {
   const acknowledged: number[] = [];
   let last = 0;
+
   return {
     processes: 4,
     program: async (store) => {
@@ -92,6 +98,7 @@ export function update(env: ProgramEnvironment): RecipeWorkload {
       await list.update((old) => [...old, own]);
       acknowledged.push(own);
     },
+
     verify: (state) => {
       const list = JSON.parse(entriesOf(state, 'list')[0]?.text ?? '[]') as readonly number[];
       require(new Set(list).size === list.length, 'update', () => `an update was applied twice: ${list.join()}`);
@@ -122,6 +129,7 @@ export function once(env: ProgramEnvironment): RecipeWorkload {
       names += 1;
       const name = `once/${names}`;
       const kind = names % 3;
+
       for (let isDone = false; !isDone; ) {
         isDone = await writeOnce(store, name, kind).then(
           // Sometimes resend the write even though it was acknowledged.
@@ -134,6 +142,7 @@ export function once(env: ProgramEnvironment): RecipeWorkload {
         await env.sleep(store, env.random() * 500);
       }
     },
+
     verify: (state) => {
       for (const { name, version } of entriesOf(state, 'once/')) {
         require(version === 1, 'once', () => `write ${name} was applied ${version} times`);
@@ -150,6 +159,7 @@ export function rateLimit(env: ProgramEnvironment): RecipeWorkload {
   const [count, perMs] = [5, 4_000];
   const allowed: { readonly beginMs: number; readonly endMs: number }[] = [];
   const tokens: typeof allowed = [];
+
   return {
     processes: 4,
     program: async (store) => {
@@ -162,16 +172,19 @@ export function rateLimit(env: ProgramEnvironment): RecipeWorkload {
         if (result.allowed) (algorithm === 'token-bucket' ? tokens : allowed).push({ beginMs, endMs: env.nowMs() });
       }
     },
+
     verify: () => {
       // Skip this check if clocks drift too much. The rate limit is measured on the leader's clock, and a fast clock
       // would allow extra calls.
       if (!env.areClocksAccurate) return;
+
       const windowMs = perMs * 0.99;
       for (const { beginMs } of allowed) {
         const inside = allowed.filter((one) => one.beginMs >= beginMs && one.endMs < beginMs + windowMs);
         require(inside.length <= count, 'rate limit', () =>
           `${inside.length} calls were allowed in the ${perMs} ms window starting at ${beginMs}`);
       }
+
       for (const { beginMs } of tokens) {
         for (const [before, { endMs }] of tokens.filter((one) => one.beginMs >= beginMs).entries()) {
           require(before < count + ((endMs - beginMs) * count) / windowMs, 'rate limit', () =>
@@ -194,6 +207,7 @@ export function cache(env: ProgramEnvironment): RecipeWorkload {
       runs += 1;
       const run = `${runs}/`;
       await using copy = await store.cache({ prefix: 'c/' });
+
       const own = new Map<string, string>();
       for (let round = 0; round < 20; round += 1) {
         await env.sleep(store, env.random() * 100);
@@ -205,6 +219,7 @@ export function cache(env: ProgramEnvironment): RecipeWorkload {
           await store.kv.put(`c/${name}`, String(round));
           own.set(name, String(round));
         }
+
         await copy.current();
         const found = [...copy]
           .filter(([key]) => key.startsWith(run))

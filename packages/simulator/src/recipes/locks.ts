@@ -100,6 +100,7 @@ export function election(env: ProgramEnvironment): RecipeWorkload {
         }
       };
       const watching = watch();
+
       const work = (leadership: Lock): Promise<void> => writes.write(store, leadership, { fence: leadership });
       await store.lead('first', work, { ttlMs: TTL_MS }).finally(() => done.abort());
       await watching;
@@ -122,18 +123,22 @@ export function barrier(env: ProgramEnvironment): RecipeWorkload {
   /** The processes that have arrived at each barrier. */
   const arrivals: Set<string>[] = [];
   let round = 0;
+
   return {
     processes: 4,
     program: async (store) => {
       const present = round;
       const here = (arrivals[present] ??= new Set());
       here.add(store.processName);
+
       const arrived = await store
         .barrier(`round-${present}`, { count, ttlMs: TTL_MS, waitMs: 10_000 })
         .catch(ignoreConflict);
       if (arrived === undefined) return;
+
       require(here.size >= count, 'barrier', () =>
         `barrier ${present} opened with only ${here.size} of ${count} processes`);
+
       round = Math.max(round, present + 1);
       await env.sleep(store, env.random() * 1_000);
       await arrived.release();

@@ -30,8 +30,9 @@ export class RoamingWatcher implements Watcher {
   constructor(world: World, random: Stream, options: WatchOptions, sink: WatchSink) {
     // Revision 0 would mean an unknown start. A recipe never passes 0, because it always reads first and then watches
     // from a revision that it has seen.
-    if (options.startRevision === 0)
+    if (options.startRevision === 0) {
       throw new Error('assertion failed: a recipe started a watch without a known start revision');
+    }
     this.#world = world;
     this.#random = random;
     this.#options = options;
@@ -73,6 +74,7 @@ export class RoamingWatcher implements Watcher {
     const member = this.#random.pick(upMembers);
     const { incarnation, replica } = member;
     if (incarnation === undefined || replica === undefined || replica.watches.isFull) return;
+
     const open: OpenWatch = { member, incarnation, watcher: undefined };
     this.#openWatch = open;
     member.runInProcess(incarnation, () => {

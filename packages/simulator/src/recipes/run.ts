@@ -84,9 +84,11 @@ function drawRecipeScenario(random: Stream): Scenario {
   let drawn = drawUnscriptedScenario(random);
   while (drawn.electionTicks * drawn.tickMs < ELECTION_MS_MIN) drawn = drawUnscriptedScenario(random);
   const planned = random.chance(PLAN_CHANCE) ? withPlan(random, drawn) : drawn;
+
   const { reads, clockSkew, electionTicks, tickMs } = planned;
   const electionMs = electionTicks * tickMs;
   const isWrong = reads === 'safe' && random.chance(WRONG_CLOCKS_CHANCE);
+
   return {
     ...planned,
     stormMs: random.between(15, 45) * SECOND_MS,

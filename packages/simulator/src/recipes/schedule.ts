@@ -13,6 +13,7 @@ export function schedule(env: ProgramEnvironment): RecipeWorkload {
   const holders = new HolderLimitChecker('schedule', 1);
   /** Number of scheduled runs completed since fault injection ended. */
   const later = { runs: 0 };
+
   /** Planned times of the run that began last, and of the runs that have finished. */
   let begunMs = 0;
   const finished = new Set([begunMs]);
@@ -22,6 +23,7 @@ export function schedule(env: ProgramEnvironment): RecipeWorkload {
       `the run scheduled for ${plannedMs} started after the run for ${begunMs}, which is later or unfinished`);
     begunMs = plannedMs;
   };
+
   return {
     processes: 4,
     program: async (store) => {
@@ -41,6 +43,7 @@ export function schedule(env: ProgramEnvironment): RecipeWorkload {
         },
         { ttlMs: TTL_MS, attempts: 1_000, catchUp: true, signal: stopping.signal },
       );
+
       while (!env.isOver || later.runs === 0) await env.sleep(store, 1_000);
       stopping.abort();
       await scheduled;

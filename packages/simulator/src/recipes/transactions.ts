@@ -48,6 +48,7 @@ interface Call {
 export function transact(env: ProgramEnvironment): RecipeWorkload {
   const calls: Call[] = [];
   const randomBelow = (bound: number): number => Math.floor(env.random() * bound);
+
   const callOnce = async (store: Store): Promise<void> => {
     await env.sleep(store, randomBelow(100));
     const id = calls.length;
@@ -56,6 +57,7 @@ export function transact(env: ProgramEnvironment): RecipeWorkload {
     const earlier = calls.flatMap(({ returnedRuns: returned }, at) => (returned.length > 0 ? [at] : []));
     const call: Call = { steps, isReadOnly, earlierCallIds: earlier, runs: [], returnedRuns: [] };
     calls.push(call);
+
     const work = async (tx: Tx): Promise<number> => {
       // Most steps are not awaited one by one, so first reads are concurrent, and a read must not see a later write.
       const reads: Promise<string>[] = [];
@@ -65,14 +67,17 @@ export function transact(env: ProgramEnvironment): RecipeWorkload {
         // Sometimes start the next read while one is in flight, so that it goes out as a separate request.
         else if (randomBelow(2) === 0) await Promise.race([Promise.all(reads), env.sleep(store, randomBelow(20))]);
       }
+
       const run = call.runs.push((await Promise.all(reads)).join(SEPARATOR)) - 1;
       await env.sleep(store, randomBelow(20));
       if (!isReadOnly) tx.put(`receipts/${id} ${run}`, '');
       return run;
     };
+
     const options = randomBelow(4) === 0 ? [{ once: `call ${id}` }, { once: `call ${id}` }] : [{}];
     await settleAll(options.map(async (one) => call.returnedRuns.push(await store.transact(work, one))));
   };
+
   return {
     processes: 3,
     readsLocally: true,
@@ -165,23 +170,28 @@ function checkSerializable(calls: readonly Call[], state: StoreState): void {
   const model = new Map<string, string>();
   const states = [new Map(model)];
   const committed = new Map<number, number>();
+
   for (const { name } of entriesOf(state, 'receipts/')) {
     const [id = 0, run = 0] = name.split(' ').map(Number);
     const call = calls[id] as Call;
     require(!committed.has(id), RULE, () => `call ${id} was committed twice`);
     committed.set(id, run);
+
     const reads = readsOf(model, call);
     const isSame = guardedReads(reads, call) === guardedReads(call.runs[run] ?? '', call);
     require(isSame, RULE, () => `call ${id} read ${call.runs[run]}, but its replay read ${reads}`);
     states.push(new Map(model));
   }
+
   const stored = entriesOf(state, 't/');
   const isEqual = stored.length === model.size && stored.every(({ name, text }) => model.get(`t/${name}`) === text);
   require(isEqual, RULE, () =>
     `the store has ${JSON.stringify(stored)}, but the replay produced ${[...model].join(' ')}`);
+
   for (const [id, call] of calls.entries()) {
     const isKept = call.isReadOnly || call.returnedRuns.every((run) => run === committed.get(id));
     require(isKept, RULE, () => `call ${id} returned the result of an attempt that was not committed`);
+
     // A run that commits nothing must still have seen one state.
     const oldest = [...committed.keys()].findLastIndex((one) => call.earlierCallIds.includes(one)) + 1;
     const possible = new Set(states.slice(oldest).map((one) => readsOf(new Map(one), call)));

@@ -147,6 +147,7 @@ class Run {
       linesMax: options.linesMax ?? 0,
       tamper: options.tamper ?? {},
     });
+
     this.#pastReads = new PastReads(this.#world.values);
     this.#nemesis = new Nemesis(this.#world);
     const { oracle } = this.#world;
@@ -166,9 +167,11 @@ class Run {
     } catch (error) {
       failure = failureOf(error);
     }
+
     const { log, schedule, crashes } = this.#world;
     this.#sessions?.end();
     this.#world.end();
+
     return {
       seed: this.#seed,
       scenario: this.#scenario,
@@ -222,12 +225,14 @@ class Run {
       this.#clients.push(client);
       client.start();
     }
+
     this.#storeWorkload?.start();
     this.#sessions?.start();
     this.#nemesis.start();
     new StaleReadProber(world).start();
     new Lister(world).start();
     this.#asyncWorkload?.begin();
+
     yield* this.#runUntil(this.#scenario.stormMs, () => false);
     for (const client of this.#clients) client.stop();
     this.#storeWorkload?.stop();
@@ -240,6 +245,7 @@ class Run {
     world.log.note('check', '', 'the storm is over');
     world.setNetworkFaults(false);
     this.#nemesis.heal();
+
     const untilMs = world.schedule.nowMs + this.#recoveryMs;
     let pendingReason = this.#unhealthyReason();
     yield* this.#runUntil(untilMs, () => {
@@ -248,6 +254,7 @@ class Run {
     });
     require(pendingReason === undefined, 'liveness', () =>
       `${pendingReason} after ${this.#recoveryMs.toFixed(0)} ms without faults`);
+
     yield* this.#checkAllServe(world.schedule.nowMs + this.#recoveryMs);
     yield* this.#awaitAsyncWorkload();
     yield* this.#checkLeaseExpiry();
@@ -259,24 +266,30 @@ class Run {
     const world = this.#world;
     const { leader, config } = world;
     if (leader === undefined || config === undefined) return 'no leader';
+
     const members = this.#members;
     for (const member of members) {
       const { replica } = member;
       if (replica === undefined) return `${member.name} is not up`;
       if (!config.voters.includes(member.memberId)) return `${member.name} is not a voter`;
+
       const { state, raft } = replica;
       const known = state.directory.get(member.memberId)?.peerAddress;
-      if (known !== member.address)
+      if (known !== member.address) {
         return `${member.name} is registered with address ${known} instead of ${member.address}`;
+      }
       if (raft.leader !== leader.memberId) return `${member.name} follows ${raft.leader}`;
       const applied = leader.replica?.state.appliedIndex ?? 0;
-      if (state.appliedIndex !== applied)
+      if (state.appliedIndex !== applied) {
         return `${member.name} is at applied index ${state.appliedIndex} while the leader is at ${applied}`;
+      }
     }
+
     const known = Math.min(...members.map((member) => world.releases.versionsOf(member).highest));
     const { clusterVersion } = (leader.replica as Replica).state.store;
-    if (clusterVersion !== known)
+    if (clusterVersion !== known) {
       return `the cluster version is ${clusterVersion} although all members support ${known}`;
+    }
     return config.votersOutgoing.length > 0 ? 'the cluster is still in a joint configuration' : undefined;
   }
 
@@ -295,6 +308,7 @@ class Run {
         }),
     );
     for (const client of clients) client.start();
+
     // Ignore removed members. A removal that was requested during fault injection may take effect only now.
     const idle = (): readonly string[] =>
       members
@@ -307,6 +321,7 @@ class Run {
       return idle().length === 0;
     };
     yield* this.#runUntil(untilMs, served);
+
     for (const client of clients) client.stop();
     require(served(), 'liveness', () => `${idle().join()} did not serve requests after the faults stopped`);
     yield* this.#awaitHealthy(() =>
@@ -371,11 +386,13 @@ class Run {
       if (history === undefined) histories.set(operation.key, [operation]);
       else history.push(operation);
     }
+
     for (const [key, history] of histories) {
       const verdict = checkKey(history);
       require(verdict.kind !== 'undecided', 'undecided', () =>
         `cannot check the history of ${key}: too many possible orderings`);
       if (verdict.kind !== 'violation') continue;
+
       const { at } = verdict;
       const near = history.filter(
         ({ invokedMs, endedMs }) => invokedMs <= at.endedMs && endedMs >= at.invokedMs - this.#electionMs,
@@ -385,10 +402,12 @@ class Run {
         `${describeOperation(at)}\nnearby operations:\n${near.map(describeOperation).join('\n')}`,
       );
     }
+
     const { replica } = this.#world.leader ?? {};
     if (replica !== undefined) this.#asyncWorkload?.verify(replica.state.store);
     this.#world.oracle?.verify();
     this.#pastReads.verify(this.#history);
+
     const stale = checkRevisions(this.#history);
     require(stale === undefined, 'stale revision', () => {
       return stale === undefined
@@ -405,8 +424,9 @@ class Run {
     while (schedule.nowMs < untilMs && !isDone()) {
       const stepEndMs = Math.min(untilMs, schedule.nowMs + stepMs);
       while (schedule.next(stepEndMs)) {
-        if (schedule.executedCount > EVENTS_MAX)
+        if (schedule.executedCount > EVENTS_MAX) {
           throw new Violation('simulator', `the run exceeded the limit of ${EVENTS_MAX} events`);
+        }
         if (asyncWorkload?.hasPendingMicrotasks !== true) continue;
         yield;
         asyncWorkload.afterMicrotasks();

@@ -46,6 +46,7 @@ export function* simplerRuns<R extends Shrinkable>(
     const simplification = simpler(best.result.scenario);
     // Skip a simplification if it changes a setting that this scenario does not have.
     if (!Object.keys(simplification).every((name) => name in failed.scenario)) continue;
+
     const change = { ...best.change, ...simplification };
     tries += 1;
     const result = yield change;

@@ -141,6 +141,7 @@ export class JointBootstrap implements BootstrapStrategy {
       isOver = true;
       done({ views, problems: `${others.length - views.size} have not answered` });
     };
+
     for (const [other, { id }] of this.#initialMembers) {
       if (other === member) continue;
       this.#query(other, about, (view) => {

@@ -332,6 +332,7 @@ export class SimulatedMember implements MemberHandle {
       this.runInProcess(incarnation, () => input.frame(from, channel, kept));
       return;
     }
+
     this.#beginStep(incarnation);
     try {
       input.frame(from, channel, frame);
@@ -342,8 +343,9 @@ export class SimulatedMember implements MemberHandle {
   }
 
   #beginStep(incarnation: Incarnation): void {
-    if (incarnation.isExecuting)
+    if (incarnation.isExecuting) {
       throw new Violation('simulator', `${this.name} started a step while another step was running`);
+    }
     incarnation.isExecuting = true;
   }
 
@@ -436,6 +438,7 @@ export class SimulatedMember implements MemberHandle {
   #begin(incarnation: Incarnation): void {
     const { beginning, isSecondBootstrap = false } = this.#world.bootstrap.begin(this);
     this.#isInSeparateCluster ||= isSecondBootstrap;
+
     const io = this.#createIo(incarnation);
     const start = new MemberStartup(this.#world, {
       member: this,
@@ -496,9 +499,11 @@ export class SimulatedMember implements MemberHandle {
     if (isListed) log.note('member', this.name, `bootstraps itself as ${memberId}`);
     const { description: what = '', mustBeRefused = false } = this.#damage ?? {};
     require(!mustBeRefused, 'damage', () => `${this.name} started despite a damaged disk: ${what}`);
+
     incarnation.memberId = memberId;
     this.#world.recordClusterId(this, clusterId);
     if (!this.#isInSeparateCluster) rules.checkRecovery(memberId, recovered);
+
     const endpoint = network.endpoint(memberId, {
       address: this.address,
       clusterId,
@@ -507,6 +512,7 @@ export class SimulatedMember implements MemberHandle {
       isBesideFormer: this.#supersededProcesses.length > 0,
     });
     incarnation.endpoint = endpoint;
+
     const peering = {
       peerAddress: this.address,
       initialPeers: peers,
@@ -526,10 +532,12 @@ export class SimulatedMember implements MemberHandle {
     });
     incarnation.driver = driver;
     if (incarnation.hasEnded) return;
+
     const process = { member: this, incarnation, driver, io: allIo, ids: { clusterId, memberId } };
     if (!this.#isInSeparateCluster) {
       incarnation.backup = this.#world.startBackup?.({ ...process, clusterVersionMax: versions.highest });
     }
+
     const input = this.#input(incarnation, direct);
     endpoint.start(this.#world.tamper.input?.(input, memberId, this.#faults) ?? input);
     if (!this.#isInSeparateCluster) rules.track(memberId, incarnation.driver.replica);
@@ -578,12 +586,14 @@ export class SimulatedMember implements MemberHandle {
     if (incarnation.hasEnded) return;
     // In production this error would halt the member. Rethrow it to fail the run, because it indicates a bug.
     if (reason instanceof EscapedError) throw reason.cause;
+
     if (incarnation.isSuperseded) {
       this.#world.log.note('member', this.name, `ends where it was before: ${reason.message}`);
       incarnation.hasEnded = true;
       incarnation.endpoint?.close();
       return;
     }
+
     const isRemoval = 'code' in reason && reason.code === 'removed';
     this.#world.log.note('member', this.name, `halts: ${reason.message}`);
     if (isRemoval) this.removed = true;

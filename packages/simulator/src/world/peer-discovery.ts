@@ -19,6 +19,7 @@ export function schedulePeerDiscovery(
     if (incarnation.hasEnded) return;
     const { replica } = incarnation;
     const isLost = replica?.hasLostLeader === true;
+
     if (isLost && wasLost) {
       const addresses = world.addressesFor(member, replica.peers);
       member.runInProcess(incarnation, () => incarnation.driver?.learnAddresses(addresses));

@@ -42,8 +42,9 @@ export class Stream implements RandomStream {
 
   /** Returns a random integer in [0, bound). */
   integer(bound: number): number {
-    if (!(Number.isSafeInteger(bound) && bound > 0))
+    if (!(Number.isSafeInteger(bound) && bound > 0)) {
       throw new RangeError(`invalid bound ${bound}: expected a positive integer`);
+    }
     if (bound <= WORD) return Math.floor((this.#word() / WORD) * bound);
     return ((this.#word() % HIGH_BOUND) * WORD + this.#word()) % bound;
   }

@@ -138,8 +138,9 @@ export function contradictionIn(scenario: Scenario): string | undefined {
   const { gets, puts, deletes, swaps, storeClients, storeKeys } = scenario;
   if (gets + puts + deletes + swaps === 0) return 'gets, puts, deletes and swaps are all 0: clients have nothing to do';
   if (storeClients > 0 && storeKeys === 0) return 'storeClients requires storeKeys to be greater than 0';
-  if ((scenario.authChanges ?? 0) > 0 && scenario.leaseSecondsMax > 0)
+  if ((scenario.authChanges ?? 0) > 0 && scenario.leaseSecondsMax > 0) {
     return 'authChanges and leaseSecondsMax cannot be used together: set one of them to 0';
+  }
   return undefined;
 }
 

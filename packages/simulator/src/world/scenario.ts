@@ -7,7 +7,8 @@
  *
  * The faults:
  *
- *   crash                loss of power or a killed process, at any time; a power loss keeps synced data and any subset of other sectors
+ *   crash                loss of power or a killed process, at any time; a power loss keeps synced data and any subset
+ *                        of other sectors
  *   crash-point          the same at one particular step: a write, a sent frame, a new role
  *   pause, stop          a process is paused; a member is stopped gracefully
  *   partition            frames are lost between two halves of the cluster
@@ -353,6 +354,7 @@ export function drawScenario(random: Stream): Scenario {
  */
 export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario {
   if (!random.chance(SESSIONS_CHANCE) || drawn.founding === 'restored' || drawn.plan === 'torn-write') return drawn;
+
   const isUpgraded =
     drawn.plan === 'none' ? random.chance(REQUEST_IDS_UPGRADE_CHANCE) : drawn.plan === 'rolling-upgrade';
   const planned = isUpgraded ? { ...withOperators(random, drawn, 'rolling-upgrade'), upgradeFrom: 6 } : drawn;
@@ -364,6 +366,7 @@ export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario 
     dateJumps: random.pick([0, 0, 2, 6]),
     authChanges: planned.leaseSecondsMax === 0 ? random.pick([0, 0, 3, 10]) : 0,
   };
+
   if (planned.plan !== 'none' || !random.chance(FLOOD_CHANCE)) return scenario;
   const large = { snapshotLogBytesMin: 256 * KiB, snapshotBytesPerSecondMax: 1024 * MiB };
   return { ...scenario, ...NO_STORE_WORK, ...large, limits: {}, dateJumps: 0, authChanges: 0, isFlooded: true };
@@ -480,6 +483,7 @@ export function drawUnscriptedScenario(random: Stream): Scenario {
   const electionMs = electionTicks * tickMs;
   const reads = random.chance(0.25) ? 'lease' : 'safe';
   const calmNetwork = random.chance(0.4);
+
   return {
     members: random.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 7]),
     founding: 'alone',
@@ -510,6 +514,7 @@ function withStoreWork(random: Stream, scenario: Scenario): Scenario {
   // Use leases only if the election timeout is long. A run lasts a given number of election timeouts, so with a short
   // timeout the run would end before any lease expires.
   const hasLeases = electionMs >= LEASE_ELECTION_MS_MIN && random.chance(0.6);
+
   return {
     ...scenario,
     stormMs: hasLeases ? Math.max(scenario.stormMs, random.between(4, 10) * SECOND_MS) : scenario.stormMs,
@@ -544,6 +549,7 @@ export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = ra
     plan === 'figure-eight' || plan === 'joint-changes' || plan === 'farewell' || plan === 'retiring-leader';
   const needsLease = ['voters-restart', 'transfer-cut', 'lonely-leader', 'busy-loop'].includes(plan);
   const lease = needsLease && random.chance(plan === 'lonely-leader' ? 0.3 : 0.9);
+
   return {
     ...scenario,
     plan,
@@ -578,6 +584,7 @@ function drawFaults(
     const weight = random.pick([1, 2, 4]);
     if (isOn) faults[name] = weight;
   }
+
   return {
     faults,
     faultIntervalMs: random.magnitude(electionMs / 4, 4),

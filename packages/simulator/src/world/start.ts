@@ -59,6 +59,7 @@ export class MemberStartup {
       clientAddress: '',
       segmentBytes: scenario.segmentBytes,
     };
+
     const booting = boot({ ...about, bootstrapMode: beginning, forceNewCluster: isForced, times: BOOTSTRAP_TIMES }, io);
     const executeStep = (step: AsyncBootStep, next: (response?: BootStepResult) => void): void =>
       this.#executeStep(step, (response) => this.#try(() => next(response)));
@@ -69,6 +70,7 @@ export class MemberStartup {
     const { bootstrap: founding, schedule } = this.#world;
     const { member, incarnation, onHalted: halted, onJoining: joining } = this.#deps;
     const enter = (response?: BootStepResult): void => member.runInProcess(incarnation, () => next(response));
+
     switch (step.kind) {
       case 'write':
         founding.stopResponding(incarnation);
@@ -77,16 +79,19 @@ export class MemberStartup {
           else halted(error);
         });
         break;
+
       case 'join':
         joining();
         if (founding.mayBootstrap(member)) schedule.after(0, () => enter({ kind: 'found' }));
         else this.#join(step.request, enter);
         break;
+
       case 'await-caller': {
         const caller = this.#world.connectingPeerOf(member);
         schedule.after(step.forMs, () => enter(caller));
         break;
       }
+
       case 'consult':
         founding.queryPeers(member, incarnation, step, (response) => {
           if (response === 'give up') {
@@ -109,6 +114,7 @@ export class MemberStartup {
       // If this is false, the member stays a learner until the fault injector (Nemesis) promotes it.
       promoteWhenCaughtUp: !this.#world.isFaultEnabled('promote') || random.stream('join').chance(0.5),
     };
+
     this.#world.askToJoin(member, request, (response) => {
       if (response === undefined) {
         again();
@@ -118,6 +124,7 @@ export class MemberStartup {
         done({ kind: 'nothing' });
         return;
       }
+
       const { clusterId, memberId } = response;
       const members = response.members.map(({ id, peerAddress }) => ({ id, address: peerAddress }));
       done({ kind: 'joined', clusterId, memberId, members });

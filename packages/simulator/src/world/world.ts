@@ -85,6 +85,7 @@ export class World implements MemberEnvironment {
     this.#latency = this.random.stream('disk latency');
     this.#choices = this.random.stream('world');
     this.hintRandom = this.random.stream('signs');
+
     this.rules = new ClusterRules(this.platform);
     this.oracle = this.#makeOracle();
     this.network = new MemoryNetwork({
@@ -93,6 +94,7 @@ export class World implements MemberEnvironment {
       carry: this.links.carry,
     });
     this.setNetworkFaults(true);
+
     this.releases = new Releases(this.scenario.plan === 'rolling-upgrade', this.scenario.upgradeFrom);
     for (let i = 1; i <= this.scenario.members; i += 1) this.addMember();
     this.bootstrap = this.#makeBootstrap();
@@ -207,6 +209,7 @@ export class World implements MemberEnvironment {
       this.schedule.after(1, () => done(undefined));
       return;
     }
+
     let hasResponded = false;
     const respond = (result: AdminResponse | undefined): void => {
       if (hasResponded) return;
@@ -215,6 +218,7 @@ export class World implements MemberEnvironment {
     };
     const { requestTimeoutTicks, tickMs } = this.scenario;
     this.schedule.after(2 * requestTimeoutTicks * tickMs, () => respond(undefined));
+
     const asked = [this.#choices.pick(others)];
     if (this.scenario.plan === 'two-joins') asked.push(this.#choices.pick(others));
     let given: AdminResponse | undefined;

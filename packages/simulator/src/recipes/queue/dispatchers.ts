@@ -59,11 +59,13 @@ export class SimulatedDispatchers {
     const [toHost, toClient] = [this.#pipeTo(host, stream.signal), this.#pipeTo(client, stream.signal)];
     const receive: DispatchWorker['receive'] = (response, ask) =>
       toClient(() => worker.receive(response, (request) => toHost(() => ask(request))));
+
     streams.add(stream);
     toHost(
       () =>
         void dispatchLocally(host, { ...worker, receive }, served.signal).then(() => stream.abort(), this.#env.fail),
     );
+
     return new Promise((resolve) => {
       const forget = onAbort(signal, () => stream.abort());
       onAbort(stream.signal, () => {
@@ -109,6 +111,7 @@ export class SimulatedDispatchers {
         store.pause();
         own.clock.after(env.random() * FREEZE_MS_MAX, () => store.resume());
       } else if (streams.size > 0) env.pick([...streams]).abort();
+
       await env.sleep(own, env.random() * 2 * FAULT_INTERVAL_MS);
     }
   }

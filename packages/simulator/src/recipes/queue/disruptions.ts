@@ -26,6 +26,7 @@ export class Disruptions {
     const { leases } = backend;
     backend.txn = this.#instrument(backend.txn.bind(backend));
     backend.range = this.#instrument(backend.range.bind(backend));
+
     const grant = leases.grant.bind(leases);
     leases.grant = this.#instrument(async (...given: Parameters<typeof grant>) => {
       const lease = await grant(...given);
@@ -61,6 +62,7 @@ export class Disruptions {
     return async (...given) => {
       const pending = { begunMs: nowMs() };
       this.#pending.add(pending);
+
       try {
         return await call(...given);
       } catch (error) {

@@ -2,7 +2,8 @@
  * Checks a queue's fairness (docs/guide/queue-order.md) by the revisions that the cluster commits, once the faults have
  * ended. The rules:
  *
- *   turn       a ready job waits for one job of each other group, the ungrouped jobs that were ready before it, and SLACK_PER_SLOT [J8]
+ *   turn       a ready job waits for one job of each other group, the ungrouped jobs that were ready before it, and
+ *              SLACK_PER_SLOT [J8]
  *   free slot  no slot stays free for long while a job may run [J9]
  */
 import type { KeyValue, StoreEvent } from '@quorate/store';

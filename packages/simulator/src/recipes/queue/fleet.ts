@@ -66,16 +66,19 @@ class WorkerFleet implements RecipeWorkload {
     const rules = { attempts: pick([2, 3, 5]), ...limit };
     const mayHaveCrashed = (process: string, claimedMs: number): boolean =>
       !env.areClocksAccurate || this.#disruptions.get(process)?.hasAnySince(claimedMs - TTL_MS) === true;
+
     this.#env = env;
     this.#options = { ...rules, retryAfterMs: pick([0, 300]), ...pick([{}, { keepDoneMs: 3_600_000 }]) };
     this.#groups = [undefined, undefined, ...pick([[], ['a'], ['a', 'a/b']])];
     this.#ledger = new JobLedger({ ...rules, nowMs, mayHaveCrashed });
     this.#dispatchers = new SimulatedDispatchers(env);
     this.#fairness = new FairnessChecker(this.#ledger, { ...limit, nowMs });
+
     env.onCommit((events, keyTimeMs) => {
       this.#ledger.observe(events, keyTimeMs);
       this.#fairness.observe(events);
     });
+
     this.#hasTenants = env.random() < TENANTS_CHANCE;
     this.processes = this.#hasTenants ? TENANTS_WORKERS : WORKERS;
     this.#producers = this.#hasTenants ? 1 : PRODUCERS;
@@ -91,10 +94,12 @@ class WorkerFleet implements RecipeWorkload {
   /** Runs a worker until a deploy stops its process, or all jobs have ended. */
   async program(store: Store): Promise<void> {
     if (this.#isDone) return;
+
     const { pick, sleep, fail } = this.#env;
     const disruptions = new Disruptions(this.#env, store);
     this.#disruptions.set(store.processName, disruptions);
     this.#dispatchers.attach(store);
+
     const options = {
       parallel: pick([1, 1, 2, this.#hasTenants ? 1 : 4]),
       ttlMs: TTL_MS,
@@ -102,6 +107,7 @@ class WorkerFleet implements RecipeWorkload {
     };
     const handler: JobHandler<Task> = (job, context) => this.#handle(store, job, context);
     store.queue(KEYS.name, this.#options).work(handler, options).catch(fail);
+
     await new Promise<void>((resolve) => void this.#stopFunctions.set(store.processName, resolve));
     // A frozen process sees the request to stop only when it wakes up, and a killed one never does.
     await sleep(store, 0);
@@ -120,6 +126,7 @@ class WorkerFleet implements RecipeWorkload {
       if (busy.length > 0) this.#stopFunctions.get(env.pick(busy))?.();
       await env.sleep(store, env.random() * 2 * DEPLOY_INTERVAL_MS);
     }
+
     const faultsEndedMs = env.nowMs();
     if (!this.#hasTenants) this.#fairness.enforceFromMs = faultsEndedMs + SETTLING_MS;
     while (this.#producers > 0 || ledger.queued.length > 0) {
@@ -128,6 +135,7 @@ class WorkerFleet implements RecipeWorkload {
       this.#fairness.checkSlots();
       await env.sleep(store, 200);
     }
+
     this.#isDone = true;
     for (const stop of this.#stopFunctions.values()) stop();
   }
@@ -143,6 +151,7 @@ class WorkerFleet implements RecipeWorkload {
       require(isKept ? isRight : found === undefined, 'one completion', () =>
         `job ${id} is ${state} (claimed at revision ${claim?.revision}), but finished() returned ${JSON.stringify(found)}`);
     };
+
     let awaited: Promise<void> | undefined;
     while (!env.isOver && this.#jobs < JOBS_MAX) {
       await env.sleep(store, env.random() * 1_500);
@@ -152,6 +161,7 @@ class WorkerFleet implements RecipeWorkload {
         awaited ??= awaitEnd(id).catch(env.fail);
       }
     }
+
     await awaited;
     this.#producers -= 1;
   }
@@ -165,12 +175,15 @@ class WorkerFleet implements RecipeWorkload {
         await env.sleep(store, 200);
       }
     };
+
     await add([...CRASHING_JOBS, ...NOISY_TENANT_JOBS]);
     await ended(CRASHING_JOBS);
+
     this.#fairness.enforceFromMs = env.nowMs() + SETTLING_MS;
     await env.sleep(store, SETTLING_MS);
     await add(QUIET_TENANT_JOBS);
     await ended(QUIET_TENANT_JOBS);
+
     this.#hasTenants = false;
     await ended(NOISY_TENANT_JOBS);
     this.#hasTenants = true;
@@ -203,16 +216,19 @@ class WorkerFleet implements RecipeWorkload {
     const { failedClaims: spent, returnedClaims: returned } = this.#ledger.recordOf(id);
     const holders = this.#holders.get(id) ?? new HolderLimitChecker('one claim', 1);
     this.#holders.set(id, holders);
+
     if (task.vice === 'crashes its worker') {
       env.kill(store);
       return await new Promise(() => {});
     }
+
     const workMs = env.isOver && !this.#hasTenants ? 0 : task.workMs;
     const work = (): Promise<void> =>
       task.onAbort === 'goes on' ? env.sleep(store, workMs) : pause(store.clock, workMs, signal);
     await (env.areClocksAccurate ? holders.whileHolding({ signal }, work).catch(env.fail) : work());
     if (task.onAbort === 'throws the abort') signal.throwIfAborted();
     if (task.onAbort === 'throws its own error' && signal.aborted) throw new Error('interrupted');
+
     if ((task.vice === 'postpones' && this.#hasTenants) || env.random() < 0.05) {
       throw new JobError('not yet', { postponeMs: env.pick([0, 300]) });
     }
@@ -220,6 +236,7 @@ class WorkerFleet implements RecipeWorkload {
       spent.add(revision);
       throw new Error('by chance');
     }
+
     if (task.hasEffect) completion.do(op.put(EFFECTS_PREFIX + id, String(revision)));
     returned.set(revision, task.hasEffect);
     return revision;

@@ -7,7 +7,8 @@
  *   one completion  a job is added once, and its completion commits once: with its deletion, for its latest claim [J4]
  *   group           only the oldest job of a group is claimed [J5]
  *   rate limit      no period has more claims than the limit allows [J6]
- *   attempt         an attempt counts only if its handler has failed, or its process was disrupted (disruptions.ts) [J7]
+ *   attempt         an attempt counts only if its handler has failed, or its process was disrupted (disruptions.ts)
+ *                   [J7]
  */
 import { jobIn, QueueKeys, type StoredJob } from '@quorate/api/internal';
 import type { KeyValue, StoreEvent, Store as StoreState } from '@quorate/store';
@@ -74,6 +75,7 @@ export class JobLedger {
       if (type === 'put') this.#modRevisions.set(keyValue.key, keyValue.modRevision);
       else this.#modRevisions.delete(keyValue.key);
     }
+
     const each = (wanted: StoreEvent['type'], prefix: string, see: (id: string, found: KeyValue) => void): void => {
       for (const { type, keyValue } of events) {
         if (type === wanted && keyValue.key.startsWith(prefix)) see(keyValue.key.slice(prefix.length), keyValue);
@@ -127,6 +129,7 @@ export class JobLedger {
     const record = this.recordOf(id);
     const { claim, failedClaims: spent, returnedClaims: returned } = record;
     const isWritten = (key: string): boolean => this.#modRevisions.get(key) === modRevision;
+
     this.lastProgressMs = this.#options.nowMs();
     record.state = isWritten(KEYS.of('failed', id)) ? 'failed' : 'done';
     if (record.state === 'failed') {
@@ -134,6 +137,7 @@ export class JobLedger {
         `job ${id} was marked as failed after only ${spent.size} attempts`);
       return;
     }
+
     const hasEffect = returned.get(claim?.revision ?? 0);
     require(hasEffect !== undefined, 'job lost', () => `job ${id} was deleted before its latest handler returned`);
     require(isWritten(KEYS.of('done', id)), 'job lost', () => `job ${id} was deleted without being recorded as done`);

@@ -90,9 +90,11 @@ export class RetryingCaller {
     this.#oracle = world.oracle as Oracle;
     this.#appliedOnce = this.#oracle.appliedOnce as AppliedOnceChecker;
     this.#onAbandoned = strayed;
+
     const random = world.random.stream(`caller ${name}`);
     this.#random = random;
     this.#clockErrorMs = random.pick([-1, 0, 1]) * (world.scenario.clientClockErrorMs ?? 0);
+
     // The monotonic clock of a suspended machine misses the time that has passed.
     const isSuspended = random.chance(0.5);
     const clock = {
@@ -122,12 +124,14 @@ export class RetryingCaller {
       expected: undefined,
       isInHistory: true,
     };
+
     const abandon = this.send(member, request, this.#oracle.requests.add(request), (result) => {
       request.outcome = result.ok ? 'ok' : result.outcome === 'unknown' ? 'unknown' : 'rejected';
       request.endedMs = schedule.nowMs;
       if (result.ok) request.response = comparable(result.value);
       done(result);
     });
+
     return () => {
       abandon();
       if (request.outcome === 'pending') request.outcome = 'unknown';
@@ -155,12 +159,14 @@ export class RetryingCaller {
     const { attempt, write } = call;
     const command = { ...call.command, ticket: write?.requestId };
     if (command.ticket !== undefined) this.#appliedOnce.recordAttempt(command.ticket, call.request);
+
     const isCurrent = (): boolean => !call.isOver && call.attempt === attempt;
     const failed = (failure: CallFailure, result?: Result<Response>): void => {
       if (!isCurrent()) return;
       if (outcomeOf(failure, false) === 'unknown' && command.ticket !== undefined) this.#onAbandoned(command);
       this.#onFailure(call, member, failure, result);
     };
+
     const { incarnation, replica } = member;
     if (replica === undefined) return failed(UNREACHABLE);
     const { store } = replica.state;
@@ -168,18 +174,21 @@ export class RetryingCaller {
     if (isInjectingFaults && write?.isOutcomeUnknown === true && this.#random.chance(REFUSAL_CHANCE)) {
       return failed(etcdError('NoSpace'));
     }
+
     const isLost = isInjectingFaults && this.#random.chance(scenario.lostResponses ?? 0);
     if (isLost) {
       this.#appliedOnce.count('lost responses');
       schedule.after(this.#random.between(0, this.#electionMs / 2), () => failed(CONNECTION_CLOSED));
       if (command.ticket !== undefined && this.#random.chance(DELAY_CHANCE)) return;
     }
+
     const watch = (): void => {
       if (!isCurrent()) return;
       if (member.incarnation !== incarnation || mayAbandonMember('sent', call)) failed(CONNECTION_CLOSED);
       else schedule.after(2 * this.#electionMs, watch);
     };
     schedule.after(this.#random.between(1, 4) * this.#electionMs, watch);
+
     deliver(this.#world, member, command, (result) => {
       if (isLost || !isCurrent()) return;
       const failure = failureOf(result, member.replica?.state.store ?? store);
@@ -212,6 +221,7 @@ export class RetryingCaller {
     const setback = classifyFailure(failure, call);
     this.#count(setback, write?.isOutcomeUnknown === true);
     call.attempt += 1;
+
     const decision = decideRetry(failure, call);
     const isUnknown = outcomeOf(decision.failure, false) === 'unknown';
     // An etcd client never retries a write.
@@ -219,6 +229,7 @@ export class RetryingCaller {
     log.record('client', `c${request.client}`, verdict.length, () => {
       return `attempt ${call.attempt} at a ${request.operation.kind} via ${member.name}: ${setback.kind}, ${verdict}`;
     });
+
     if (verdict === 'unknown' || verdict === 'fail') {
       if (setback.kind === 'final' && result?.ok === true) {
         this.#end(call, { ok: true, value: withoutFinalFlag(result.value) });
@@ -273,6 +284,7 @@ function failureOf(result: Result<Response>, store: Store): CallFailure | undefi
     }
     return etcdError(result.code === 'no-leader' ? 'NoLeader' : 'TooManyRequests');
   }
+
   const response = result.value;
   if (response.kind !== 'error') return undefined;
   const { code } = response;

@@ -80,6 +80,7 @@ export class SimulatedClient {
     this.#caller = caller;
     this.#number = number;
     this.#history = history;
+
     this.#random = world.random.stream(`client ${number}`);
     this.#localReader = new LocalReader(world, pastReads, world.random.stream(`looker ${number}`));
     this.#timeout = new RequestTimeout(world.schedule, pinned?.timeoutMs ?? world.scenario.clientTimeoutMs);
@@ -115,10 +116,12 @@ export class SimulatedClient {
   #next(): void {
     if (this.#stopped) return;
     this.isIdle = false;
+
     if (this.#random.chance(SWITCH_MEMBER_CHANCE)) this.#member = this.#chooseMember();
     const operation = this.#drawOperation();
     this.#localReader.maybeReadOrCompact(this.#member, operation.key, this.#revision);
     this.#history.push(operation);
+
     const { schedule } = this.#world;
     let isOver = false;
     const end = (outcome: Operation['outcome']): void => {
@@ -131,6 +134,7 @@ export class SimulatedClient {
     this.#end = end;
     this.#incarnation = this.#member.incarnation;
     this.#timeout.begin(() => end('unknown'));
+
     schedule.after(this.#random.between(0, CLIENT_LATENCY_MS_MAX), () => {
       const respond = (outcome: Operation['outcome']): void =>
         schedule.after(this.#random.between(0, CLIENT_LATENCY_MS_MAX), () => end(outcome));
@@ -146,6 +150,7 @@ export class SimulatedClient {
     log.record('client', `c${this.#number}`, operation.revision * 4 + outcome.length, () => {
       return describeOperation(operation);
     });
+
     if (outcome === 'ok') {
       this.#revision = Math.max(this.#revision, operation.revision);
       const isWritten = operation.kind === 'put' || (operation.kind === 'swap' && operation.swapped);
@@ -154,6 +159,7 @@ export class SimulatedClient {
     } else {
       this.#member = this.#chooseMember();
     }
+
     this.isIdle = true;
     if (outcome === 'ok') this.completedCalls += 1;
     schedule.after(this.#random.between(0, 2 * scenario.thinkMs), () => this.#next());
@@ -167,11 +173,13 @@ export class SimulatedClient {
     if (draw < gets) kind = 'get';
     else if (draw < gets + puts) kind = 'put';
     else if (draw < gets + puts + deletes) kind = 'delete';
+
     const key = `k${this.#random.integer(keys)}`;
     this.#sequence += 1;
     const length = this.#random.integer(valueBytesMax);
     const looksBack = kind === 'put' && this.#random.chance(this.#world.scenario.lookBacks);
     this.#readRevision = looksBack ? Math.max(1, this.#revision + 3 - this.#random.integer(READ_REVISION_RANGE)) : 0;
+
     const isWrite = kind === 'put' || kind === 'swap';
     return {
       client: this.#number,
@@ -203,6 +211,7 @@ export class SimulatedClient {
         respond(result.ok ? 'ok' : 'rejected');
       });
     }
+
     const readRevision = this.#readRevision;
     const command = commandOf(operation, readRevision, this.#world.values);
     const done = (result: Result<Response>): void => {
@@ -214,6 +223,7 @@ export class SimulatedClient {
       if (result.ok) this.#recordResponse(operation, result.value);
       respond(result.ok ? 'ok' : result.outcome === 'unknown' ? 'unknown' : 'rejected');
     };
+
     if (this.#caller === undefined) return this.#member.execute(encodeCommand(platform, command), done);
     if (!isOver()) this.#abandon = this.#caller.recordAndSend(this.#member, this.#number, command.operation, done);
     return true;
@@ -227,6 +237,7 @@ export class SimulatedClient {
     if (response.kind === 'error' && (response.code === 'compacted' || response.code === 'future-revision')) {
       return false;
     }
+
     const inner = response.kind === 'txn' ? response.responses[1] : undefined;
     if (response.kind !== 'txn' || inner?.kind !== 'range') {
       throw new Violation(
@@ -234,6 +245,7 @@ export class SimulatedClient {
         `unexpected response to a put that reads ${key} at revision ${at}: ${response.kind}, ${inner?.kind}`,
       );
     }
+
     // The response reports the revision after the transaction's write. Subtract 1, because the store validated the read
     // against the revision before the write.
     const store = { revision: response.revision - 1, compactRevision: 0 };
@@ -270,6 +282,7 @@ function commandOf({ kind, key, value, expected }: Operation, readRevision: numb
     ignoreValue: false,
     ignoreLease: false,
   } as const;
+
   if (kind === 'put' && readRevision > 0) {
     const success = [put, rangeOf(key, undefined, { revision: readRevision })];
     return { operation: { kind: 'txn', compares: [], success, failure: [] }, limits: undefined };
@@ -278,6 +291,7 @@ function commandOf({ kind, key, value, expected }: Operation, readRevision: numb
   if (kind === 'delete') {
     return { operation: { kind: 'delete', key, rangeEnd: undefined, returnPrevious: true }, limits: undefined };
   }
+
   const range = rangeOf(key, undefined);
   const compare =
     expected === null

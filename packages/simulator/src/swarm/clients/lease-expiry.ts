@@ -90,6 +90,7 @@ export class LeaseExpiryCheck {
       again();
       return;
     }
+
     const request: RecordedRequest = {
       client: CLIENT_NUMBER,
       via: leader.name,
@@ -104,6 +105,7 @@ export class LeaseExpiryCheck {
       expected: undefined,
     };
     const data = encodeCommand(platform, this.#oracle.requests.add(request));
+
     const end = (outcome: 'ok' | 'rejected'): void => {
       request.outcome = outcome;
       request.endedMs = schedule.nowMs;
@@ -111,6 +113,7 @@ export class LeaseExpiryCheck {
       else this.#oracle.requests.recordRefusal(request);
       again();
     };
+
     const isReachable = leader.execute(data, (result) => {
       if (result.ok) {
         request.response = result.value;

@@ -40,11 +40,13 @@ export class Lister {
   #begin(member: SimulatedMember): void {
     const { replica, incarnation } = member;
     if (replica === undefined || incarnation === undefined) return;
+
     const { store } = replica.state;
     const operation = this.#drawRange(Math.max(1, store.compactRevision), store.revision);
     const expected = store.range(operation);
     const walk = store.walkRange(operation);
     if (expected.kind === 'error' || 'kind' in walk) return;
+
     this.lists += 1;
     walk.retain();
     this.#readBatch(
@@ -77,10 +79,12 @@ export class Lister {
     for (let steps = 1 + this.#random.integer(STEPS_MAX); steps > 0 && !walk.isDone; steps -= 1) {
       if (walk.step()) found.push(this.#show(walk.keyValue()));
     }
+
     if (!walk.isDone) {
       this.#afterRandomDelay(() => this.#readBatch(member, incarnation, walk, expected, found));
       return;
     }
+
     walk.release();
     // A run that corrupts memory on purpose may flip a bit between two batches.
     if (this.#world.rules.statesMayDiffer) return;

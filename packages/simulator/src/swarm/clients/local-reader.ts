@@ -17,7 +17,8 @@ export class LocalReader {
   readonly #random: Stream;
   #member: SimulatedMember | undefined;
   /**
-   * #incarnation is the member process that served the last read. #revision is the store revision that this process had at the time.
+   * #incarnation is the member process that served the last read. #revision is the store revision that this process
+   * had at the time.
    */
   #incarnation: Incarnation | undefined;
   #revision = 0;
@@ -41,6 +42,7 @@ export class LocalReader {
   #read(member: SimulatedMember, key: string): void {
     const { replica, incarnation, isUp, name } = member;
     if (!isUp || replica === undefined || incarnation === undefined) return;
+
     const { store } = replica.state;
     this.#pastReads.recordCurrentRead(
       name,
@@ -48,9 +50,11 @@ export class LocalReader {
       store,
       this.#incarnation === incarnation && this.#member === member ? this.#revision : 0,
     );
+
     this.#member = member;
     this.#incarnation = incarnation;
     this.#revision = store.revision;
+
     const at = Math.max(1, store.revision + 1 - this.#random.integer(REVISIONS_BACK));
     this.#pastReads.recordHistoricalRead(name, key, at, store, store.range(rangeOf(key, undefined, { revision: at })));
   }

@@ -122,6 +122,7 @@ export class RequestGenerator {
     const { key, rangeEnd } = this.range(true);
     const revision = random.chance(0.3) ? this.#revision() : 0;
     if (random.chance(0.6)) return rangeOf(key, rangeEnd, { revision });
+
     return rangeOf(key, rangeEnd, {
       revision,
       limit: random.integer(4),

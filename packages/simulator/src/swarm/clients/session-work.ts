@@ -120,6 +120,7 @@ export class SessionWorkload {
     schedule.after(this.#random.between(0, scenario.stormMs / FLOOD.writesEach / 2), () => {
       const { leader, isInjectingFaults } = this.#world;
       if (!isInjectingFaults || written === FLOOD.writesEach) return;
+
       const reads = Array.from({ length: FLOOD.reads }, () => rangeOf('flood', undefined));
       const success = [putOf('flood', new Uint8Array(FLOOD.valueBytes).fill(0x78)), ...reads];
       const caller = this.#caller(`${client}.${written}`, true);

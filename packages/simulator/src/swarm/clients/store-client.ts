@@ -55,6 +55,7 @@ export class StoreClient {
     this.#random = world.random.stream(`store client ${number}`);
     const { storeKeys, leaseSecondsMax, clientTimeoutMs } = world.scenario;
     this.#timeout = new RequestTimeout(world.schedule, clientTimeoutMs);
+
     const leases = new LeaseHolder(this.#random, number, leaseSecondsMax);
     this.#leases = leases;
     const revision = (): number => this.#revision;
@@ -68,6 +69,7 @@ export class StoreClient {
       },
       uniqueValue: () => this.#uniqueValue(),
     });
+
     this.#member = this.#chooseMember();
   }
 
@@ -150,11 +152,13 @@ export class StoreClient {
       expected: undefined,
     };
     const command = this.#oracle.requests.add(request);
+
     let abandon: (() => void) | undefined;
     const end = this.#withTimeout((outcome) => {
       abandon?.();
       this.#recordOutcome(request, outcome);
     });
+
     schedule.after(this.#random.between(0, CLIENT_LATENCY_MS_MAX), () => {
       this.#noteArrival(request, member);
       const done = (result: Result<Response>): void => {
@@ -206,6 +210,7 @@ export class StoreClient {
     const operation = this.#generator.read();
     const member = this.#member;
     const invokedMs = schedule.nowMs;
+
     let found: { readonly index: number; readonly revision: number; readonly compactRevision: number } | undefined;
     let response: unknown;
     const end = this.#withTimeout((outcome) => {
@@ -215,6 +220,7 @@ export class StoreClient {
       this.#revision = Math.max(this.#revision, found.revision);
       this.#oracle.checkRead({ ...who, ...found, response });
     });
+
     schedule.after(this.#random.between(0, CLIENT_LATENCY_MS_MAX), () => {
       const isReachable = member.read((result, replica) => {
         if (result.ok) {
@@ -244,6 +250,7 @@ export class StoreClient {
       this.isIdle = true;
       this.#scheduleNext();
     };
+
     this.#timeout.begin(() => once('unknown'));
     return once;
   }

@@ -102,9 +102,11 @@ export class WatchingClient {
     const member = this.#random.pick(up);
     const { incarnation, replica } = member;
     if (incarnation === undefined || replica === undefined) return;
+
     const checker = (this.#checker ??= this.#begin(replica.state.store.revision));
     const open: OpenWatch = { member, incarnation, checker, watcher: undefined };
     this.#openWatch = open;
+
     const isPresent = checker.next === replica.state.store.revision + 1;
     const startRevision = isPresent && this.#random.chance(0.5) ? 0 : checker.next;
     const options = { ...checker.options, startRevision };
@@ -124,6 +126,7 @@ export class WatchingClient {
     const from = random.pick([revision + 1, revision + 1, revision + 1 - away, revision + 1 + away]);
     const startRevision = Math.max(1, this.#startRevisionMin, from);
     this.#startRevisionMin = 0;
+
     const range = random.chance(0.2) ? { key: REGISTER_KEY, rangeEnd: undefined } : this.#generator.range(true);
     const options: WatchOptions = {
       ...range,
@@ -143,6 +146,7 @@ export class WatchingClient {
     const { member, incarnation, checker } = open;
     const { scenario, schedule, isInjectingFaults, log } = this.#world;
     if (incarnation.hasEnded || open !== this.#openWatch) return true;
+
     const compactRevision = incarnation.replica?.state.store.compactRevision ?? 0;
     checker.recordEvents(member.name, events, revision, compactRevision);
     log.record(
@@ -151,6 +155,7 @@ export class WatchingClient {
       revision,
       () => `hears ${events.length} events from ${member.name}, up to ${revision}`,
     );
+
     if (!isInjectingFaults || !this.#random.chance(scenario.slowWatching)) return true;
     schedule.after(this.#random.between(0, 8 * scenario.storeThinkMs), () =>
       member.runInProcess(incarnation, () => open.watcher?.resume()),
@@ -168,12 +173,14 @@ export class WatchingClient {
     this.#openWatch = undefined;
     this.#checker = undefined;
     this.#startRevisionMin = compactRevision;
+
     log.record(
       'client',
       this.#name,
       compactRevision,
       () => `is told by ${open.member.name}: compacted at ${compactRevision}`,
     );
+
     schedule.after(0, () => {
       open.checker.check();
       open.checker.checkCompacted(open.member.name, compactRevision);

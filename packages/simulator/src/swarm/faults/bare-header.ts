@@ -15,11 +15,13 @@ export function* headerOnlySegment(context: PlanContext): FaultPlan {
   const before = yield* context.awaitLeader(2);
   if (before === undefined) return;
   const { world, random } = context;
+
   // Force an election, so that the member under test (`victim`) casts a vote. The plan then checks that this vote
   // survives the crashes.
   const [victim, next] = before.others as [SimulatedMember, SimulatedMember];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
   yield* context.until(() => context.hasLeaderAfter(before.term), 2);
+
   // Keep `victim` from finishing its snapshot before the crash, by stalling the write of the snapshot file. After its
   // restart, `victim` must then take the overdue snapshot (step 3 above).
   let isDue = false;
@@ -29,6 +31,7 @@ export function* headerOnlySegment(context: PlanContext): FaultPlan {
     victim.stall.begin(`-${Number(data['index']).toString(16).padStart(16, '0')}.snap`);
   });
   context.undoLater(() => victim.stall.end());
+
   const known = new Set(victim.disk.list('wal'));
   let begun: string | undefined;
   context.crashAt(victim, (operation, path) => {
@@ -37,12 +40,14 @@ export function* headerOnlySegment(context: PlanContext): FaultPlan {
     return operation === 'sync' && path === begun && isDue;
   });
   if (!(yield* context.until(() => !victim.isRunning, 10))) return;
+
   victim.stall.end();
   victim.delaysAppends = true;
   context.undoLater(() => {
     victim.delaysAppends = false;
     victim.inbox?.release();
   });
+
   let isTaken = false;
   context.onTrace(victim, (name) => {
     isTaken ||= name === 'snapshot-end';
@@ -50,6 +55,7 @@ export function* headerOnlySegment(context: PlanContext): FaultPlan {
   victim.start();
   yield* context.until(() => isTaken, 2);
   yield* context.sleep(random.between(0, 8 * world.scenario.diskLatencyMaxMs + 2));
+
   victim.crash('power', 'bare header');
   victim.delaysAppends = false;
   victim.start();

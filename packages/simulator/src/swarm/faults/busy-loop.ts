@@ -17,15 +17,18 @@ export function* busyLoop(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
   if (roles === undefined) return;
   const { leader, others, term } = roles;
+
   context.cut(linksBetween([leader], others));
   context.pause(leader);
   if (context.random.chance(0.5)) blockRepeatedly(context, leader, context.random.between(0.5, 2));
+
   const isOver = (): boolean => {
     const candidate = context.random.pick(others);
     if (context.random.chance(CAMPAIGN_CHANCE)) candidate.campaign();
     return context.hasLeaderAfter(term);
   };
   yield* context.until(isOver, 4);
+
   leader.read(() => {});
   leader.resume();
   yield* context.sleep(context.random.between(0, context.electionMs));
@@ -42,6 +45,7 @@ function blockRepeatedly(context: PlanContext, leader: SimulatedMember, ticks: n
   context.undoLater(() => {
     isOver = true;
   });
+
   const work = (): void => {
     if (isOver || incarnation !== leader.incarnation) return;
     leader.pause();

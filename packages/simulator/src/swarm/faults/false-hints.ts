@@ -43,10 +43,12 @@ function* badLinks(context: PlanContext, { leader, others, term }: ClusterRoles)
     context.cut(links);
     sendFailureHints(context.world, follower, leader.memberId, () => isRefused);
     yield* context.sleep(context.random.between(0, context.electionMs / 2));
+
     isRefused = false;
     context.uncut(links);
     // The next link may fail only when this follower hears the leader again.
     yield* context.sleep(context.electionMs / 2);
+
     const isKept = context.world.members.every(({ replica }) => replica?.raft.term === term);
     require(isKept, 'one bad link', () =>
       `term ${term} ended although only ${follower.name} lost contact with leader ${leader.name}`);

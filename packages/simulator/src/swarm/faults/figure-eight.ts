@@ -10,7 +10,8 @@
  *   1  {leader, mirror}            only these two get the new entries; the rest elect `second`, which cannot replicate
  *   2  {second, leader or mirror}  `second` overwrites that member's new entries with an entry of its own term
  *   3  {leader, two others}        `leader` is elected again, but still has no quorum for its entries
- *   4  {mirror, two others}        `mirror` may be elected with its own log (`leader` instead, if `mirror` was overwritten)
+ *   4  {mirror, two others}        `mirror` may be elected with its own log (`leader` instead, if `mirror` was
+ *                                  overwritten)
  *
  * The other members vote but receive no appends until step 4. Frames that `leader` received in step 1 are replayed in
  * step 3.

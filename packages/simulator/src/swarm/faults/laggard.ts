@@ -13,6 +13,7 @@ export function* laggingFollower(context: PlanContext): FaultPlan {
   if (roles === undefined) return;
   const { leader, others } = roles;
   const [victim] = others as [SimulatedMember, ...SimulatedMember[]];
+
   const fault = context.random.pick<InstallFault>([
     crashAfterInstall,
     campaignDuringInstall,
@@ -21,6 +22,7 @@ export function* laggingFollower(context: PlanContext): FaultPlan {
   ]);
   const isTaking = fault === snapshotDuringInstall && (yield* stallNextSnapshot(context, victim));
   if (fault === snapshotDuringInstall && !isTaking) return;
+
   const links = linksBetween([victim], context.world.members);
   context.cut(links);
   const isBehind = (): boolean => {
@@ -29,6 +31,7 @@ export function* laggingFollower(context: PlanContext): FaultPlan {
   };
   const isSent = yield* context.until(isBehind, 12);
   if (!isSent || victim.replica === undefined || context.world.leader !== leader) return;
+
   if (fault === replayAfterInstall) victim.inbox?.startRecording();
   context.uncut(links);
   yield* fault(context, roles, victim);
@@ -68,6 +71,7 @@ function* campaignDuringInstall(
     context.cut(linksBetween([leader], [victim, ...others]));
   });
   if (!(yield* context.until(() => isDone, 6))) return;
+
   const isOver = (): boolean => {
     if (context.random.chance(0.2)) victim.campaign();
     return false;

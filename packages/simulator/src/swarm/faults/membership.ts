@@ -75,6 +75,7 @@ export class MembershipFaults {
     const change = { member, isLoss: false };
     this.#change = change;
     const { memberId: id } = member;
+
     let hasResponse = false;
     const isReachable = via.administer({ kind: 'remove', id }, (result) => {
       hasResponse = true;
@@ -83,6 +84,7 @@ export class MembershipFaults {
       if (this.#change === change) this.#change = undefined;
     });
     if (!isReachable) this.#change = undefined;
+
     const { schedule, scenario } = this.#world;
     schedule.after(3 * scenario.requestTimeoutTicks * scenario.tickMs, () => {
       if (hasResponse || this.#change !== change) return;
@@ -173,6 +175,7 @@ export class MembershipFaults {
     const count =
       voters.length < VOTERS_MIN ? 0 : this.#random.integer(voters.length < DOUBLE_DEMOTION_VOTERS_MIN ? 2 : 3);
     while (demoted.length > count) demoted.splice(this.#random.integer(demoted.length), 1);
+
     const isReady = (id: number): boolean => {
       const progress = leader.replica?.raft.core.progress.get(id);
       const isReachable = this.#world.members.some(({ memberId, isUp }) => memberId === id && isUp);
@@ -182,6 +185,7 @@ export class MembershipFaults {
     };
     const ready = learners.filter(isReady);
     const promoted = ready.length > 0 ? [this.#random.pick(ready)] : [];
+
     return [
       ...demoted.map((member) => ({ type: 'add-learner', member }) as const),
       ...promoted.map((member) => ({ type: 'add-voter', member }) as const),

@@ -108,9 +108,11 @@ export class Nemesis {
     const running = this.#world.members.filter((member) => member.isRunning);
     const up = this.#world.upMembers;
     if (running.length === 0 || up.length === 0) return;
+
     const victim = this.#preferLeader(up);
     this.#counts.set(fault, (this.#counts.get(fault) ?? 0) + 1);
     this.#world.log.note('fault', victim.name, fault);
+
     switch (fault) {
       case 'crash':
         this.#crash(running);
@@ -237,6 +239,7 @@ export class Nemesis {
       });
       return;
     }
+
     // A removed member may return with an empty disk, as a new member with the old name.
     const isBack = member.removed && this.#random.chance(0.5);
     this.#scheduleFaultEnd(() => {

@@ -32,15 +32,18 @@ export function* oneWayRemoval(context: PlanContext): FaultPlan {
   const { leader, others, term } = roles;
   const removed = random.pick(others);
   if (!membership.mayLose(removed)) return;
+
   // The leader keeps a bare majority, so that it stays leader and can commit the removal.
   const cutOff = others.slice(0, Math.floor(others.length / 2));
   context.cut(cutOff.map((member) => (random.chance(0.8) ? linkOf(leader, member) : linkOf(member, leader))));
   // Wait until acknowledgements sent before the cut have arrived, and the cut-off members have begun to request votes.
   yield* context.sleep(random.between(1, 3) * context.electionMs);
+
   membership.remove(removed);
   const isRemoved = yield* context.until(() => leader.replica?.state.directory.isRemoved(removed.memberId) === true, 3);
   const raft = leader.replica?.raft;
   if (!isRemoved || raft?.term !== term || !isFaultFree(world.scenario)) return;
+
   const { voters } = raft.config;
   const reached = voters.filter((id) => cutOff.every(({ memberId }) => memberId !== id)).length;
   const detail = (): string =>

@@ -12,12 +12,14 @@ export function* forcedMember(context: PlanContext): FaultPlan {
   if (roles === undefined) return;
   const [victim, bystander] = context.shuffle([roles.leader, ...roles.others]) as [SimulatedMember, SimulatedMember];
   if (!(yield* context.until(() => context.membership.mayForceNewCluster(victim), 4))) return;
+
   context.membership.forceNewCluster(victim);
   context.undoLater(() => {
     victim.wipe();
     victim.start();
   });
   yield* context.sleep(context.random.between(0, 4 * context.electionMs));
+
   if (context.random.chance(0.5)) {
     bystander.crash('kill', 'forced member');
     bystander.start();
@@ -37,11 +39,13 @@ export function* lostVolume(context: PlanContext): FaultPlan {
     ...SimulatedMember[],
   ];
   if (!(yield* context.until(() => context.membership.mayLose(victim), 4))) return;
+
   context.membership.wipe(victim);
   const rest = [...new Set([...others, ...context.world.members])].filter((member) => member !== victim);
   for (const member of rest) context.keepDown(member);
   victim.start();
   yield* context.sleep(context.random.between(0, 1_000));
+
   for (const member of rest) {
     context.allowRestart(member);
     yield* context.sleep(context.random.between(0, context.electionMs));

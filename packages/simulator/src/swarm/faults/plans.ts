@@ -84,6 +84,7 @@ function* truncatedLogTail(context: PlanContext): FaultPlan {
   if (roles === undefined) return;
   const { leader, others, term } = roles;
   const { world, random } = context;
+
   const links = linksBetween([leader], others);
   context.cut(links);
   const hasTail = (): boolean => {
@@ -91,11 +92,13 @@ function* truncatedLogTail(context: PlanContext): FaultPlan {
     return raft !== undefined && raft.persistedIndex > raft.commit + 1;
   };
   yield* context.until(hasTail, 2);
+
   context.suspendWrites();
   yield* context.until(() => context.hasLeaderAfter(term), 4);
   context.uncut(links);
   yield* context.until(() => (leader.replica?.raft.core.log.lastTerm ?? 0) > term, 3);
   yield* context.sleep(random.between(0, 2 * world.scenario.diskLatencyMaxMs + 2));
+
   leader.crash(world.drawCrashKind(random), 'cut tail');
   leader.start();
   context.resumeWrites();
@@ -112,14 +115,17 @@ function* lateReadAcks(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
   if (roles === undefined) return;
   const { leader, others, term } = roles;
+
   yield* waitWithinQuorumCheck(context, roles);
   context.delay(leader, 'everything');
   leader.read(() => {});
   const { latencyMaxMs, turnDelayMs, tickMs } = context.world.scenario;
   yield* context.sleep(2 * latencyMaxMs + 2 * turnDelayMs + context.random.between(0, tickMs));
+
   context.cut(linksBetween([leader], others));
   const isAlone = (): boolean => leader.replica?.raft.role !== 'leader' || leader.replica.raft.term !== term;
   yield* context.until(() => context.hasLeaderAfter(term) || isAlone(), 4);
+
   leader.read(() => {});
   yield* context.sleep(2 * turnDelayMs);
   context.release(leader);
@@ -135,12 +141,14 @@ function* frozenLeader(context: PlanContext): FaultPlan {
   if (roles === undefined) return;
   const { leader, term } = roles;
   const { latencyMaxMs, turnDelayMs } = context.world.scenario;
+
   const isWriting = (): boolean => {
     const raft = leader.replica?.raft;
     return raft !== undefined && raft.lastIndex > raft.commit;
   };
   yield* context.until(isWriting, 2);
   yield* context.sleep(context.random.between(0, latencyMaxMs + turnDelayMs));
+
   context.pause(leader);
   const end = leader.replica?.raft.lastIndex ?? 0;
   const isBehind = ({ replica }: SimulatedMember): boolean =>
@@ -162,10 +170,12 @@ function* votersRestart(context: PlanContext): FaultPlan {
   const count = Math.floor((others.length + 1) / 2);
   const connected = others.slice(0, count);
   const rest = others.slice(count);
+
   context.suspendWrites();
   const isEqual = ({ replica }: SimulatedMember): boolean =>
     replica?.raft.persistedIndex === leader.replica?.raft.lastIndex;
   if (!(yield* context.until(() => others.every(isEqual), 2))) return;
+
   context.cut(linksBetween([leader], rest));
   const { tickMs, diskLatencyMaxMs } = context.world.scenario;
   const leadMs = context.random.between(0.5, 2) * (10 + 4 * diskLatencyMaxMs);
@@ -174,12 +184,14 @@ function* votersRestart(context: PlanContext): FaultPlan {
     return core !== undefined && (core.electionTimeout - core.electionElapsed) * tickMs <= leadMs;
   };
   yield* context.until(() => rest.some(isAboutTo), 3);
+
   context.cut(linksBetween([leader], connected));
   for (const member of connected) {
     member.crash('kill', 'voters restart');
     member.start();
   }
   yield* context.until(() => context.hasLeaderAfter(term), 2);
+
   context.resumeWrites();
   yield* context.sleep(context.random.between(0, context.electionMs));
 }
@@ -191,14 +203,17 @@ function* transferCut(context: PlanContext): FaultPlan {
   const { leader, others, term } = roles;
   const [target] = others;
   if (target === undefined) return;
+
   if (context.random.chance(0.5)) context.suspendWrites();
   leader.administer({ kind: 'transfer', target: target.memberId }, () => {});
   const raft = leader.replica?.raft;
   yield* context.until(() => raft?.core.leaseBroken === true, 2);
+
   context.cut(others.map((other) => linkOf(other, leader)));
   yield* context.until(() => (target.replica?.raft.term ?? 0) > term, 1);
   context.cut(others.map((other) => linkOf(leader, other)));
   yield* context.until(() => context.hasLeaderAfter(term), 2);
+
   context.resumeWrites();
   yield* context.sleep(context.random.between(0, context.electionMs));
 }
@@ -209,6 +224,7 @@ function* hungVoter(context: PlanContext): FaultPlan {
   if (roles === undefined) return;
   const { leader, others, term } = roles;
   const [voter, candidate] = others as [SimulatedMember, SimulatedMember];
+
   context.cut(linksBetween([leader], [candidate]));
   context.hangDisk(voter);
   const hasMore = (): boolean => {
@@ -217,6 +233,7 @@ function* hungVoter(context: PlanContext): FaultPlan {
     return raft !== undefined && raft.lastIndex > raft.persistedIndex && raft.lastIndex > other;
   };
   yield* context.until(hasMore, 2);
+
   context.cut(linksBetween([leader], others));
   yield* context.until(() => context.hasLeaderAfter(term), context.random.between(1, 4));
 }
@@ -229,6 +246,7 @@ function* campaignBeforeConfigApplied(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
   if (roles === undefined) return;
   const { leader, others } = roles;
+
   for (const member of others) {
     let handledCommit = 0;
     context.onStep(member, () => {
@@ -238,6 +256,7 @@ function* campaignBeforeConfigApplied(context: PlanContext): FaultPlan {
       member.campaign();
     });
   }
+
   const [other] = others as [SimulatedMember];
   leader.reconfigure({
     changes: [{ type: 'update', member: other.memberId }],
@@ -252,9 +271,11 @@ function* jointChanges(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(2);
   if (roles === undefined) return;
   const { leader, others } = roles;
+
   const isJoint = (): boolean => (context.world.config?.votersOutgoing.length ?? 0) > 0;
   if (!isJoint()) context.membership.reconfigure();
   yield* context.until(isJoint, 1);
+
   if (isJoint() && context.random.chance(0.5)) {
     const [victim = leader] = context.random.chance(0.5) ? others : [leader];
     victim.crash(context.world.drawCrashKind(context.random), 'joint changes');
@@ -262,6 +283,7 @@ function* jointChanges(context: PlanContext): FaultPlan {
   } else if (context.random.chance(0.5)) {
     context.cut(linksBetween([leader], others.slice(0, Math.floor(others.length / 2))));
   }
+
   yield* context.sleep(context.random.between(0, 2 * context.electionMs));
   if (isJoint()) context.membership.reconfigure();
 }
@@ -284,14 +306,18 @@ function* replayRemovedMember(context: PlanContext): FaultPlan {
   const { leader, others } = roles;
   const [victim] = others as [SimulatedMember];
   const { memberId } = victim;
+
   const { inbox } = leader;
   inbox?.startRecording();
   yield* context.sleep(context.random.between(0, context.electionMs));
+
   context.membership.remove(victim);
   const isGone = (): boolean => leader.replica?.state.directory.isRemoved(memberId) === true;
   const isRemoved = yield* context.until(isGone, 4);
+
   yield* context.sleep(context.random.between(0, context.electionMs / 4));
   if (inbox === leader.inbox) inbox?.replay();
+
   // Add a replacement, so that the plan does not run out of members to remove.
   if (isRemoved && context.world.members.length < MEMBERS_MAX) context.world.addMember().start();
   yield* context.sleep(context.random.between(0, 4 * context.electionMs));
@@ -306,6 +332,7 @@ function* demotedLeader(context: PlanContext): FaultPlan {
   if (roles === undefined) return;
   const { leader, others } = roles;
   const [victim] = others as [SimulatedMember];
+
   if (context.random.chance(0.7)) context.suspendWrites();
   context.membership.demoteLeader(leader);
   const isKnown = (): boolean => leader.replica?.raft.core.removalAcks.has(victim.memberId) === true;
@@ -316,9 +343,11 @@ function* demotedLeader(context: PlanContext): FaultPlan {
     context.world.schedule.after(0, () => victim.crash('power', 'retiring leader'));
   });
   yield* context.until(() => isDone, 4);
+
   victim.start();
   context.resumeWrites();
   yield* context.sleep(context.random.between(0, context.electionMs));
+
   context.membership.promote(context.world.leader ?? leader);
   yield* context.sleep(context.random.between(0, context.electionMs));
 }
@@ -359,12 +388,14 @@ function* bootstrapTwice(context: PlanContext): FaultPlan {
   if (!(yield* context.until(() => context.membership.mayLose(initialMember), 10)) || !founding.armSecondBootstrap()) {
     return;
   }
+
   const links = linksBetween(
     [initialMember],
     context.world.members.filter((member) => member !== initialMember),
   );
   const isCutOff = context.random.chance(0.7);
   if (isCutOff) context.cut(links);
+
   context.membership.wipe(initialMember);
   initialMember.start();
   if (isCutOff) {

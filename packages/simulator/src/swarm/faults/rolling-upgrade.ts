@@ -15,6 +15,7 @@ export function* rollingUpgrade(context: PlanContext): FaultPlan {
   // Like a real operator, proceed only when all members are up.
   if (roles === undefined || roles.others.length + 1 < world.members.length) return;
   const { leader } = roles;
+
   const { releases } = world;
   const members = [leader, ...roles.others];
   const oldest = Math.min(...members.map((member) => releases.of(member)));
@@ -23,6 +24,7 @@ export function* rollingUpgrade(context: PlanContext): FaultPlan {
   const isRollback = upgraded.length > 0 && random.chance(ROLLBACK_CHANCE);
   const member = random.pick(isRollback ? upgraded : former);
   const release = releases.of(member) + (isRollback ? -1 : 1);
+
   const { highest: known } = releases.versionsOf(former[0] ?? leader);
   // The leader must reject a command unless every member supports the command's version. It holds the command while a
   // member is down, and rightly accepts it if the last old member comes back upgraded.
@@ -32,6 +34,7 @@ export function* rollingUpgrade(context: PlanContext): FaultPlan {
         `${leader.name} accepted a version ${known + 1} command that some members do not support`),
     );
   }
+
   if (release <= NEWEST_RELEASE) {
     member.crash(world.drawCrashKind(random), `is to run release ${release}`);
     releases.change(member, release);

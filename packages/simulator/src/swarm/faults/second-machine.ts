@@ -14,13 +14,16 @@ export function* secondMachine(context: PlanContext): FaultPlan {
   const member = context.random.pick([leader, leader, ...others]);
   const { diskLatencyMaxMs, latencyMaxMs } = context.world.scenario;
   yield* context.sleep(context.random.between(0, diskLatencyMaxMs + latencyMaxMs));
+
   const isPaused = context.random.chance(PAUSE_CHANCE);
   if (isPaused) context.pause(member);
   context.undoLater(() => member.resumeSuperseded());
+
   let hasDirectory: boolean | undefined;
   member.startElsewhere((result) => {
     hasDirectory = result;
   });
+
   if (isPaused && context.random.chance(PAUSE_CHANCE)) {
     yield* context.until(() => hasDirectory !== undefined, 8);
   } else {
@@ -28,6 +31,7 @@ export function* secondMachine(context: PlanContext): FaultPlan {
     member.resume();
     yield* context.until(() => hasDirectory !== undefined, 8);
   }
+
   // Half of the time, resume the paused process right after the takeover. The process that took over has not caught up
   // yet, so the states of the two processes differ most at this moment.
   yield* context.sleep(context.random.chance(0.5) ? 0 : context.random.between(0, 4 * context.electionMs));

@@ -30,6 +30,7 @@ export function* tornWrite(context: PlanContext): FaultPlan {
     return config?.voters.length === VOTERS;
   };
   yield* context.until(isWhole, 20);
+
   const roles = yield* context.awaitLeader(VOTERS - 1);
   if (roles === undefined) return;
   const { leader, others } = roles;
@@ -39,6 +40,7 @@ export function* tornWrite(context: PlanContext): FaultPlan {
     SimulatedMember,
     SimulatedMember,
   ];
+
   context.cut(linksBetween([victim, away], [leader, last, bystander]));
   // Add filler entries, so that the demotions do not fit into the first write of `victim` after it reconnects. That
   // write would save the demotions together with a commit index that covers them, but the plan needs the commit index
@@ -47,15 +49,18 @@ export function* tornWrite(context: PlanContext): FaultPlan {
   yield* context.sleep(context.electionMs / 4);
   if (!(yield* demote(context, leader, away))) return;
   if (!(yield* demote(context, leader, last))) return;
+
   context.cut(linksBetween([last], [leader, bystander]));
   fill(context, leader, ENTRIES_AFTER);
   yield* context.sleep(context.electionMs / 2);
+
   // Make the disk of `victim` hang, so that the next entries from the leader pile up into one long write.
   victim.disk.hang();
   context.undoLater(() => victim.disk.resume());
   context.uncut(linksBetween([victim], [leader]));
   const hasAll = (): boolean => (victim.replica?.raft.lastIndex ?? 0) >= (leader.replica?.raft.commit ?? 0);
   yield* context.until(hasAll, 10);
+
   let isLong = false;
   const isTorn = (operation: string, path: string, bytes: number): boolean => {
     if (operation === 'write' && path.startsWith('wal/')) isLong = bytes > FRAME_BYTES;
@@ -64,10 +69,12 @@ export function* tornWrite(context: PlanContext): FaultPlan {
   context.crashAt(victim, isTorn, 'torn');
   victim.disk.resume();
   yield* context.until(() => !victim.isRunning, 4);
+
   context.cut(linksBetween([victim], [leader, bystander]));
   context.uncut(linksBetween([last], [victim, away]));
   victim.start();
   yield* context.until(() => victim.isUp, 4);
+
   for (let round = 0; round < 8; round += 1) {
     victim.campaign();
     yield* context.sleep(context.electionMs / 2);

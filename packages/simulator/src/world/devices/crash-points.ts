@@ -71,6 +71,7 @@ export class CrashPoints {
           this.#member.crash(kind, `before ${operation} ${path}`);
           return false;
         }
+
         log.record('disk', this.#member.name, bytes, () => `${operation} ${path} ${bytes === 0 ? '' : bytes}`);
         return true;
       },
@@ -91,6 +92,7 @@ export class CrashPoints {
         if (name === 'snapshot-refused') {
           throw new Violation('snapshot transfer', `${this.#member.name}: ${JSON.stringify(data)}`);
         }
+
         this.#member.onTrace?.(name, data);
         if (incarnation.operationsLeft === undefined || !this.#world.isInjectingFaults) return;
         if (this.#faults.chance(TRACE_CRASH_CHANCE)) {

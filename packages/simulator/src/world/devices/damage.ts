@@ -53,6 +53,7 @@ function injectBitRot(disk: MemoryDisk, segments: readonly string[], random: Str
     disk.loseSector(path, offset);
     return { description: `${path} reads as zeros around byte ${offset}`, mustBeRefused: false };
   }
+
   if (random.chance(END_CHANCE)) return flipBitNearEnd(disk, segments.at(-1) ?? '', random);
   const path = random.pick([
     ...segments,
@@ -60,6 +61,7 @@ function injectBitRot(disk: MemoryDisk, segments: readonly string[], random: Str
     ...(disk.list('').includes(IDENTITY_FILE) ? [IDENTITY_FILE] : []),
   ]);
   if (path === undefined || disk.size(path) === 0) return undefined;
+
   let offset = random.integer(disk.size(path));
   for (let i = 0; i < TRIES && disk.read(path, offset, 1)[0] === 0; i += 1) offset = random.integer(disk.size(path));
   disk.flipBit(path, offset, random.integer(8));

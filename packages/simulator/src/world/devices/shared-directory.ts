@@ -47,6 +47,7 @@ export class SharedDirectory {
     this.#lockCount += 1;
     const lockFile = `${this.#lockCount}`;
     this.#lockFiles.replaceAll(lockFile);
+
     return new LockRenewer({
       clock: { nowMs: () => this.#schedule.nowMs },
       loop,

@@ -48,6 +48,7 @@ export class ThrottledLinks {
     const [first] = link.waiting;
     if (first === undefined) return;
     const [channel, frames] = first;
+
     let bytes = 0;
     for (const frame of frames) {
       const taken = Math.min(frame.bytesLeft, PACKET_BYTES - bytes);
@@ -55,6 +56,7 @@ export class ThrottledLinks {
       bytes += taken;
       if (bytes === PACKET_BYTES) break;
     }
+
     this.#schedule.after((1_000 * bytes) / link.bytesPerSecond, () => {
       while (frames[0]?.bytesLeft === 0) frames.shift()?.onSent();
       link.waiting.delete(channel);
