@@ -26,6 +26,7 @@ export function compileErrorsOf(file: string): string {
       path.join(folder, 'tsconfig.json'),
       JSON.stringify({ compilerOptions, files: [path.join(ROOT, file)] }),
     );
+
     const { status, stdout, stderr } = spawnSync(path.join(modules, '.bin', 'tsc'), ['-p', folder], {
       encoding: 'utf8',
     });

@@ -39,6 +39,7 @@ export function openShop(store: Store, { lifetimeMs, leaseMs: ttlMs, reports, on
     keepFailedMs: lifetimeMs,
     keepDoneMs: lifetimeMs,
   });
+
   const send = async ({ value }: { readonly value: number }): Promise<string> => {
     if (value % FAILING_EVERY === 0) throw NO_ADDRESS;
     await store.kv.increment('mails-sent');
@@ -48,6 +49,7 @@ export function openShop(store: Store, { lifetimeMs, leaseMs: ttlMs, reports, on
     mails.work(send, { parallel: 64, ttlMs, onFailure: (error) => error === NO_ADDRESS || onError(error) }),
     store.schedule('report', reports, () => store.kv.increment('reports'), { ttlMs, catchUp: true, onError }),
   ]);
+
   const visit = async (customer: number): Promise<void> => {
     const session = `sessions/${customer}`;
     await store.rateLimit(`logins/${customer}`, { count: 5, perMs: lifetimeMs });
@@ -57,6 +59,7 @@ export function openShop(store: Store, { lifetimeMs, leaseMs: ttlMs, reports, on
       await store.kv.get(session);
       await store.kv.put(session, SESSION, { ttlMs: lifetimeMs });
     }
+
     const product = customer % PRODUCTS;
     await store.lock(`stock/${product}`, { ttlMs }, (fence) => store.kv.increment(`sold/${product}`, { fence }));
     if (customer % onceEvery === 0) await store.kv.put('last-payment', `${customer}`, { once: `order-${customer}` });

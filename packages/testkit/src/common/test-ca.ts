@@ -42,10 +42,12 @@ export class TestCa {
       writeFileSync(path.join(dir, name), content);
       return path.join(dir, name);
     };
+
     const key = file('ca.key', this.pair.key);
     const database = file('index', '');
     const settings = `database=${database}\ndefault_md=sha256\ndefault_crl_days=1\n`;
     const config = file('config', `[ca]\ndefault_ca=own\n[own]\n${settings}`);
+
     const openssl = (...args: readonly string[]): string =>
       execFileSync('openssl', ['ca', '-config', config, '-cert', this.caFile, '-keyfile', key, ...args], {
         encoding: 'utf8',

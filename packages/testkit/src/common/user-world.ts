@@ -51,6 +51,7 @@ export function userWorld(ranges: readonly KeyRange[]): TestWorld {
     ]),
     { change: 'enable', tokenKey: new Uint8Array(32) },
   ];
+
   for (const change of changes) {
     door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) =>
       assert.equal(result.ok && result.value.kind, 'auth'),

@@ -44,6 +44,7 @@ export async function waitUntil<T>(
   const { timeoutMs = CONDITION_TIMEOUT_MS, evidence } = options;
   const startMs = performance.now();
   let lastError: unknown;
+
   for (;;) {
     try {
       const value = await condition();
@@ -52,6 +53,7 @@ export async function waitUntil<T>(
     } catch (error) {
       lastError = error;
     }
+
     const waitedMs = performance.now() - startMs;
     if (waitedMs > timeoutMs) {
       const more = (await evidence?.()) ?? '';

@@ -104,6 +104,7 @@ const CASES: Readonly<Record<string, Case>> = {
     all.push(succeed((done) => disk.rename('f', 'g', done)));
     all.push(succeed((done) => disk.write('g', 1, [bytes(200)], done)));
     await Promise.all(all);
+
     assert.deepEqual(
       order,
       Array.from({ length: 50 }, (_, i) => i),

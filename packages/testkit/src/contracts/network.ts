@@ -42,6 +42,7 @@ const CASES: Readonly<Record<string, Case>> = {
       if (sent % cluster.queueFrames === 0) {
         await cluster.until(() => two.received.length === sent, 'those before have arrived');
       }
+
       const channel = CHANNELS_MIXED[number % 3] as PeerChannel;
       const text = `${number}:${'x'.repeat((number * 97) % 7000)}`;
       expected.get(channel)?.push(text);
@@ -49,6 +50,7 @@ const CASES: Readonly<Record<string, Case>> = {
       const middle = bytes.length >> 1;
       one.network.send(2, channel, [bytes.subarray(0, middle), new Uint8Array(0), bytes.subarray(middle)]);
     }
+
     await cluster.until(() => two.received.length >= 300, 'all frames have arrived');
     for (const [channel, texts] of expected) assert.deepEqual(textsOf(two, 1, channel), texts);
   },
@@ -142,6 +144,7 @@ async function startConnectedPair(cluster: ContractCluster): Promise<readonly [C
   one.network.setPeers([one, two]);
   two.network.setPeers([one, two]);
   await cluster.until(() => one.introduced.length > 0 && two.introduced.length > 0, 'both have met');
+
   // A received handshake (introduced()) proves only that the inbound connection works. Exchange frames to confirm that
   // each member can also send.
   await cluster.until(() => {
@@ -149,6 +152,7 @@ async function startConnectedPair(cluster: ContractCluster): Promise<readonly [C
     if (two.received.length === 0) one.network.send(2, 'control', [bytesOf('hello')]);
     return one.received.length > 0 && two.received.length > 0;
   }, 'both hear each other');
+
   await drainControlChannel(cluster, [one, two]);
   one.received.length = 0;
   two.received.length = 0;

@@ -68,12 +68,14 @@ export class EtcdServers {
   ) {
     this.folder = mkdtempSync(path.join(tmpdir(), 'quorate-etcd-'));
     removeFolderOnExit(this.folder);
+
     const specs = Array.from({ length: members }, (_, index) => ({
       name: `m${index}`,
       address: `127.0.0.1:${ports[2 * index]}`,
       peerAddress: `127.0.0.1:${ports[2 * index + 1]}`,
       dataDirectory: path.join(this.folder, `m${index}`),
     }));
+
     const initialCluster = specs.map(({ name, peerAddress }) => `${name}=${peerScheme}://${peerAddress}`).join(',');
     this.#flags = specs.map(({ name, address, peerAddress, dataDirectory }, index) => ({
       name,
@@ -88,6 +90,7 @@ export class EtcdServers {
       ...(isList(flags) ? {} : flags),
       ...ownFlags?.(index),
     }));
+
     this.members = specs.map((spec, index) => {
       const words = Object.entries(this.flagsOf(index)).map(([flag, value]) => `--${flag}=${value}`);
       const all = [...command, ...words, ...(isList(flags) ? flags : [])];

@@ -50,6 +50,7 @@ function historyLine(operation: RecordedOperation): object {
   const { client, kind, key, value, via, invokedAtMs: invokedMs, returnedAtMs: endedMs, outcome, status } = operation;
   const isKnown = outcome === 'acknowledged';
   const line = { client, key, invokedMs, endedMs, outcome: OUTCOMES[outcome], via, status };
+
   switch (kind) {
     case 'read':
       return { ...line, kind: 'get', ...(isKnown ? { found: value } : {}) };

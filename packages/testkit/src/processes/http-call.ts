@@ -48,6 +48,7 @@ export async function httpCall(call: HttpCall): Promise<HttpResult> {
   const body = call.body === undefined ? undefined : JSON.stringify(call.body);
   const json = body !== undefined && { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
   const options = { method, path, agent, headers: { ...call.headers, ...json } };
+
   let isConnected = false;
   let timer: NodeJS.Timeout | undefined;
   try {

@@ -79,6 +79,7 @@ export class ProcessCluster {
       httpPort: basePorts === undefined ? (ports[2 * index] ?? 0) : basePorts.http + index,
       peerPort: basePorts === undefined ? (ports[2 * index + 1] ?? 0) : basePorts.peer + index,
     }));
+
     const addresses = specs.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
     for (const [index, spec] of specs.entries()) {
       cluster.#addMember({
@@ -135,6 +136,7 @@ export class ProcessCluster {
         const statuses = await this.statuses();
         const [first] = statuses.values();
         if (first === undefined || first.leaderId === 0) return undefined;
+
         let leader: ProcessMember | undefined;
         for (const [member, status] of statuses) {
           if (status?.leaderId !== first.leaderId || status.term !== first.term) return undefined;
@@ -184,6 +186,7 @@ export class ProcessCluster {
       'every member has applied the same log',
       timeoutMs,
     );
+
     const contents = new Set(
       statuses.map(({ revision, keys, compactRevision }) => `${revision} ${keys} ${compactRevision}`),
     );
@@ -253,6 +256,7 @@ export class ProcessCluster {
     const dataDirectory = path.join(this.folder, name);
     const envFile = path.join(this.folder, `${name}.env`);
     mkdirSync(this.folder, { recursive: true });
+
     const env: Record<string, string> = {
       ...HARNESS_ENV,
       SERVER_ADDRESS: address,
@@ -270,6 +274,7 @@ export class ProcessCluster {
         .map(([key, value]) => `${key}="${value}"\n`)
         .join(''),
     );
+
     const command = [...this.#options.command(), '--env-file', envFile];
     const member = new ProcessMember({
       name,

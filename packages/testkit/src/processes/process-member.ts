@@ -87,6 +87,7 @@ export class ProcessMember {
   start(...more: readonly string[]): void {
     if (this.#process !== undefined) throw new Error(`${this.name} is running already`);
     installExitHandlers();
+
     const [program = '', ...words] = this.#options.command;
     const child = spawn(program, [...words, ...more], {
       cwd: this.#options.workingFolder,
@@ -96,11 +97,13 @@ export class ProcessMember {
     this.#process = child;
     this.#isPaused = false;
     running.add(child);
+
     this.#startPosition = this.logPosition;
     this.#appendLog(`--- started, process ${child.pid ?? '?'}`);
     for (const stream of [child.stdout, child.stderr] as Readable[]) {
       createInterface({ input: stream }).on('line', (line) => this.#appendLog(line));
     }
+
     this.#exited = new Promise((resolve) => {
       const end = (exit: ProcessExit, how: string): void => {
         running.delete(child);
@@ -180,6 +183,7 @@ export class ProcessMember {
       `${this.name} is ready`,
       { ...(timeoutMs === undefined ? {} : { timeoutMs }), evidence: () => this.logText(40) },
     );
+
     if (isReady === 'ended') throw new Error(`${this.name} ended before it was ready\n${this.logText(40)}`);
   }
 

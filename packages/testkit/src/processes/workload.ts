@@ -135,15 +135,18 @@ export class Workload {
    */
   async verify(addresses: readonly string[], check: LinearizabilityCheck): Promise<void> {
     await this.stop();
+
     const agent = new Agent({ keepAlive: true });
     try {
       await Promise.all(addresses.map((address) => this.#readAll(address, agent)));
     } finally {
       agent.destroy();
     }
+
     const history = historyLines(this.#operations);
     const violations = check(history);
     if (violations.length === 0) return;
+
     const file = path.join(tmpdir(), `quorate-history-${process.pid}-${Date.now()}.jsonl`);
     writeFileSync(file, history);
     const shown = violations.slice(0, VIOLATIONS_SHOWN_MAX).join('\n  ');
@@ -164,6 +167,7 @@ export class Workload {
     let addressIndex = client;
     while (!this.#isStopping) {
       if (this.#operations.length >= OPERATIONS_MAX) throw new Error(`a workload of ${OPERATIONS_MAX} operations`);
+
       const addresses = this.#options.addresses();
       if (Math.random() < SWITCH_MEMBER_CHANCE) {
         addressIndex += 1 + Math.floor(Math.random() * Math.max(1, addresses.length - 1));
@@ -173,6 +177,7 @@ export class Workload {
         await sleep(REFUSED_PAUSE_MS);
         continue;
       }
+
       const operation = await this.#operate(client, address);
       if (operation.outcome !== 'acknowledged') {
         addressIndex += 1;
@@ -212,6 +217,7 @@ export class Workload {
       timeoutMs,
     });
     const returnedAtMs = performance.now();
+
     const outcome = outcomeOf(kind, result);
     const operation: RecordedOperation = {
       client,

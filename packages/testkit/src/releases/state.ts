@@ -49,6 +49,7 @@ export async function momentOf(store: ClientStore | MemberStore): Promise<StateA
     key.toString('latin1'),
     [value.toString('base64'), createRevision, modRevision, version, lease].join(' '),
   ]);
+
   const state: RecordedState = {
     keys: Object.fromEntries(keys) as RecordedState['keys'],
     leases: await tableOf(await store.leases.list(), async (id) => (await store.leases.timeToLive(id)).grantedSeconds),

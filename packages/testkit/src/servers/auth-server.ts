@@ -23,6 +23,7 @@ async function addUsersAndEnableAuth(client: Client, addUser: (name: string) => 
   for (const id of [LEASE, LOCK_LEASE]) await client.leases.grant(1000, { id, keepAlive: false });
   const mine = { key: Buffer.from('mine'), value: Buffer.from('0'), lease: LEASE };
   await client.call(SERVICES['etcdserverpb.KV'].Put, mine);
+
   for (const name of ['root', 'former', 'outsider', 'reader', 'writer']) await addUser(name);
   await auth.grantRole('root', 'root');
   for (const [user, role, ofMine, ofShared] of [
@@ -34,6 +35,7 @@ async function addUsersAndEnableAuth(client: Client, addUser: (name: string) => 
     await auth.grantPermission(role, ofShared, { prefix: 'shared' });
     await auth.grantRole(user, role);
   }
+
   await auth.enable();
 }
 
@@ -114,13 +116,16 @@ export async function startWithCertificates(t: TestContext, command: readonly st
     'client-cert-auth': 'true',
     'auth-token': `jwt,sign-method=HS256,priv-key=${ca.write('secret', secret)}`,
   };
+
   const servers = await EtcdServers.create({ command, flags });
   const client = new Client({ endpoints: [plain] });
   t.after(() => Promise.all([client.close(), servers.stop()]));
   servers.run(0);
   await client.kv.get('ready', { deadlineMs: 60_000 });
+
   await addUsersAndEnableAuth(client, (name) => client.call(AUTH.UserAdd, { name, options: { noPassword: true } }));
   const { revision } = await client.auth.status();
+
   const jwt = new Jwt({ method: 'HS256', publicKey: undefined, privateKey: Buffer.from(secret), ttlMs: 3_600_000 });
   const byJwt = (at: number): ProtocolClients =>
     new ProtocolClients(t, { address: plain, token: jwt.issue('root', at) ?? assert.fail() });
@@ -128,6 +133,7 @@ export async function startWithCertificates(t: TestContext, command: readonly st
     const { cert, key } = ca.issue(user, 'client');
     return new ProtocolClients(t, { address: secure, tls: { ca: ca.pair.cert, cert, key } });
   };
+
   const callers: ClientsByCaller = new Map([
     ['certificate of reader', byCertificate('reader')],
     ['certificate of writer', byCertificate('writer')],

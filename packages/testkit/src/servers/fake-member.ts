@@ -190,6 +190,7 @@ export class FakeMember implements Member {
   async #add(request: JoinRequest, promoteWhenCaughtUp: boolean): Promise<JoinResult> {
     await this.#injectFailure('write');
     this.joins.push(request);
+
     const known = this.members.find((one) => one.name === request.name);
     if (!request.peerAddress.includes(':')) {
       throw new QuorateError('invalid-argument', 'invalid', `"${request.peerAddress}" is not an address`);
@@ -197,6 +198,7 @@ export class FakeMember implements Member {
     if (known !== undefined && known.peerAddress !== request.peerAddress) {
       throw new QuorateError('member-exists', 'rejected', `${request.name} is another member`);
     }
+
     const id = known?.id ?? this.members.length + 1;
     if (known === undefined) {
       const added = info(id, request.name, request.peerAddress, request.clientAddress ?? '');

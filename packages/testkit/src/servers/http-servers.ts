@@ -32,6 +32,7 @@ export async function run(t: TestContext, options: Partial<HttpServerOptions> = 
     },
     ...options,
   });
+
   const address = formatAddress(await server.listen('localhost:0'));
   t.after(async () => {
     server.destroyConnections();

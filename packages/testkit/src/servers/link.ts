@@ -39,10 +39,12 @@ export class Link {
         near.destroy();
         return;
       }
+
       const { hostname } = new URL(address.includes('://') ? address : `tcp://${address}`);
       const far = connect(Number(address.split(':').at(-1)), hostname.replaceAll(/[[\]]/g, ''));
       near.on('data', (chunk) => (this.bytesForth += chunk.length));
       far.on('data', (chunk) => (this.bytesBack += chunk.length));
+
       for (const [from, to] of [
         [near, far],
         [far, near],
@@ -88,6 +90,7 @@ export class Link {
       // Read one chunk at a time. The rest waits in the kernel's buffers, as on a real slow network.
       if (Number.isFinite(this.bytesPerSecond)) from.pause();
     });
+
     const timer = setInterval(() => {
       let budget = this.isSilent ? 0 : (this.bytesPerSecond * STEP_MS) / 1000;
       while (budget > 0) {
@@ -97,12 +100,14 @@ export class Link {
         const part = first.chunk.subarray(0, Math.min(budget, first.chunk.length));
         if (part.length < first.chunk.length) waiting.unshift({ ...first, chunk: first.chunk.subarray(part.length) });
         budget -= part.length;
+
         const roomBytes = bytesMax - to.bytesWritten;
         if (part.length < roomBytes) to.write(part);
         else if (roomBytes > 0) to.end(part.subarray(0, roomBytes));
       }
       if (waiting.length === 0) from.resume();
     }, STEP_MS);
+
     from.once('close', () => {
       clearInterval(timer);
       // A silent network hides disconnects too.

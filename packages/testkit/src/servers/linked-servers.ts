@@ -19,6 +19,7 @@ export async function startLinked(
   const links = await Promise.all(addresses.slice(0, linked).map((address) => Link.to(address)));
   const closeLinks = (): Promise<unknown> => Promise.all(links.map((link) => link.close()));
   const urlOf = (at: number): string => `http://${links[at]?.endpoint ?? addresses[at]}`;
+
   try {
     const servers = await EtcdServers.start({
       command,

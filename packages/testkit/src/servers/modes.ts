@@ -86,10 +86,12 @@ export class Mode {
   /** Starts `quorate-etcd` processes. Restored members have their users already. */
   async startServers(options: Pick<EtcdServersOptions, 'members' | 'prepare'> = {}): Promise<EtcdServers> {
     if (this.login === 'none') return await EtcdServers.start({ ...options, command: QUORATE_ETCD });
+
     assert.equal(this.login, 'password', 'the wait for healthy processes shows no certificate');
     const flags = { 'cert-file': server.certFile, 'key-file': server.keyFile };
     const servers = await EtcdServers.start({ ...options, command: QUORATE_ETCD, scheme: 'https', flags });
     if (options.prepare !== undefined) return servers;
+
     const client = new Client(this.clientOptions(servers.endpoints));
     try {
       await client.auth.addUser('root', PASSWORD);

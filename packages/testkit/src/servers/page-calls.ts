@@ -133,6 +133,7 @@ export async function runPage(
     env: { SERVER_ADDRESS: '127.0.0.1:0', SERVICE_DEBUG: 'true', ...env },
   });
   assert.ok(parsed.ok, JSON.stringify(parsed));
+
   const errors: unknown[] = [];
   const log = createLog({ level: 'silent', format: 'json' });
   log.error = (...given: unknown[]) => void errors.push(given);
@@ -145,6 +146,7 @@ export async function runPage(
     await server.close();
     assert.deepEqual(errors, []);
   });
+
   const store = server.member as MemberStore;
   if (users !== undefined) await addUsers(store, users);
   const address = server.address.replace('0.0.0.0', '127.0.0.1');

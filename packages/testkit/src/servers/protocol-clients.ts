@@ -52,6 +52,7 @@ export class ProtocolClients {
     );
     stream.write(request);
     if (method.kind !== 'duplex') stream.end();
+
     return new Promise((resolve) => {
       stream.on('error', ({ code, details }: StatusObject) => resolve(`${status[code]} ${details}`));
       stream.on('end', () => resolve('no response'));

@@ -79,12 +79,14 @@ export async function startS3Server(): Promise<S3Server> {
   const ports = await freePorts(2 * SERVICES.length);
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-s3-'));
   removeFolderOnExit(folder);
+
   const address = `127.0.0.1:${ports[0]}`;
   const s3 = { endpoint: `http://${address}`, accessKeyId: 'quorate-tests', secretAccessKey: 'secret/of+the-tests' };
   const credentials = [{ accessKey: s3.accessKeyId, secretKey: s3.secretAccessKey }];
   const identities = [{ name: 'tests', credentials, actions: ['Read', 'Write', 'List'] }];
   writeFileSync(path.join(folder, 's3.json'), JSON.stringify({ identities }));
   mkdirSync(path.join(folder, 'home'));
+
   const server = new ProcessMember({
     name: PROGRAM,
     address,
@@ -99,6 +101,7 @@ export async function startS3Server(): Promise<S3Server> {
       WEED_MASTER_VOLUME_GROWTH_COPY_1: '1',
     },
   });
+
   const stop = async (): Promise<void> => {
     await server.kill();
     removeTemporaryFolder(folder);
@@ -107,6 +110,7 @@ export async function startS3Server(): Promise<S3Server> {
       rmSync(`/tmp/seaweedfs-${name}-grpc-${ports[2 * at + 1]}.sock`, { force: true });
     }
   };
+
   server.start();
   try {
     const target = { url: url('start'), keyFile: 'none', s3 };
@@ -118,6 +122,7 @@ export async function startS3Server(): Promise<S3Server> {
     await stop();
     throw error;
   }
+
   const env = {
     QUORATE_BACKUP_S3_ENDPOINT: s3.endpoint,
     QUORATE_BACKUP_S3_ACCESS_KEY_ID: s3.accessKeyId,

@@ -80,6 +80,7 @@ export async function runEtcd(t: TestContext, options: TestEtcdOptions = {}): Pr
     tls,
     ...settings
   } = options;
+
   const standalone = openStandalone();
   const member: RunningEtcd['member'] = {
     door: door(directDoor(standalone.door)) as ServedDoor,
@@ -90,6 +91,7 @@ export async function runEtcd(t: TestContext, options: TestEtcdOptions = {}): Pr
     ready: () => standalone.ready(),
     close: () => standalone.close(),
   };
+
   const faults: unknown[] = [];
   const callers = new Callers(() => standalone.door.rights());
   if (isYielding !== undefined) callers.isYielding = isYielding;
@@ -98,6 +100,7 @@ export async function runEtcd(t: TestContext, options: TestEtcdOptions = {}): Pr
   const audit = auditLog ?? { record: (entry: AuditEntry) => entries.push(entry) };
   const counts = { requestsMax: 200, connectionsMax: 100 };
   const budget = new Budget({ ...counts, receiveTimeoutMs, userOf: budgetUserLookup(callers), ...budgeted });
+
   const etcd = new EtcdEndpoint({
     settings: { ...ETCD_DEFAULTS, ...settings },
     budget,
@@ -108,6 +111,7 @@ export async function runEtcd(t: TestContext, options: TestEtcdOptions = {}): Pr
     unreadMs,
     onFault: (error) => faults.push(error),
   });
+
   const api = new HttpApi(member, { limits: LIMITS, version: {}, callers, audit, requestLimits });
   const http = new HttpServer(api, {
     bodyBytesMax: 2048,
@@ -120,9 +124,11 @@ export async function runEtcd(t: TestContext, options: TestEtcdOptions = {}): Pr
     isHttp2Ready: () => etcd.isAccepting,
     gateway: (incoming, outgoing) => etcd.gateway.handle(incoming, outgoing),
   });
+
   const address = formatAddress(await http.listen('localhost:0', { tls: true }));
   etcd.attach(member);
   const client = new Client(address, credentials.createInsecure());
+
   t.after(async () => {
     client.close();
     await etcd.close(0);
@@ -219,6 +225,7 @@ export class DuplexCall<Request, Response> {
       decoding(method.response),
       metadataOf(fields),
     );
+
     this.stream.on('data', (response: Response) => {
       this.received.push(response);
       this.#wakeWaiter?.();
