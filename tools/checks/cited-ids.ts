@@ -27,6 +27,7 @@ export function checkCitedIds(files: readonly string[], read: (file: string) => 
       defined.set(id, document);
     }
   }
+
   const cited = new Set<string>();
   const tested = new Set<string>();
   for (const file of files.filter((one) => !DOCUMENTS.includes(one))) {
@@ -36,6 +37,7 @@ export function checkCitedIds(files: readonly string[], read: (file: string) => 
       if (/\/test\/|\/testing\//.test(file)) tested.add(id);
     }
   }
+
   for (const [id, document] of defined) {
     if (!cited.has(id)) problems.push(`${document}: nothing cites [${id}]`);
     else if (document === INVARIANTS && !tested.has(id)) problems.push(`${document}: no test cites [${id}]`);

@@ -45,6 +45,7 @@ export function checkTypeNames(files: readonly string[], read: (file: string) =>
       filesByName.set(name, [...(filesByName.get(name) ?? []), file]);
     }
   }
+
   const problems: string[] = [];
   for (const [name, exporters] of filesByName) {
     const packages = exporters.map((file) => file.split('/')[1] ?? '').toSorted();

@@ -60,9 +60,11 @@ async function fill(root: ClientStore, app: ClientStore, name: string): Promise<
   await app.rateLimit(`${at}limit`, { count: 3, perMs: CENTURY_MS });
   await app.rateLimit(`${at}two-limits`, { count: 5, perMs: CENTURY_MS });
   for (let call = 0; call < 2; call++) await app.rateLimit(`${at}two-limits`, { count: 4, perMs: CENTURY_MS / 2 });
+
   await fillGroups(app, `${at}groups`);
   await app.queue(`${at}jobs`).add('waiting', { id: 'waiting' });
   await app.queue(`${at}jobs`).add('delayed', { id: 'delayed', delayMs: CENTURY_MS });
+
   // The schedule ends when its store closes, after the member's end.
   app.schedule(`${at}schedule`, '0 0 29 2 *', () => {}, { ttlMs: HOUR_MS, timeZone: 'UTC' }).catch(() => {});
   const schedule = app.scheduled(`${at}schedule`);
@@ -84,6 +86,7 @@ async function write(cluster: ProcessCluster, open: typeof connect, keyFile: str
     member.start();
     await member.waitReady();
   };
+
   await start('QUORATE_SNAPSHOT_LOG_BYTES=1');
   const root = await open({ endpoints: [member.address], auth: ROOT_USER });
   await root.client.auth.addRole('app');
@@ -112,10 +115,12 @@ async function write(cluster: ProcessCluster, open: typeof connect, keyFile: str
         return backup?.state === 'ok' && backup.uploadedIndex >= lastIndex;
       }, 'the backup has all writes');
     await uploaded();
+
     await fill(root, app, 'log');
     await app.kv.put('app/moment', 'earlier');
     const earlier = await momentOf(root);
     await uploaded();
+
     await app.kv.put('app/moment', 'latest');
     await root.client.auth.addRole('latest');
     await app.kv.delete('app/filler');
@@ -143,6 +148,7 @@ export async function dataOf(programs: string): Promise<ReadonlyMap<string, Buff
   const client = (await import(pathToFileURL(path.join(programs, 'client.js')).href)) as { connect: typeof connect };
   const command = (): readonly string[] => [process.execPath, path.join(programs, 'quorate.js'), 'serve'];
   const env = { QUORATE_ROOT_PASSWORD: ROOT_USER.password, QUORATE_SEGMENT_BYTES: '65536' };
+
   const key = Buffer.from(`${randomBytes(32).toString('hex')}\n`);
   const files = new Map<string, Buffer>([['encrypted/key', key]]);
   for (const kind of ['plain', 'encrypted']) {
@@ -152,9 +158,11 @@ export async function dataOf(programs: string): Promise<ReadonlyMap<string, Buff
       mkdirSync(at('backup'));
       writeFileSync(at('key'), key);
       const expected = await write(cluster, client.connect, kind === 'plain' ? 'none' : at('key'));
+
       files.set(`${kind}/expected.json`, Buffer.from(JSON.stringify(expected)));
       for (const [name, bytes] of filesIn(at('node1'))) files.set(`${kind}/data/${name}`, bytes);
       for (const [name, bytes] of filesIn(at('backup'))) files.set(`${kind}/backup/${name}`, bytes);
+
       for (const [name, bytes] of files) {
         const found = [cluster.folder, programs, `${hostname()}:`].find((own) => bytes.includes(own));
         if (found !== undefined) throw new Error(`${name} holds ${found}, which belongs to this machine`);

@@ -43,10 +43,12 @@ function rebuild(commit: string | undefined): void {
   if (!versions.includes(version)) {
     throw new Error(`${commit} has version ${version}, not one of ${versions.join(', ')}`);
   }
+
   const frozen = frozenFile('programs', version);
   const rebuilt = path.join(ROOT, 'archives', path.basename(frozen));
   mkdirSync(path.dirname(rebuilt), { recursive: true });
   writeFileSync(rebuilt, build(commit));
+
   // Versions of zlib compress differently, so only the contents can be compared.
   if (!gunzipSync(readFileSync(rebuilt)).equals(gunzipSync(readFileSync(frozen)))) {
     throw new Error(`${rebuilt} differs from ${frozen}`);

@@ -20,6 +20,7 @@ export function fillBlocks(
   const filled = new Map<string, string>();
   for (const [page, text] of pages) {
     if (!text.includes('<!-- generated: ')) continue;
+
     const fill = (_: string, begin: string, name: string, end: string): string => {
       const block = blocks.get(name);
       if (block === undefined) {
@@ -30,6 +31,7 @@ export function fillBlocks(
     };
     filled.set(page, text.replaceAll(BLOCK, fill));
   }
+
   for (const name of unplaced) {
     throw new Error(`no page has <!-- generated: ${name} --> followed by <!-- end generated -->`);
   }

@@ -11,6 +11,7 @@ const SETTING_FLAGS: ReadonlySet<string | undefined> = new Set(Object.values(set
 export function commandLineBlock([program, ...all]: readonly CommandHelp[]): string {
   if (program === undefined) return '';
   const commands = all.filter(({ command }) => command.commands.length === 0);
+
   // The options of more than a third of the commands are explained once.
   const lines = commands.flatMap(({ command }) => linesOf(command));
   const common = [...new Set(lines)].filter((line) => lines.filter((one) => one === line).length > commands.length / 3);
@@ -18,6 +19,7 @@ export function commandLineBlock([program, ...all]: readonly CommandHelp[]): str
     const own = linesOf(help.command);
     return sectionOf(help, common.every((line) => own.includes(line)) ? common : []);
   });
+
   return paragraphs(
     table(
       ['command', 'description'],
@@ -70,6 +72,7 @@ function termOf(argument: Argument): string {
 
 function sectionOf({ path, command, epilogue, ownHelp }: CommandHelp, common: readonly string[]): string {
   if (ownHelp !== '') return paragraphs(`## ${path}`, codeBlock('text', ownHelp));
+
   // Other commands have flags of their own that are spelled like a setting's, such as --tls-dir.
   const hasSettings = path === 'quorate serve';
   const described = command.registeredArguments.map((one) => [
@@ -79,6 +82,7 @@ function sectionOf({ path, command, epilogue, ownHelp }: CommandHelp, common: re
   const options = command.options
     .filter(({ long }) => !hasSettings || !SETTING_FLAGS.has(long))
     .map((option) => rowOf(command, option));
+
   return paragraphs(
     `## ${path}`,
     codeBlock('text', `${path} ${command.usage()}`),

@@ -23,12 +23,14 @@ export async function readCommands(): Promise<readonly CommandHelp[]> {
     printed += text;
   };
   const program = programOf({ env: {}, out: print, err: print }, noServer, () => {});
+
   const found: CommandHelp[] = [];
   const visit = async (command: Command, words: readonly string[]): Promise<void> => {
     const hasOwnHelp = !command
       .createHelp()
       .visibleOptions(command)
       .some(({ long }) => long === '--help');
+
     printed = '';
     if (hasOwnHelp) await program.parseAsync([...words, '--help'], { from: 'user' });
     else command.outputHelp();
@@ -36,6 +38,7 @@ export async function readCommands(): Promise<readonly CommandHelp[]> {
     found.push({ path: ['quorate', ...words].join(' '), command, epilogue, ownHelp: hasOwnHelp ? printed.trim() : '' });
     for (const next of command.commands) await visit(next, [...words, next.name()]);
   };
+
   await visit(program, []);
   return found;
 }

@@ -23,6 +23,7 @@ export function fillLimits(page: string): string {
   const texts = files.map((file) => ({ file, text: read(file) }));
   return page.replaceAll(FIGURE, (found: string, figure?: string, unit?: string, ending?: string, name?: string) => {
     if (figure === undefined) throw new Error(`${LIMITS_PAGE}: ${found} must directly follow a number or a size`);
+
     // A limit is a top-level constant, or a field of a top-level object of defaults.
     const definition = new RegExp(`^(?:(?:export )?const ${name}(?:: number)? =|  ${name}:) (\\d.*)[;,]$`, 'm');
     const [expression, ...others] = texts
@@ -31,6 +32,7 @@ export function fillLimits(page: string): string {
     if (expression === undefined || others.length > 0) {
       throw new Error(`${LIMITS_PAGE}: ${found} must name exactly one numeric constant, as NAME or file:NAME`);
     }
+
     const value = productOf(expression) / productOf(unit ?? '1');
     if (Number.isNaN(value)) throw new Error(`${LIMITS_PAGE}: ${found} is ${expression}, not a product of numbers`);
     return `${value.toLocaleString('en-US')}${found.slice(figure.length)}`;

@@ -45,6 +45,7 @@ export function settingBlocks(): ReadonlyMap<string, string> {
   const older = SETTINGS.filter(({ name, variable }) => name !== variable).map(({ name, variable }) =>
     [variable, name, `--${flagName(name)}`].map((one) => code(one)),
   );
+
   return new Map([
     ['older-names', table(['variable', 'older variable', 'older flag'], older)],
     ['settings', settingsBlock()],
@@ -90,6 +91,7 @@ export function variablesReport(): string {
   for (const file of sources('packages/cli/src')) {
     for (const [name] of read(file).matchAll(VARIABLE)) lines.set(name, 'read directly');
   }
+
   for (const setting of SETTINGS) {
     const value = defaultOf(setting);
     lines.set(
@@ -99,9 +101,11 @@ export function variablesReport(): string {
     if (setting.variable !== setting.name) lines.set(setting.variable, `same as ${setting.name}`);
     if (setting.secret) lines.set(`${setting.name}_FILE`, 'file with a secret');
   }
+
   for (const { name } of etcdFlags) {
     lines.set(`ETCD_${name.toUpperCase().replaceAll('-', '_')}`, 'flag of quorate-etcd');
   }
+
   return reportOf(
     'Environment variables',
     [...lines].map(([name, text]) => `${name}: ${text}`),

@@ -58,6 +58,7 @@ export function siteFiles(): ReadonlyMap<string, string | Buffer> {
     });
     files.set(siteFileOf(page), text);
   }
+
   for (const file of linked) {
     if (IMAGE.test(file)) files.set(file, readFileSync(file));
     else if (DOWNLOAD.test(file)) files.set(`public/${file}`, readFileSync(file));

@@ -39,6 +39,7 @@ export function sidebar(): Item[] {
       const [head = { text: capitalized(label) }] = itemsOf(CONTENTS, label, listed);
       return [{ ...head, collapsed: true, items: itemsOf(CONTENTS, pages, listed) }];
     });
+
     // A section's first link may be its own introduction.
     const [first, ...others] = items;
     if (first?.text?.startsWith(title) !== true) return { text: title, items };

@@ -26,10 +26,12 @@ export function readEntryPoints(): readonly EntryPoint[] {
     compilerOptions: { lib: ['es2023', 'esnext.disposable'] },
     files: LIBRARIES.map(({ module }) => fileOf(module)),
   });
+
   const api = new API({ cwd: ROOT, fs: { readFile: (file) => (isProjectFile(file) ? projectText : undefined) } });
   try {
     const [project] = api.updateSnapshot({ openProjects: [projectFile] }).getProjects();
     if (project === undefined) throw new Error('the compiler did not open the declaration files');
+
     const { checker, program } = project;
     const declarations = new Declarations(checker);
     return LIBRARIES.map(({ name, module }) => {

@@ -57,10 +57,12 @@ export class Declarations {
     const symbol = (given.flags & SymbolFlags.Alias) === 0 ? given : this.#checker.getAliasedSymbol(given);
     const known = this.#known.get(symbol.id);
     if (known !== undefined) return known;
+
     const nodes = nodesOf(symbol);
     const [first] = nodes;
     const kind = first && KINDS.get(first.kind);
     if (first === undefined || kind === undefined) return undefined;
+
     const declaration: Declaration = {
       name: symbol.name,
       kind,
@@ -70,6 +72,7 @@ export class Declarations {
       hasFixedMembers: false,
       base: undefined,
     };
+
     // Register the declaration before filling it, because types refer to each other in cycles.
     this.#known.set(symbol.id, declaration);
     declaration.signatures.push(...nodes.map((node) => this.#head(node)));
@@ -103,6 +106,7 @@ export class Declarations {
     const type =
       declaration.kind === 'const' ? checker.getTypeOfSymbol(symbol) : checker.getDeclaredTypeOfSymbol(symbol);
     if (type === undefined || (type.flags & (TypeFlags.Object | TypeFlags.UnionOrIntersection)) === 0) return;
+
     const branches = type.isUnionType() ? type.getTypes() : [type];
     if (branches.every((one) => one.isStringLiteralType())) {
       declaration.values.push(...branches.map(({ value }) => value).toSorted());
@@ -113,6 +117,7 @@ export class Declarations {
       declaration.signatures[0] = { text, doc: head.doc, references: new Map() };
       return;
     }
+
     const properties = [...checker.getPropertiesOfType(type)];
     if (isClassDeclaration(node)) {
       const base = type.getBaseTypes()?.[0]?.getSymbol();
@@ -120,6 +125,7 @@ export class Declarations {
       declaration.members.push(...this.#constructorOf(symbol.name, node.members));
       properties.push(...symbol.getExports().values());
     }
+
     // The compiler's order depends on the paths of the files.
     const found = properties.flatMap((property) => this.#member(property, node) ?? []);
     found.sort((a, b) => (a.owner === b.owner ? a.position - b.position : a.owner < b.owner ? -1 : 1));
@@ -157,6 +163,7 @@ export class Declarations {
       all.find((one) => docOf(one) !== '') ?? all.find(({ type }) => type?.kind !== SyntaxKind.UndefinedKeyword);
     if (node?.name === undefined || node.name.kind === SyntaxKind.PrivateIdentifier) return undefined;
     if (hasModifier(node, SyntaxKind.PrivateKeyword)) return undefined;
+
     const isMethod = METHODS.has(node.kind);
     const isOptional = (symbol.flags & SymbolFlags.Optional) !== 0;
     const signatures = (isMethod ? all.filter((one) => one.parent === node.parent) : [node]).map((one) => {
@@ -164,6 +171,7 @@ export class Declarations {
       const signature = this.#signature(one, from, one.end);
       return { ...signature, text: signature.text.replace(/^[?=]\s*/, '') };
     });
+
     return {
       name: node.name.getText().replaceAll(/^['"]|['"]$/g, ''),
       kind: isMethod ? 'method' : 'property',

@@ -15,6 +15,7 @@ export function errorCodesBlock(entries: readonly EntryPoint[]): string {
     }
     return type.values;
   };
+
   const errors = valuesOf('code').map((one) => new StoreError(one as AnyErrorCode, 'rejected', ''));
   const rows = valuesOf('kind').map((kind) => {
     const codes = errors.filter((error) => error.kind === kind).map((error) => code(error.code));

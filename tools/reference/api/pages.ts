@@ -38,6 +38,7 @@ class Pages {
         taken.add(anchor);
         this.#places.set(what, { page, title, anchor });
       };
+
       for (const { declaration, member } of this.#sectionsOf(page).flatMap(({ topics }) => topics)) {
         const name = this.#nameOf(declaration);
         if (member === undefined) place(declaration, declaration.kind === 'function' ? `${name}()` : name);
@@ -45,12 +46,14 @@ class Pages {
           member === undefined ? placement.membersOf(declaration).filter((one) => isCall(declaration, one)) : [member];
         for (const one of members) place(one, titleOf(name, declaration, one));
       }
+
       if (page.rest === undefined) continue;
       const rest = { page, title: page.rest, anchor: anchorOf(page.rest) };
       for (const { declaration } of placement.restOf(page)) {
         if (!this.#places.has(declaration)) this.#places.set(declaration, rest);
       }
     }
+
     checkExamples([...this.#places.values()]);
   }
 
@@ -122,6 +125,7 @@ class Pages {
     const values = commentedValues(signatures);
     const head = hasFixedMembers || values.length > 0 ? docsOf(signatures) : this.#code(signatures, '');
     const types = hasFixedMembers ? '' : this.#types(signatures, declaration);
+
     const exports = this.#placement.exportsOf(declaration);
     // The browser's client has the same specifier as that of Node.js, but may have another name for the type.
     const inNode = exports.filter(({ specifier }) => !specifier.includes(' '));
@@ -131,12 +135,14 @@ class Pages {
           code(specifier.replace(/ .*/, '')) + (name === this.#nameOf(declaration) ? '' : ` (as ${code(name)})`),
       ),
     );
+
     const facts = [
       types,
       hasFixedMembers ? headFacts(signatures) : '',
       base !== undefined && this.#places.has(base) ? `Extends ${this.#link(this.#nameOf(base), base)}.` : '',
       specifiers.size > 0 ? `Import from ${[...specifiers].join(' or ')}.` : '',
     ];
+
     return paragraphs(
       this.#heading('###', declaration),
       head,
@@ -165,11 +171,13 @@ class Pages {
         rows.push(row);
       } else shared.set(earlier, [...(shared.get(earlier) ?? []), row[0] ?? '']);
     }
+
     const references = [...shared].map(([earlier, names]) => {
       const link = this.#link(this.#nameOf(earlier), earlier);
       const hasAll = this.#placement.membersOf(earlier).every(({ name }) => fields.some((one) => one.name === name));
       return hasAll && names.length > NAMED_FIELDS_MAX ? `the rest of ${link}` : `${names.join(', ')} as in ${link}`;
     });
+
     return paragraphs(
       table(['field', 'type', 'description'], rows),
       references.length === 0 ? '' : `${rows.length === 0 ? 'Fields' : 'Further fields'}: ${references.join('; ')}.`,
@@ -233,6 +241,7 @@ class Pages {
   #rest(page: Page): string {
     const rest = page.rest === undefined ? [] : this.#placement.restOf(page);
     if (rest.length === 0) return '';
+
     const rows = rest
       .filter((one) => !isMessage(one))
       .map((one) => {
@@ -240,6 +249,7 @@ class Pages {
         return [head, `${description} ${this.#namesakeOf(one)}`.trim()];
       });
     const messages = rest.filter(isMessage).map(({ name }) => code(name));
+
     return paragraphs(
       `## ${page.rest}`,
       table(['export', 'description'], rows),

@@ -31,6 +31,7 @@ export class Placement {
         this.#exports.set(one.declaration, one.isInternal ? [...earlier] : [...earlier, { ...one, specifier }]);
       }
     }
+
     this.#opaque = new Set(OPAQUE.map((listed) => this.#find(...(listed.split(':') as [string, string]))));
     this.sections = PAGES.flatMap((page) =>
       Object.entries(page.sections).map(([title, names]) => ({
@@ -39,6 +40,7 @@ export class Placement {
         topics: names.flatMap((name) => this.#list(page, name)),
       })),
     );
+
     for (const { page, topics } of this.sections) {
       if (page.isBrief !== true) topics.push(...topics.splice(0).flatMap((topic) => this.#withMentioned(topic)));
     }

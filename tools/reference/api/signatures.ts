@@ -54,6 +54,7 @@ export function headFacts([first]: readonly Signature[]): string {
   const written = bases.replace(/ implements .*/, '');
   const isForeign =
     written === 'Error' || [...written.matchAll(/\bPick<(\w+),/g)].some(([, name = '']) => !first.references.has(name));
+
   // A union of strings names the fields that `Pick` takes from the foreign type.
   const spelled = written.replaceAll(
     /\w+/g,
@@ -63,6 +64,7 @@ export function headFacts([first]: readonly Signature[]): string {
         ?.values.map((one) => `'${one}'`)
         .join(' | ') || name,
   );
+
   const facts = [
     parameters === undefined ? '' : `Type parameters: ${code(parameters)}.`,
     isForeign ? `Extends ${code(spelled)}.` : '',
