@@ -1,9 +1,10 @@
 /**
  * Takes pictures of the web page, from a real cluster with the sample data and some traffic. Run it after `make build`:
  *
- *     node packages/system-tests/dist/test/browser/pictures.js              writes the pictures of the README and the manual
- *     node packages/system-tests/dist/test/browser/pictures.js DIRECTORY    writes every page there, for a review of the design: empty, full, failing
- *                                                             and disconnected, in both themes, for a desk and for a phone
+ *     node packages/system-tests/dist/test/browser/pictures.js [DIRECTORY]
+ *
+ * Without a directory, it writes the pictures of the README and the manual. With one, it writes every page there, for a
+ * review of the design: empty, full, failing and disconnected, in both themes, for a desktop and for a phone.
  *
  * A regular expression after the directory, such as `full-(keys|queues)`, selects some of the views.
  * `sh tools/install-test-tools.sh chromium` installs the browser with the fonts of the manual's pictures.

@@ -3,11 +3,12 @@
  *
  *     node packages/system-tests/dist/test/soak/kills.js [--trials 10] [--kills 50]
  *
- * failover   Kills the leader of a three-member cluster with SIGKILL. One client writes continuously, and tries the next member after a
- *            refusal. Measures the time from the kill until the cluster acknowledges a write that was sent after the kill.
- * kills      Kills random members of a five-member cluster: a follower, the leader, the leader and a follower, or all members. Restarts
- *            them once writes succeed again, or immediately if all were killed. After each trial and at the end, every member must return
- *            every acknowledged write, and the history must be linearizable.
+ * failover   Kills the leader of a three-member cluster with SIGKILL. One client writes continuously, and tries the
+ *            next member after a refusal. Measures the time from the kill until the cluster acknowledges a write that
+ *            was sent after the kill.
+ * kills      Kills random members of a five-member cluster: a follower, the leader, the leader and a follower, or all
+ *            members. Restarts them once writes succeed again, or immediately if all were killed. After each trial and
+ *            at the end, every member must return every acknowledged write, and the history must be linearizable.
  */
 import { parseArgs } from 'node:util';
 import { ProcessCluster, type ProcessMember, Workload } from '@quorate/testkit';
