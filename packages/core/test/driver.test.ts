@@ -41,19 +41,19 @@ describe('a turn under load', () => {
     assert.equal(roundsUntilTurn(1, 0, 0.01), 1);
   });
 
-  it('waits until a round of the event loop brings no input', () => {
+  it('waits until an event loop iteration brings no new input', () => {
     assert.equal(roundsUntilTurn(2, 0, 0.01), 2);
     assert.equal(roundsUntilTurn(2, 3, 0.01), 5);
   });
 
-  it('waits for at most eight more rounds, and begins none after a millisecond', () => {
+  it('waits for at most eight more event loop iterations, and starts none after 1 ms', () => {
     assert.equal(roundsUntilTurn(2, 50, 0.01), 9);
     assert.equal(roundsUntilTurn(2, 50, 0.4), 3);
   });
 });
 
 describe('ticks', () => {
-  it('come once after a long pause, and go on from there', () => {
+  it('fire only once after a long pause, then resume their schedule', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;
     const before = ticksOf(member);
@@ -66,7 +66,7 @@ describe('ticks', () => {
     assert.equal(ticksOf(member) - before, 11);
   });
 
-  it('come together while the member is idle, but all of them', () => {
+  it('are batched while the member is idle, without losing any', () => {
     const cluster = new VirtualCluster(3);
     cluster.run(4 * ELECTION_MS);
     const term = cluster.theLeader.replica?.raft.term;
@@ -87,7 +87,7 @@ describe('ticks', () => {
     assert.equal(cluster.theLeader.replica?.raft.term, term);
   });
 
-  it('run before a frame that reaches an idle follower, if they are due', () => {
+  it('run first if they are due when a frame reaches an idle follower', () => {
     const cluster = new VirtualCluster(3);
     cluster.run(4 * ELECTION_MS);
     const follower = cluster.followers[0] ?? assert.fail();
@@ -111,7 +111,7 @@ describe('ticks', () => {
     assert.ok(Math.max(...lagsMs) - Math.min(...lagsMs) < TICK_MS, `lags: ${lagsMs.join()}`);
   });
 
-  it('are due at fractions of a millisecond, which are not lost', () => {
+  it('do not drift when they are due at fractional milliseconds', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;
     const [before, begunMs] = [ticksOf(member), cluster.nowMs];
@@ -148,7 +148,7 @@ function reasonAfter(breakIt: (member: VirtualMember) => void): HaltReason | und
   return reasons[0];
 }
 
-describe('an error that escapes', () => {
+describe('an uncaught error', () => {
   for (const name of ['turn', 'tick', 'frame', 'introduced'] as const) {
     it(`from a ${name} halts the member`, () => {
       const reason = reasonAfter(({ replica, driver }) => {

@@ -55,7 +55,7 @@ function checkEqual(cluster: VirtualCluster): void {
 }
 
 describe('a large deletion', () => {
-  it('is followed by small writes at once, reaches watchers in order, and leaves all members equal', () => {
+  it('does not block small writes, reaches watchers in order and leaves all members consistent', () => {
     const cluster = new VirtualCluster(3);
     const { theLeader: leader, followers } = cluster;
     const [follower, other] = followers as [VirtualMember, VirtualMember];
@@ -91,7 +91,7 @@ describe('a large deletion', () => {
     }
   });
 
-  it('is in a snapshot that is sent before anybody has touched the keys', () => {
+  it('is reflected in a snapshot sent before the deleted keys are cleaned up', () => {
     const cluster = new VirtualCluster(3, { limits: { logMemoryStepBytes: 16 } });
     const { theLeader: leader, followers } = cluster;
     const [follower] = followers as [VirtualMember];
@@ -108,7 +108,7 @@ describe('a large deletion', () => {
     assert.equal(follower.store.keyCount, 50);
   });
 
-  it('by the end of a lease looks the same', () => {
+  it('behaves the same when caused by revoking a lease', () => {
     const cluster = new VirtualCluster(3);
     const { theLeader: leader } = cluster;
     leader.grant(5n, 60);
@@ -139,7 +139,7 @@ describe('a command whose output would not fit into the heap', () => {
     ['a deletion that returns the keys', { ...EVERYTHING, returnPrevious: true }, 0],
     ['a transaction with ranges', txn(put, ...lists(501)), KEYS + 1],
   ] as const) {
-    it(`is applied at all members and answered with an error: ${what}`, () => {
+    it(`is applied on all members but returns an error: ${what}`, () => {
       for (const isForwarded of [false, true]) {
         const cluster = new VirtualCluster(3, SMALL_HEAP);
         fill(cluster.theLeader);
@@ -154,7 +154,7 @@ describe('a command whose output would not fit into the heap', () => {
     });
   }
 
-  it('is answered in full up to the limit, at the leader and at a follower', () => {
+  it('returns its full response up to the limit, on the leader and on a follower', () => {
     const cluster = new VirtualCluster(3, SMALL_HEAP);
     fill(cluster.theLeader);
     for (const member of cluster.members) {
@@ -165,7 +165,7 @@ describe('a command whose output would not fit into the heap', () => {
     }
   });
 
-  it('is not made up of many smaller commands: their events are delivered in the middle of a turn', () => {
+  it('cannot arise from many smaller commands, because their events are delivered mid-turn', () => {
     const cluster = new VirtualCluster(1);
     const leader = cluster.theLeader;
     const { store, replica } = leader;
@@ -178,7 +178,7 @@ describe('a command whose output would not fit into the heap', () => {
     assert.deepEqual(storeRevisions, [3, 3, 5, 5]);
   });
 
-  it('ends as compacted only the watchers that have too many events', () => {
+  it('cancels only the watchers with too many events, as compacted', () => {
     const cluster = new VirtualCluster(3, SMALL_HEAP);
     const leader = cluster.theLeader;
     fill(leader);
@@ -218,7 +218,7 @@ describe('a command whose output would not fit into the heap', () => {
 
 describe('a deletion that returns the previous key-values', () => {
   for (const role of ['leader', 'follower'] as const) {
-    it(`is answered from a frozen view at the ${role} that was asked`, () => {
+    it(`is served from a frozen view on the ${role} that received the request`, () => {
       const cluster = new VirtualCluster(3);
       fill(cluster.theLeader);
       const member = role === 'leader' ? cluster.theLeader : (cluster.followers[0] as VirtualMember);

@@ -92,7 +92,7 @@ function context(bytes: Uint8Array): Uint8Array {
   return encodeConfigChange({ changes: [{ type: 'add-learner', member: 77 }], transition: 'auto', context: bytes });
 }
 
-describe('[N5] a member goes on', () => {
+describe('[N5] a member keeps running', () => {
   it('when another member forwards malformed requests', () => {
     const cluster = new VirtualCluster(3);
     const [from] = cluster.followers as [VirtualMember];
@@ -111,7 +111,7 @@ describe('[N5] a member goes on', () => {
     assert.equal(other.put('key', 'value').kind, 'put');
   });
 
-  it("and answers its caller when the leader's response is malformed", () => {
+  it("and responds to its caller when the leader's response is malformed", () => {
     for (const [status, reason, body] of REPLIES) {
       for (const kind of ['command', 'admin'] as const) {
         const cluster = new VirtualCluster(3);
@@ -187,7 +187,7 @@ describe('[N5] a member goes on', () => {
     assertServes(cluster);
   });
 
-  it('when a snapshot is one that no leader has', () => {
+  it('when a snapshot has an impossible term or configuration', () => {
     const cluster = new VirtualCluster(3);
     const [follower] = cluster.followers as [VirtualMember];
     const leader = cluster.theLeader;

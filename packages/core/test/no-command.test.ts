@@ -13,7 +13,7 @@ function entry(index: number, data: Uint8Array): Entry {
 
 const put = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.from('value')), limits: undefined });
 
-test('an entry without a valid command is an error that changes nothing, and the next one is applied', () => {
+test('an entry with an invalid command fails without effect, and the next entry is applied', () => {
   const state = new StateMachine(nodePlatform);
   const before = state.store.stateHash();
   const malformed = [put.subarray(0, 9), Uint8Array.from([...put, 0]), Uint8Array.of(1), Uint8Array.of(1, 0, 99)];
@@ -25,7 +25,7 @@ test('an entry without a valid command is an error that changes nothing, and the
   assert.equal(state.apply(entry(malformed.length + 1, put))?.response.kind, 'put');
 });
 
-test('an entry of a later format halts the member: other members may know it', () => {
+test('an entry in a newer format halts the member, because other members may understand it', () => {
   const later = put.slice();
   later[0] = VERSIONS.highest + 1;
   assert.throws(

@@ -56,22 +56,22 @@ function isStopped(voters: readonly number[], reporters: readonly number[], lead
 }
 
 describe('a member that was removed', () => {
-  it('stops; a leader first replicates its removal', () => {
+  it('stops, but first replicates its removal if it is the leader', () => {
     const state = stateOf(configOf([2, 3]), [1, 2, 3]);
     assert.equal(reasonToStop(self, state, { ...leading, role: 'follower' }, [])?.code, 'removed');
     assert.equal(reasonToStop(self, state, leading, []), undefined);
   });
 });
 
-describe('a member that others refuse as removed', () => {
-  it('[M7] goes on while the other voters are a quorum', () => {
+describe('a member that its peers reject as removed', () => {
+  it('[M7] keeps running while the other voters form a quorum', () => {
     assert.equal(isStopped([1, 2, 3], []), false);
     assert.equal(isStopped([1, 2, 3], [2]), false);
     assert.equal(isStopped([1, 2, 3, 4, 5], [2, 3]), false);
     assert.equal(isStopped([1, 2, 3], [2], 599), false);
   });
 
-  it('stops when there can be no quorum, or has been none for long', () => {
+  it('stops when a quorum is impossible or has been missing for a long time', () => {
     assert.equal(isStopped([1, 2, 3], [2, 3]), true);
     assert.equal(isStopped([1, 2], [2]), true);
     assert.equal(isStopped([], [2]), true);
@@ -80,8 +80,8 @@ describe('a member that others refuse as removed', () => {
   });
 });
 
-describe('a member whose id existed before its directory', () => {
-  it('[M4] stops if another directory has the id', () => {
+describe('a member that was added before its data directory existed', () => {
+  it('[M4] stops if another data directory has claimed its id', () => {
     assert.equal(reusedIdFailure(self, stateOf(configOf([1])).directory), undefined);
     assert.equal(reusedIdFailure(self, stateOf(configOf([1]), [1], '').directory), undefined);
     assert.equal(reusedIdFailure(self, new MemberList()), undefined);
@@ -90,7 +90,7 @@ describe('a member whose id existed before its directory', () => {
     assert.match(found?.message ?? '', /member 1 has already been bootstrapped/);
   });
 
-  it('does not check the directory if it joined by its own call: then the directory existed before the id', () => {
+  it('skips the data directory check if it joined on its own request instead', () => {
     const state = stateOf(configOf([1]), [1], 'another');
     assert.equal(reusedIdFailure({ memberId: 1, directoryOfGivenId: undefined }, state.directory), undefined);
   });
@@ -107,7 +107,7 @@ describe('a member that is alone in its cluster', () => {
     assert.equal(reasonToStop(self, withLearner, leading, [2, 3])?.code, 'data-folder');
   });
 
-  it('goes on when an unknown member connects, if it was made a cluster of its own', () => {
+  it('keeps running when an unknown member connects after a forced new cluster', () => {
     const severed = stateOf(configOf([1]), [1, 2]);
     const change = { changes: [], transition: 'auto', context: FORCED_REMOVAL_CONTEXT } as const;
     severed.directory.applyConfigChange(change, severed.config);
@@ -117,7 +117,7 @@ describe('a member that is alone in its cluster', () => {
     assert.equal(isUnknownPeer(3, 1, kept), true);
   });
 
-  it('goes on when known or removed members connect', () => {
+  it('keeps running when known or removed members connect', () => {
     assert.equal(reasonToStop(self, alone, leading, []), undefined);
     assert.equal(reasonToStop(self, stateOf(configOf([1], [2]), [1, 2]), leading, [2]), undefined);
     assert.equal(reasonToStop(self, stateOf(configOf([1]), [1, 2]), leading, [2]), undefined);
@@ -160,7 +160,7 @@ describe('a member that is alone in its cluster', () => {
   });
 });
 
-it('with other voters, a later leader may have added an unknown member', () => {
+it('tolerates an unknown member once there are other voters, which may have added it', () => {
   assert.equal(reasonToStop(self, stateOf(configOf([1, 2]), [1, 2]), leading, [3]), undefined);
   assert.equal(isUnknownPeer(3, 1, stateOf(configOf([1, 2]), [1, 2])), false);
   assert.equal(isUnknownPeer(3, 1, stateOf(configOf([1]))), true);

@@ -38,7 +38,7 @@ function disarm(member: VirtualMember): void {
 }
 
 describe('the quota', () => {
-  it('refuses puts, raises the alarm on all members, and ends it when there is room again', () => {
+  it('rejects puts, raises the alarm on all members and clears it when there is room again', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     const [follower] = cluster.followers as [VirtualMember];
@@ -63,7 +63,7 @@ describe('the quota', () => {
     assert.equal(follower.put('a', 'b').kind, 'put');
   });
 
-  it('can be cleared on request, and is raised again by the next put without room', () => {
+  it('lets its alarm be cleared on request, and raises it again when a put does not fit', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES });
     const { theLeader: member } = cluster;
     fill(member);
@@ -75,7 +75,7 @@ describe('the quota', () => {
     cluster.until(() => alarms(member).length === 1);
   });
 
-  it('accepts small writes again as soon as the alarm has ended, and the next leader can end it too', () => {
+  it('accepts small writes as soon as the alarm is cleared, which a new leader can also do', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     fill(leader);
@@ -90,7 +90,7 @@ describe('the quota', () => {
     assert.equal(next.put('a', 'b').kind, 'put');
   });
 
-  it('does not end an alarm that an operator raised while there was room', () => {
+  it('does not clear an alarm that an operator raised while there was room', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES });
     const { theLeader: member } = cluster;
     cluster.run(100);
@@ -133,7 +133,7 @@ function watchAll(member: VirtualMember, startRevision: number): Collector {
 }
 
 describe('automatic compaction', () => {
-  it('keeps the retention time, on all members', () => {
+  it('honours the retention period on all members', () => {
     const cluster = new VirtualCluster(3, { historyMode: 'periodic', historyRetentionMs: 3_000 });
     const leader = cluster.theLeader;
     for (let n = 0; n < 50; n++) {
@@ -147,7 +147,7 @@ describe('automatic compaction', () => {
     for (const { store } of cluster.members) assert.equal(store.compactRevision, revision);
   });
 
-  it('continues after a change of leaders', () => {
+  it('continues after a leader change', () => {
     const cluster = new VirtualCluster(3, { historyMode: 'periodic', historyRetentionMs: 3_000 });
     cluster.theLeader.put('a', '1');
     const revision = cluster.theLeader.put('a', '2').kind === 'put' ? cluster.theLeader.store.revision : 0;
@@ -157,7 +157,7 @@ describe('automatic compaction', () => {
     assert.ok(tookMs < 4_000, `took ${tookMs} ms`);
   });
 
-  it('waits for a watcher at another member that is catching up', () => {
+  it('waits for a watcher that is catching up on another member', () => {
     const cluster = new VirtualCluster(3, { historyMode: 'periodic', historyRetentionMs: 10_000 });
     const leader = cluster.theLeader;
     history(leader, 200);
@@ -188,7 +188,7 @@ describe('automatic compaction', () => {
 });
 
 describe('a watch', () => {
-  it('[W1] continues across a snapshot that its member installs, without gaps and repetitions', () => {
+  it('[W1] continues across a snapshot install without gaps or duplicates', () => {
     const cluster = new VirtualCluster(3, { limits: { logMemoryStepBytes: 512 } });
     const [follower] = cluster.followers as [VirtualMember];
     cluster.theLeader.put('before', 'x');
@@ -216,7 +216,7 @@ describe('a watch', () => {
     );
   });
 
-  it('keeps revisions beyond the budget, for a while, if its client does not read', () => {
+  it('temporarily keeps revisions beyond the history budget if its client is not reading', () => {
     const cluster = new VirtualCluster(3, { historyMode: 'off', historyBytesMax: 200_000 });
     for (const member of [cluster.theLeader, cluster.followers[0] as VirtualMember]) {
       const sink = watchAll(member, 0);
@@ -239,7 +239,7 @@ describe('a watch', () => {
     }
   });
 
-  it('ends as compacted before its unread events fill the quota', () => {
+  it('is cancelled as compacted before its unread events fill the quota', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES, historyBytesMax: QUOTA_BYTES / 4 });
     const leader = cluster.theLeader;
     const sink = watchAll(leader, 0);

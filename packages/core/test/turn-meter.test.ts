@@ -22,7 +22,7 @@ class Setting {
 }
 
 describe('turn meter', () => {
-  test('every turn is observed, and one within the limit is not reported', () => {
+  test('measures every turn, but does not report one within the limit', () => {
     const setting = new Setting();
     setting.turn(0.25);
     setting.turn(SLOW_TURN_MS);
@@ -31,7 +31,7 @@ describe('turn meter', () => {
     assert.equal(setting.meter.slowTotal, 0);
   });
 
-  test('a long turn is reported with its own work only', () => {
+  test('reports a long turn with only the work done in that turn', () => {
     const setting = new Setting();
     setting.turn(1, (meter) => {
       meter.entriesAppended += 99;
@@ -65,7 +65,7 @@ describe('turn meter', () => {
     ]);
   });
 
-  test('is quiet after several turns in a row with one entry or read each, the present one included', () => {
+  test('reports low load after several consecutive turns with only one entry or read each', () => {
     const setting = new Setting();
     const { meter } = setting;
     const turns = (count: number, entries: number): void => {

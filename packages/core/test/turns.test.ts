@@ -6,7 +6,7 @@ import { HEARTBEAT_MS, VirtualCluster } from './virtual-cluster.js';
 
 const HEARTBEATS = 50;
 
-test('an idle member takes a turn for each heartbeat that it sends or answers, and none for ticks and responses', () => {
+test('an idle member runs a turn only to send or respond to a heartbeat', () => {
   const cluster = new VirtualCluster(3);
   cluster.catchUp();
   cluster.run(10 * HEARTBEAT_MS);
@@ -16,7 +16,7 @@ test('an idle member takes a turn for each heartbeat that it sends or answers, a
   for (const turns of taken) assert.ok(Math.abs(turns - HEARTBEATS) <= 2, `turns of each member: ${taken.join()}`);
 });
 
-test('a read without a leader is repeated at each tick until there is one', () => {
+test('a read is retried on each tick until there is a leader', () => {
   const cluster = new VirtualCluster(3);
   cluster.catchUp();
   const [follower] = cluster.followers;
@@ -30,7 +30,7 @@ test('a read without a leader is repeated at each tick until there is one', () =
   cluster.until(() => isServed);
 });
 
-test('a read ends, even with a leader that never receives its request', () => {
+test('a read does not hang if the leader never receives its request', () => {
   const cluster = new VirtualCluster(3);
   cluster.catchUp();
   const [follower] = cluster.followers;
@@ -48,7 +48,7 @@ test('a read ends, even with a leader that never receives its request', () => {
   assert.equal(follower.replica.raft.leader, leader.id);
 });
 
-test('a follower flushes its acknowledgement as soon as the log write ends', (t) => {
+test('a follower flushes its acknowledgement as soon as the log write completes', (t) => {
   const cluster = new VirtualCluster(3);
   cluster.catchUp();
   const replica = cluster.followers[0]?.replica ?? assert.fail();

@@ -34,7 +34,7 @@ const LOSSES: Readonly<Record<string, (cluster: VirtualCluster, leader: VirtualM
   },
 };
 
-describe('writes go on within 1.5 s after a leader', () => {
+describe('writes resume within 1.5 s after the leader', () => {
   for (const [name, lose] of Object.entries(LOSSES)) {
     it(name, () => {
       for (const seed of SEEDS) {

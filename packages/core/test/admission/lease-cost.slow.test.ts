@@ -22,7 +22,7 @@ const leased = (key: string): PutOperation => putOf(key, Buffer.alloc(1), { leas
 
 describe('the leases of keys with a TTL', () => {
   for (const count of [10, 1_500]) {
-    it(`end on all members after a deletion of their range: ${count} keys`, () => {
+    it(`are removed on all members after a range delete of ${count} keys`, () => {
       const cluster = new VirtualCluster(3);
       const leader = cluster.theLeader;
       leader.grant(1n, 1_000);
@@ -44,7 +44,7 @@ describe('the leases of keys with a TTL', () => {
     });
   }
 
-  it('end while other leases keep expiring', () => {
+  it('are cleaned up even while other leases keep expiring', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     cluster.network.setLatency(5, 5);
@@ -61,7 +61,7 @@ describe('the leases of keys with a TTL', () => {
     assert.equal(leader.store.leaseCount, leader.store.keyCount);
   });
 
-  it('no longer keep an emptied store full', () => {
+  it('do not keep the store full after their keys are deleted', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: 100_000 });
     const member = cluster.theLeader;
     const kinds = timed(900).map((put) => member.ask(put).kind);
@@ -72,7 +72,7 @@ describe('the leases of keys with a TTL', () => {
     assert.equal(member.put('a', 'b').kind, 'put');
   });
 
-  it('end by an expiry from cluster version 4 on, however far a member has come with the deletion', () => {
+  it('can expire during an unfinished range delete, from cluster version 4 on', () => {
     const leases = timed(3_000).map(({ lease }) => lease);
     for (const [version, left] of [
       [3, 3_000],
@@ -132,8 +132,8 @@ function as(cluster: VirtualCluster, user: string, operations: readonly Command[
 const grants = (from: number, count: number) => Array.from({ length: count }, (_, n) => grant(BigInt(from + n)));
 const REFUSED = 'this user has 5 leases, and may have 5: revoke some, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)';
 
-describe('the leases of a user', () => {
-  it('stop at the limit, also if they are granted at once or under a new leader', () => {
+describe('per-user leases', () => {
+  it('are capped at the limit, even with concurrent grants or a new leader', () => {
     const cluster = guarded();
     assert.deepEqual(as(cluster, 'anna', grants(1, 8)), [...Array(5).fill('lease'), ...Array(3).fill(REFUSED)]);
     cluster.theLeader.kill();
@@ -142,7 +142,7 @@ describe('the leases of a user', () => {
     assert.deepEqual(as(cluster, 'anna', grants(20, 2)), ['lease', REFUSED]);
   });
 
-  it('hold up no other write while a user near the limit keeps asking', () => {
+  it('do not delay other writes while a user near the limit keeps requesting more', () => {
     const cluster = guarded();
     as(cluster, 'ben', grants(1, 4));
     const { replica, store } = cluster.theLeader;
@@ -161,7 +161,7 @@ describe('the leases of a user', () => {
     assert.deepEqual(outcomes, ['put', ...Array(5).fill('lease')]);
   });
 
-  it('count as work when keys of a lease are checked for a permission', () => {
+  it('have the permission checks of their keys counted as work', () => {
     const cluster = guarded();
     const change = { kind: 'auth', change: 'grant-permission', role: 'writer', type: 'write' } as const;
     as(cluster, 'root', [{ ...change, key: 'x', rangeEnd: 'y' }]);
@@ -179,7 +179,7 @@ describe('the leases of a user', () => {
     assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['lease']);
   });
 
-  it('are checked only as far as the verdict needs, and once for a whole transaction', () => {
+  it('have their permissions checked only as far as needed, and once per transaction', () => {
     const puts = timed(1_000).map(({ key }) => leased(key));
     // The first permission covers the lease's span, so its first key decides. With the second, the keys of one block
     // need a check.
@@ -199,7 +199,7 @@ describe('the leases of a user', () => {
     }
   });
 
-  it('limit neither other users, nor root, nor keys with a TTL', () => {
+  it('do not count against other users, and do not limit root or keys with a TTL', () => {
     const cluster = guarded();
     as(cluster, 'anna', grants(1, 5));
     assert.deepEqual(as(cluster, 'ben', grants(10, 5)), Array(5).fill('lease'));
@@ -207,7 +207,7 @@ describe('the leases of a user', () => {
     assert.deepEqual(as(cluster, 'anna', timed(9)), Array(9).fill('put'));
   });
 
-  it('keep their user through a renewal and a snapshot, in chunks of any size', () => {
+  it('keep their owner across a renewal and a snapshot with any chunk size', () => {
     const cluster = guarded();
     as(cluster, 'anna', [...grants(1, 3), ...timed(2), { kind: 'lease-renew', lease: 1n, timeMs: 0 }]);
     const { store } = cluster.theLeader;
@@ -232,8 +232,8 @@ describe('the leases of a user', () => {
 const record = (id: number, bytes: number, options: Partial<PutOperation> = { lease: 1n }): PutOperation =>
   putOf(`quorate/once/k#${id}`, Buffer.alloc(bytes), options);
 
-describe('the records of once', () => {
-  it('need a short lease of their own user', () => {
+describe('the records written by once()', () => {
+  it('require a short lease owned by the same user', () => {
     const cluster = guarded();
     as(cluster, 'anna', [grant(1n), { kind: 'lease-grant', lease: 2n, ttlSeconds: 100_000, timeMs: 0 }]);
     as(cluster, 'ben', [grant(3n)]);
@@ -250,7 +250,7 @@ describe('the records of once', () => {
     assert.match(outcomes.join(), /is a record of once/);
   });
 
-  it('leave room for others, also if they are sent at once or to a new leader, and give it back when they end', () => {
+  it('are capped per user until their lease ends, even with concurrent writes or a new leader', () => {
     const cluster = guarded({ quotaBytes: 2 * MiB });
     as(cluster, 'anna', [grant(1n)]);
     const outcomes = as(
@@ -266,7 +266,7 @@ describe('the records of once', () => {
     assert.deepEqual(as(cluster, 'anna', [record(99, 1, { lease: 2n })]), ['put']);
   });
 
-  it('have the same account after overwrites and deletions as in a loaded snapshot', () => {
+  it('have the same tracked size after overwrites and deletions as after a snapshot load', () => {
     const cluster = guarded();
     as(cluster, 'anna', [grant(1n), grant(2n)]);
     as(cluster, 'anna', [record(1, 500), record(2, 900), record(3, 5), record(4, 700)]);
@@ -283,7 +283,7 @@ const doc = (value: string): PutOperation => putOf('doc', Buffer.from(value));
 const merge = (patch: string): PutOperation =>
   putOf('doc', Buffer.from(patch), { update: { computation: 'merge', ttlMs: 0 } });
 
-it('refuses a merge of too many properties, also behind the put of its value, but not those in arrays or texts', () => {
+it('rejects a merge with too many properties, not counting those in arrays or strings', () => {
   const cluster = guarded();
   const wide = JSON.stringify(Object.fromEntries(Array.from({ length: 50_001 }, (_, at) => [at, 0])));
   assert.match(as(cluster, 'root', [merge(wide)]).join(), /the merge is too large/);

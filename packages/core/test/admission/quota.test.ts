@@ -45,7 +45,7 @@ describe('the quota', () => {
     assert.equal(verdict({ ...options, quotaBytes: -1 }, filled(500, true)), 'fits');
   });
 
-  it('takes writes that ask for the reserve during the alarm, until the reserve is used up', () => {
+  it('accepts reserve-eligible writes during the alarm until the reserve is used up', () => {
     const store = filled(1_000, false);
     const quota = new Quota({ quotaBytes: store.bytes }, store);
     store.apply({ operation: { kind: 'alarm', action: 'activate', member: 1, alarm: 'no-space' }, limits: undefined });
@@ -71,14 +71,14 @@ describe('the quota', () => {
     assert.deepEqual(seen, ['txn', 'txn', 'txn low', 'txn low', 'refused low']);
   });
 
-  it('gives up no history for a huge write that asks for the reserve while the store has room', () => {
+  it('does not compact history for an oversized reserve-eligible write while the store has room', () => {
     const store = filled(1_000, false);
     const quota = new Quota({ quotaBytes: 8_192 * KiB }, store);
     const huge = { bytes: 16_384 * KiB, heapBytes: 0, workBytes: 0, usesReserve: true };
     assert.deepEqual([quota.check(store, huge, new Cost()), quota.isReserveLow(store)], ['refused', false]);
   });
 
-  it('grows for a store that was already larger, up to a limit', () => {
+  it('grows, up to a limit, to fit a store that already exceeds it', () => {
     const store = filled(1_000, false);
     const grown = (quotaGrownBytes: number): number =>
       new Quota({ quotaBytes: 100 * KiB, quotaGrownBytes }, store).bytesMax;
@@ -91,12 +91,12 @@ describe('the quota', () => {
     assert.equal(verdict(heap, filled(500, true)), 'full');
   });
 
-  it('does not raise the limit of the heap for a store that has only just reached it', () => {
+  it('does not raise the heap limit for a store that has only just reached it', () => {
     const options = { quotaBytes: GiB, heapQuotaBytes: 500 * KiB, heapQuotaGrownBytes: MiB };
     assert.equal(verdict(options, filled(500, true)), 'full');
   });
 
-  it('ends the alarm that one large write raised, once there is room for that write', () => {
+  it('clears an alarm raised by one large write once there is room for that write', () => {
     const store = filled(870, false);
     const options = { quotaBytes: Math.round(store.bytes / 0.87) };
     const quota = new Quota(options, store);
@@ -112,7 +112,7 @@ describe('the quota', () => {
     assert.deepEqual(quota.review(store, false), alarm);
   });
 
-  it('raises the alarm before the first write is refused, also through a follower', () => {
+  it('raises the alarm before it rejects the first write, even one sent through a follower', () => {
     for (const isLeader of [true, false]) {
       const cluster = new VirtualCluster(3, { quotaBytes: 100_000 });
       const { id } = cluster.theLeader;
@@ -130,7 +130,7 @@ function unset(totalBytes: number): QuotaOptions {
 }
 
 describe('the default quota', () => {
-  it('is 2 GiB if there is enough memory, and leaves more than half of a smaller one free', () => {
+  it('is 2 GiB with enough memory, and otherwise leaves more than half of the memory free', () => {
     assert.equal(unset(64 * GiB).quotaBytes, 2 * GiB);
     assert.equal(unset(512 * MiB).quotaBytes, 128 * MiB);
     assert.equal(unset(64 * MiB).quotaBytes, 32 * MiB);
@@ -149,7 +149,7 @@ describe('the default quota', () => {
     });
   });
 
-  it('goes mostly to the present', () => {
+  it('allows history a quarter of the quota, up to 64 MiB', () => {
     assert.equal(historyBytesWithin(2 * GiB), 64 * MiB);
     assert.equal(historyBytesWithin(-1), 64 * MiB);
     assert.equal(historyBytesWithin(160 * MiB), 40 * MiB);

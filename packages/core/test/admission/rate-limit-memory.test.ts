@@ -25,7 +25,7 @@ function fill(store: Store, name: string, kind: 'slots' | 'tokens', author: Auth
   }
 }
 
-test('windows get half of the heap limit and buckets a tenth more, whether their names are short or long', () => {
+test('rate-limit windows may use half the heap limit and buckets 10% more, for any name length', () => {
   for (const length of [10, 900]) {
     const store = newStore();
     fill(store, 'x'.repeat(length), 'slots');
@@ -35,7 +35,7 @@ test('windows get half of the heap limit and buckets a tenth more, whether their
   }
 });
 
-test('a user who fills the room of limits leaves a bounded reserve to other users', () => {
+test("a user who exhausts the rate limiters' memory leaves a bounded reserve for other users", () => {
   const store = newStore();
   const change = (one: AuthChange): void =>
     assert.notEqual(store.apply({ operation: { kind: 'auth', ...one }, limits: undefined }).response.kind, 'error');

@@ -8,7 +8,7 @@ for (const [kind, key] of [
   ['slots', 'quorate/limits/a/'],
   ['tokens', 'quorate/limits/a/bucket'],
 ] as const) {
-  test(`a limit of ${kind} that is reached adds nothing to the log, and a suspended machine does not prolong it`, () => {
+  test(`an exhausted rate limit (${kind}) writes no log entries and is not extended by a suspend`, () => {
     const cluster = new VirtualCluster(3);
     let lease = 0n;
     const check = (member: VirtualMember): number => {
@@ -35,7 +35,7 @@ for (const [kind, key] of [
     assert.equal(check(leader), 0);
   });
 
-  test(`a deposed leader does not refuse by a limit of ${kind} that was reset`, () => {
+  test(`a deposed leader does not enforce a rate limit (${kind}) that has since been reset`, () => {
     const cluster = new VirtualCluster(3);
     const update = { computation: undefined, ttlMs: 60_000, [kind]: 1 };
     const check = (lease: bigint): PutOperation => putOf(key, new Uint8Array(0), { lease, update });
@@ -62,7 +62,7 @@ function takeToken(ttlMs: number): PutOperation {
   return putOf('quorate/limits/a/bucket', new Uint8Array(0), { lease: BigInt(ttlMs), update });
 }
 
-test('the log names the key of each period, also while the first check is not applied', () => {
+test('concurrent rate-limit checks with different periods use separate keys on all members', () => {
   const cluster = new VirtualCluster(3);
   cluster.run(2_000);
   const [follower] = cluster.followers;

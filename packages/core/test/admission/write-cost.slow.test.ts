@@ -65,19 +65,19 @@ describe('concurrent writes under a quota', () => {
     });
   }
 
-  it('count a value that is itself still pending', () => {
+  it('are charged for the size of a value that is not applied yet', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     burst(cluster, cluster.theLeader, [putOf('key', DOCUMENT), ...times(100, KEEP)]);
     assertFull(cluster);
   });
 
-  it('count what pending appends have added', () => {
+  it('are charged for the bytes that pending appends will add', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     burst(cluster, cluster.theLeader, times(300, computed('append', 'x'.repeat(200))));
     assertFull(cluster);
   });
 
-  it('count the entries that a new leader inherits', () => {
+  it('are charged for the entries that a new leader inherits', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const former = cluster.theLeader;
     const { followers } = cluster;
@@ -95,7 +95,7 @@ describe('concurrent writes under a quota', () => {
     assertFull(cluster);
   });
 
-  it('raise no alarm for what they could have stored and did not, and keep their order', () => {
+  it('stay in order and raise no alarm for data that they end up not storing', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     const lost = txn([putOf('key', DOCUMENT)], [], 1);
@@ -115,13 +115,13 @@ describe('concurrent writes under a quota', () => {
     }
   });
 
-  it('are refused as busy once those that wait are as large as an uncommitted log may be', () => {
+  it('are rejected as busy once the queued writes reach the uncommitted log limit', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES, limits: { uncommittedBytesMax: 2_000_000 } });
     const outcomes = burst(cluster, cluster.theLeader, times(100, txn([putOf('key', DOCUMENT)], [], 1)));
     assert.deepEqual(outcomes, [...Array(19 + 40).fill('txn'), ...Array(41).fill('busy')]);
   });
 
-  it('go on while a transaction that copies more than the free space is refused', () => {
+  it('continue while a transaction that copies more than the free space is rejected', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: 16 * MiB });
     const member = cluster.theLeader;
     const keys = Array.from({ length: 9 }, (_, n) => `k${n}`);
@@ -131,7 +131,7 @@ describe('concurrent writes under a quota', () => {
     assert.deepEqual(member.store.alarms(), []);
   });
 
-  it('do not hold up the renewal of a lease', () => {
+  it('do not delay a lease renewal', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     leader.grant(1n, 10);
@@ -140,7 +140,7 @@ describe('concurrent writes under a quota', () => {
     assert.equal(writes.at(-1)?.result, undefined);
   });
 
-  it('are followed by whatever frees space, although the store is full', () => {
+  it('do not block later operations that free space in a full store', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     leader.grant(1n, 100);
@@ -158,7 +158,7 @@ describe('concurrent writes under a quota', () => {
   });
 });
 
-describe('small requests that do much work', () => {
+describe('small but expensive requests', () => {
   const ALL = { key: 'k', rangeEnd: 'l' };
   const many = Array.from({ length: 999 }, (_, n) => putOf(`k${n}`, Buffer.alloc(0)));
   const scan = { ...ALL, target: 'mod', result: 'greater', operand: 0 } as const;
@@ -191,12 +191,12 @@ describe('small requests that do much work', () => {
   }
 
   for (const [name, write] of Object.entries(COSTLY)) {
-    it(`end the turn: ${name}`, () => {
+    it(`are applied only one or two per turn: ${name}`, () => {
       const perTurn = name.startsWith('merges') ? 1 : 2;
       assert.deepEqual(turnsOf(filled(32 * MiB), times(10, write)), Array(10 / perTurn).fill(perTurn));
     });
 
-    it(`make a snapshot due, once: ${name}`, () => {
+    it(`trigger a snapshot, but no further ones after they stop: ${name}`, () => {
       const cluster = filled(MiB);
       const { snapshots } = cluster.theLeader.replica ?? assert.fail();
       burst(cluster, cluster.theLeader, times(25, write));
@@ -209,7 +209,7 @@ describe('small requests that do much work', () => {
     });
   }
 
-  it('end the turn: deletions of ranges', () => {
+  it('are spread over several turns: range deletes', () => {
     const cluster = filled(32 * MiB);
     const prefixes = ['a', 'b', 'c', 'd'];
     for (const prefix of prefixes) cluster.theLeader.ask(txn(many.map((put) => ({ ...put, key: prefix + put.key }))));
@@ -217,7 +217,7 @@ describe('small requests that do much work', () => {
     assert.deepEqual(turnsOf(cluster, writes), [2, 2]);
   });
 
-  it('wait outside the log while it holds enough work, also without a quota', () => {
+  it('are queued while the log has too much pending work, even without a quota', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;
     const { raft } = member.replica ?? assert.fail();
@@ -228,7 +228,7 @@ describe('small requests that do much work', () => {
     cluster.until(() => answers.every(({ result }) => result?.ok));
   });
 
-  it('are replayed in slices, between which compacted versions are freed', () => {
+  it('are replayed in slices, with compacted versions freed in between', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;
     member.ask(putOf('key', DOCUMENT));

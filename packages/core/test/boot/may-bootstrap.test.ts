@@ -31,7 +31,7 @@ function founders(
   return verdict.kind === 'go' ? verdict.value.founders : undefined;
 }
 
-it('[M9] a member that has belonged to a cluster bootstraps under no plan', () => {
+it('[M9] a member that has belonged to a cluster never bootstraps a new one', () => {
   const plans: readonly BootstrapPlan[] = [
     { kind: 'alone', findings: [], isLastCall: true },
     { kind: 'together', size: 3, self: one, findings: [itself, empty(two), empty(three)] },
@@ -44,25 +44,28 @@ it('[M9] a member that has belonged to a cluster bootstraps under no plan', () =
 });
 
 describe('a member that bootstraps alone', () => {
-  const cases: readonly (readonly [readonly ProbeResult['kind'][], 'at once' | 'at the last call' | 'never'])[] = [
+  const cases: readonly (readonly [
+    readonly ProbeResult['kind'][],
+    'at once' | 'after the waiting period' | 'never',
+  ])[] = [
     [[], 'at once'],
     [['self'], 'at once'],
     [['empty', 'absent'], 'at once'],
     [['self', 'empty', 'absent'], 'at once'],
-    [['absent'], 'at the last call'],
-    [['self', 'absent', 'absent'], 'at the last call'],
-    [['self', 'empty', 'absent', 'absent', 'absent'], 'at the last call'],
+    [['absent'], 'after the waiting period'],
+    [['self', 'absent', 'absent'], 'after the waiting period'],
+    [['self', 'empty', 'absent', 'absent', 'absent'], 'after the waiting period'],
     [['empty', 'silent'], 'never'],
     [['self', 'member', 'empty'], 'never'],
   ];
   for (const [kinds, expected] of cases) {
-    it(`and finds [${kinds.join(', ')}] does so ${expected}`, () => {
+    it(`with probe results [${kinds.join(', ')}] proceeds: ${expected}`, () => {
       const findings = kinds.map((kind) => ({ kind }));
       const [early, late] = [false, true].map((isLastCall) =>
         mayBootstrap({ kind: 'alone', findings, isLastCall }, false),
       );
       const isDoubtful = late?.kind === 'go' && late.value.mayClusterExist === true;
-      assert.equal(early?.kind === 'go' ? 'at once' : isDoubtful ? 'at the last call' : 'never', expected);
+      assert.equal(early?.kind === 'go' ? 'at once' : isDoubtful ? 'after the waiting period' : 'never', expected);
       assert.equal(late?.kind, expected === 'never' ? 'wait' : 'go');
     });
   }
@@ -75,36 +78,36 @@ describe('members that bootstrap together', () => {
     assert.deepEqual(founders(one, [itself, empty(two), empty(three)]), [one, two, three]);
   });
 
-  it('remember a bootstrap member that has answered once, unless it has become a member', () => {
+  it('remember a bootstrap peer that has responded once, unless it has since joined a cluster', () => {
     const first = [itself, empty(two), absent];
     assert.deepEqual(founders(one, first, [itself, absent, empty(three)]), [one, two, three]);
     assert.equal(founders(one, first, [itself, member, empty(three)]), undefined);
     assert.equal(founders(one, first, [itself, member, absent], [itself, absent, empty(three)]), undefined);
   });
 
-  it('may leave their own address out', () => {
+  it('may omit their own address from the join list', () => {
     assert.deepEqual(founders(three, [empty(one), empty(two)]), [three, one, two]);
   });
 
-  it('are those at the first addresses', () => {
+  it('are chosen from the first join addresses', () => {
     assert.equal(founders(four, [empty(one), empty(two), empty(three), itself]), undefined);
     assert.equal(founders(four, [empty(one), empty(two), empty(three)]), undefined);
     assert.deepEqual(founders(one, [itself, empty(two), empty(three), empty(four)]), [one, two, three]);
   });
 
-  it('[M9] wait while a member answers at a later address, but not for a load balancer without members', () => {
+  it('[M9] wait if an existing member responds at a later address, but ignore an empty load balancer', () => {
     const all = [itself, empty(two), empty(three)];
     assert.equal(founders(one, [...all, member]), undefined);
     for (const last of [absent, silent, itself]) assert.deepEqual(founders(one, [...all, last]), [one, two, three]);
   });
 
-  it('take the list of a quicker bootstrap member after an interruption, but not after losing the data directory', () => {
+  it("adopt a faster peer's member list after an interruption, but not after losing their data", () => {
     const quicker: ProbeResult = { kind: 'member', founders: [one, two, three] };
     assert.deepEqual(founders(three, [quicker, absent, itself]), [one, two, three]);
     assert.equal(founders({ ...three, instance: 'another' }, [quicker, empty(two), itself]), undefined);
   });
 
-  it('derive one token in any order, and another one from other data directories', () => {
+  it('derive a token that depends on their data directories but not on their order', () => {
     const token = bootstrapToken([one, two, three]);
     assert.equal(token, 'quorate directory of one directory of three directory of two');
     assert.equal(bootstrapToken([three, one, two]), token);

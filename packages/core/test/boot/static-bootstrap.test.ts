@@ -44,13 +44,13 @@ describe('a bootstrap member', () => {
     assert.equal(decideBootstrap({ ...plan, size: 1 }, [], false).kind, 'go');
   });
 
-  it('starts with a majority after the last call', () => {
+  it('starts with only a majority once the waiting period is over', () => {
     assert.equal(decideBootstrap(plan, [founder(2)], false).kind, 'wait');
     assert.equal(decideBootstrap(plan, [founder(2)], true).kind, 'go');
     assert.equal(decideBootstrap({ ...plan, size: 4 }, [founder(2)], true).kind, 'wait');
   });
 
-  it('waits without limit while it is alone', () => {
+  it('waits indefinitely while it is alone', () => {
     const verdict = decideBootstrap(plan, [], true);
     assert.deepEqual(verdict, { kind: 'wait', reason: '1 of 3 members are up, 2 are needed' });
   });
@@ -59,19 +59,19 @@ describe('a bootstrap member', () => {
     assert.equal(decideBootstrap(plan, [member(2, [2, 3]), member(3, [2, 3])], false).kind, 'go');
   });
 
-  it('[M4] is refused if any member knows it as started', () => {
+  it('[M4] is rejected if any member knows that it has started before', () => {
     const verdict = decideBootstrap(plan, [member(2), member(3, [1])], true);
     assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /member 1 has already been bootstrapped/);
   });
 
-  it('is refused if it was removed, and by members of another cluster', () => {
+  it('is rejected if it was removed or if its peers belong to another cluster', () => {
     const removed = decideBootstrap(plan, [member(2, [], { isRemoved: true, members: [known(2, true)] })], true);
     assert.match(removed.kind === 'refuse' ? removed.reason : removed.kind, /permanently removed/);
     const foreign = decideBootstrap(plan, [member(2, [], { clusterId: 78 })], true);
     assert.match(foreign.kind === 'refuse' ? foreign.reason : foreign.kind, /cluster ID mismatch/);
   });
 
-  it('does not count bootstrap members of another cluster, joining members, and a second response of one member', () => {
+  it('ignores bootstrap members of another cluster, joining members and duplicate responses', () => {
     for (const view of [founder(2, 78), founder(2, 0), founder(1)]) {
       assert.equal(decideBootstrap(plan, [view], true).kind, 'wait');
     }
@@ -88,13 +88,13 @@ describe('a member that was added', () => {
     assert.deepEqual(verdict.kind === 'go' && [verdict.value.clusterId, verdict.value.memberId], [CLUSTER, 1]);
   });
 
-  it('waits for all members, and joins without the silent ones after the last call', () => {
+  it('waits for all members, then joins without the unresponsive ones after the waiting period', () => {
     assert.equal(decideJoin(joining, [], true).kind, 'wait');
     assert.equal(decideJoin(joining, [member(2, [2, 3])], false).kind, 'wait');
     assert.equal(decideJoin(joining, [member(2, [2, 3])], true).kind, 'go');
   });
 
-  it('believes the one member that knows it, and gives up after the last call if none does', () => {
+  it('joins if any member lists it, and gives up after the waiting period if none does', () => {
     const behind = member(2, [2, 3], { members: [known(2, true), known(3, true)] });
     assert.equal(decideJoin(joining, [behind, member(3, [2, 3])], false).kind, 'go');
     assert.equal(decideJoin(joining, [behind], false).kind, 'wait');
@@ -142,20 +142,20 @@ describe('a list of bootstrap members', () => {
     return undefined;
   }
 
-  it('may be out of date if it came from another member, and is asked for again; a configured one stays', () => {
+  it('is fetched again after a wait if it came from another member, but not if it was configured', () => {
     assert.equal(waitAlone(true), 10);
     assert.equal(waitAlone(false), undefined);
   });
 });
 
-describe('the entries of bootstrap members', () => {
+describe('the bootstrap log entries', () => {
   const members = [
     { id: 9, name: 'b', peerUrls: ['http://b:2380'] },
     { id: 4, name: 'a', peerUrls: ['http://a:2380', 'http://a:7001'] },
   ];
   const batch = staticBootstrapBatch(members);
 
-  it('are the same for every order of the list, and lead to a configuration of all members', () => {
+  it('do not depend on the list order, and produce a configuration with all members', () => {
     assert.deepEqual(staticBootstrapBatch(members.toReversed()), batch);
     assert.deepEqual(batch.hardState, { term: 1, vote: 0, commit: 2 });
     let config = EMPTY_CONFIG;
@@ -174,8 +174,8 @@ describe('the entries of bootstrap members', () => {
   });
 });
 
-describe('an encoded view', () => {
-  it('can be decoded, and malformed ones are refused', () => {
+describe('cluster view encoding', () => {
+  it('round-trips a valid view and rejects malformed ones', () => {
     const view = member(2, [3]);
     assert.deepEqual(decodePeerView(encodePeerView(view)), view);
     for (const json of ['', '{}', 'null', '[]', JSON.stringify({ ...view, members: [{}] }), '{"isMember":true}']) {
@@ -197,14 +197,14 @@ function quiet(voters: number[]): InitialState {
   };
 }
 
-describe('a member forced to be the only one', () => {
+describe('forcing a single-member cluster', () => {
   for (const [what, from] of [
     ['a voter of three', config([1, 2, 3])],
     ['a learner', config([2, 3], [1])],
     ['a voter among learners', config([1, 2], [3, 4])],
     ['a voter in a joint configuration', config([1, 2, 4], [], [1, 2, 3])],
   ] as const) {
-    it(`leaves ${what} alone, one step per entry, after its whole log`, () => {
+    it(`appends configuration changes that make ${what} the only member`, () => {
       const entries = [7, 8].map((index) => ({ index, term: 4, type: 'normal' as const, data: new Uint8Array(1) }));
       const made = planSoleMember(
         {
@@ -227,7 +227,7 @@ describe('a member forced to be the only one', () => {
     });
   }
 
-  it('needs no change when it is alone, and is refused as a stranger', () => {
+  it('changes nothing for a sole member, and is rejected for a non-member', () => {
     assert.equal(planSoleMember(quiet([1]), 1, START).kind, 'done');
     assert.equal(planSoleMember(quiet([2, 3]), 1, START).kind, 'stranger');
     assert.equal(planSoleMember(quiet([]), 1, START).kind, 'stranger');

@@ -13,7 +13,7 @@ import { ask, attempt, check, clusterOf, flip, latest, lead, pair, restart } fro
 /** Settings with which hashing takes several ticks. */
 const SLOW = { limits: { snapshotSliceBytes: 2 } };
 
-test('a check that a follower asks for finds all equal, and leaves no view behind', () => {
+test('a consistency check requested by a follower passes and leaks no store view', () => {
   const cluster = clusterOf(3);
   const status = check(cluster, pair(cluster)[0]);
   assert.deepEqual([status.result, status.revision, status.equalDateMs], ['equal', 2, status.dateMs]);
@@ -25,7 +25,7 @@ test('a check that a follower asks for finds all equal, and leaves no view behin
   }
 });
 
-test('a member hashes one slice in a turn, of the state at the entry, while writes go on', () => {
+test('a member hashes its state at the check entry one slice per turn while writes continue', () => {
   const cluster = clusterOf(3, { limits: { snapshotSliceBytes: 256 } });
   const leader = cluster.theLeader;
   const write = (n: number): unknown => leader.execute(putOf(`k${n % 200}`, Buffer.alloc(200, n)));
@@ -41,7 +41,7 @@ test('a member hashes one slice in a turn, of the state at the entry, while writ
   assert.ok(writes > 50, `the check took ${writes} writes`);
 });
 
-test('hashing takes a share of the time, so quick slices end a check sooner', (t) => {
+test('hashing has a time budget, so faster slices finish a check sooner', (t) => {
   let sliceMs = 0;
   let hashedMs = 0;
   const durationWith = (milliseconds: number): number => {
@@ -63,7 +63,7 @@ test('hashing takes a share of the time, so quick slices end a check sooner', (t
   assert.ok(quick < usual / 2 && slow < 1.2 * usual, `${quick}, ${usual} and ${slow} ms`);
 });
 
-test('a member that is down makes the check not-checked, and the date of the last equal one stays', () => {
+test('a check reports not-checked if a member is down, and keeps the date of the last success', () => {
   const cluster = clusterOf(3);
   const { dateMs } = check(cluster);
   const [down] = pair(cluster);
@@ -76,7 +76,7 @@ test('a member that is down makes the check not-checked, and the date of the las
   );
 });
 
-test('a lone member is not checked, and writes no entry for it', () => {
+test('a single-member cluster skips the check and writes no log entry', () => {
   const cluster = clusterOf(1, { checkIntervalMs: 1_000 });
   const { lastIndex } = cluster.theLeader.replica?.raft ?? {};
   assert.equal(check(cluster).result, 'not-checked');
@@ -84,7 +84,7 @@ test('a lone member is not checked, and writes no entry for it', () => {
   assert.equal(cluster.theLeader.replica?.raft.lastIndex, lastIndex);
 });
 
-test('a differing follower halts, and halts again after a restart has healed its memory', () => {
+test('a diverged follower halts, and halts again after a restart has repaired its in-memory state', () => {
   const cluster = clusterOf(3);
   const [bad] = pair(cluster);
   flip(bad);
@@ -97,7 +97,7 @@ test('a differing follower halts, and halts again after a restart has healed its
   assert.equal(cluster.theLeader.put('key', 'more').kind, 'put');
 });
 
-test('a differing leader hands over before it halts, and a caller at that leader gets the result', () => {
+test('a diverged leader transfers leadership before it halts, and its caller still gets the result', () => {
   const cluster = clusterOf(3);
   const bad = cluster.theLeader;
   flip(bad);
@@ -107,7 +107,7 @@ test('a differing leader hands over before it halts, and a caller at that leader
   assert.deepEqual(cluster.halts, [`${bad.id} corrupt`]);
 });
 
-test('of two differing members in five, the second refuses its clients and halts only when the first has been replaced', () => {
+test('if two of five members diverge, the second rejects clients and halts once the first is replaced', () => {
   const cluster = clusterOf(5);
   const [first, second] = pair(cluster);
   flip(first, 1);
@@ -122,7 +122,7 @@ test('of two differing members in five, the second refuses its clients and halts
   assert.equal(cluster.halts[1], `${second.id} corrupt`);
 });
 
-test("the second of two differing members keeps voting while the first one's successor catches up", () => {
+test("the second of two diverged members keeps voting while the first one's replacement catches up", () => {
   const cluster = clusterOf(5);
   const [first, second] = pair(cluster);
   const leader = cluster.theLeader.replica ?? assert.fail('the leader is up');
@@ -139,7 +139,7 @@ test("the second of two differing members keeps voting while the first one's suc
   cluster.until(() => cluster.halts.includes(`${second.id} corrupt`));
 });
 
-test('a differing member that has had to wait is stopped once the cluster is complete, also by a new leader', () => {
+test("a diverged member's deferred stop happens once all members are back, even under a new leader", () => {
   const cluster = clusterOf(5);
   const [first, second] = pair(cluster);
   const [, , next = assert.fail('there are four followers')] = cluster.followers;
@@ -158,7 +158,7 @@ test('a differing member that has had to wait is stopped once the cluster is com
   cluster.until(() => cluster.halts.includes(`${second.id} corrupt`));
 });
 
-test('a differing leader sends no snapshot, even if it is the only member that could', () => {
+test('a diverged leader sends no snapshot, even if no other member can', () => {
   const cluster = clusterOf(3, { limits: { logMemoryStepBytes: 64 } });
   const bad = cluster.theLeader;
   const [lagging, other] = pair(cluster);
@@ -181,7 +181,7 @@ test('a differing leader sends no snapshot, even if it is the only member that c
   cluster.until(() => behind.replica?.snapshots.exchangedWith(sound.id).received === 1);
 });
 
-test('two members that differ in two ways raise the alarm, nobody halts, and an equal check clears it', () => {
+test('two members that diverge differently halt nobody, but raise the alarm until a check passes', () => {
   const cluster = clusterOf(3);
   const [one, other] = pair(cluster);
   flip(one, 1);
@@ -201,7 +201,7 @@ test('two members that differ in two ways raise the alarm, nobody halts, and an 
   assert.deepEqual(cluster.halts, []);
 });
 
-test('a check entry that its leader has not concluded decides nothing when it is replayed', () => {
+test('replaying the entry of an unfinished check produces no result', () => {
   const cluster = clusterOf(3, SLOW);
   const [bad] = pair(cluster);
   flip(bad);
@@ -212,7 +212,7 @@ test('a check entry that its leader has not concluded decides nothing when it is
   assert.deepEqual([latest(cluster), cluster.halts], [undefined, []]);
 });
 
-test('a request outlasts a change of leader', () => {
+test('a check request survives a leader change', () => {
   const cluster = clusterOf(3, SLOW);
   const leader = cluster.theLeader;
   const answer = ask(pair(cluster)[0]);
@@ -222,7 +222,7 @@ test('a request outlasts a change of leader', () => {
   assert.equal(answer.result?.ok && answer.result.value.result, 'equal');
 });
 
-test('a member that restarts while it hashes gets another check entry', () => {
+test('a member that restarts while hashing gets a new check entry', () => {
   const cluster = clusterOf(3, SLOW);
   const [member] = pair(cluster);
   const answer = ask(cluster.theLeader);
@@ -238,7 +238,7 @@ test('a member that restarts while it hashes gets another check entry', () => {
   assert.equal(answer.result?.ok && answer.result.value.result, 'equal');
 });
 
-test('checks keep their interval although all members restart more often', () => {
+test('periodic checks stay on schedule even if all members restart more often than the interval', () => {
   const cluster = clusterOf(3, { checkIntervalMs: 10_000 });
   cluster.until(() => latest(cluster) !== undefined);
   const dates = new Set<number | undefined>();
@@ -252,7 +252,7 @@ test('checks keep their interval although all members restart more often', () =>
   for (const gapMs of [second - first, third - second]) assert.ok(gapMs >= 10_000 && gapMs < 12_000, `${gapMs} ms`);
 });
 
-test('a check waits for version 6, and runs by itself after the upgrade', () => {
+test('a check waits for cluster version 6 and runs automatically after the upgrade', () => {
   const old = { versions: { lowest: 1, highest: 5 }, checkIntervalMs: 3_600_000 };
   const cluster = clusterOf(3, old);
   const refused = attempt(cluster, cluster.theLeader);
@@ -265,7 +265,7 @@ test('a check waits for version 6, and runs by itself after the upgrade', () => 
   cluster.until(() => latest(cluster)?.result === 'equal', 65_000);
 });
 
-test('checkAtStart asks for a check after a start', () => {
+test('checkAtStart requests a check at startup', () => {
   const cluster = clusterOf(3);
   const [member] = pair(cluster);
   member.settings = { ...member.settings, checkAtStart: true };
@@ -288,7 +288,7 @@ function hashOf(directory: MemberList): number | undefined {
   return hash.hash;
 }
 
-test('the hash covers the member directory, but not what older releases have recorded differently', () => {
+test('the hash covers the member list, except for fields that older releases recorded differently', () => {
   const expected = hashOf(MemberList.of([MEMBER]));
   assert.notEqual(hashOf(MemberList.of([{ ...MEMBER, peerAddress: 'a:3' }])), expected);
   const reordered = Object.fromEntries(Object.entries(MEMBER).toReversed()) as RecordedMember;
@@ -297,7 +297,7 @@ test('the hash covers the member directory, but not what older releases have rec
   assert.equal(hashOf(directory), expected);
 });
 
-test('a differing member that is forced to continue alone loses its verdict', () => {
+test('forcing a new cluster from a diverged member clears its diverged status', () => {
   const check = { result: 'different', index: 5, revision: 2, dateMs: 0, members: [], clusterVersion: 6 } as const;
   const config = { ...new StateMachine(nodePlatform).config, voters: [3] };
   const { differing, stopped } = restrictToConfig({ ...check, differing: [3], stopped: 3 }, config, (id) => id === 3);

@@ -77,13 +77,13 @@ const AFTERWARDS: Readonly<Record<string, (cluster: Cluster, copy: VirtualMember
     restart(cluster, [copy]);
   },
   'as the leader': (cluster, copy) => lead(cluster, copy),
-  'after checks without the sound member': (cluster) => {
+  'after checks without the healthy member': (cluster) => {
     assert.deepEqual([check(cluster).result, check(cluster).result], ['not-checked', 'not-checked']);
   },
 };
 
 for (const [when, act] of Object.entries(AFTERWARDS)) {
-  test(`a copy of a damaged leader does not outvote the sound member, ${when}`, () => {
+  test(`a member copied from a corrupt leader does not outvote the healthy member, ${when}`, () => {
     const cluster = shortLogged(3);
     const [copy, sound] = pair(cluster);
     check(cluster);
@@ -101,7 +101,7 @@ for (const [when, act] of Object.entries(AFTERWARDS)) {
   });
 }
 
-test('a damaged leader is compared before it sends a snapshot, and sends none until its restart has healed it', () => {
+test('a corrupt leader is checked before sending a snapshot, and sends none until a restart repairs it', () => {
   const cluster = shortLogged(3);
   const bad = cluster.theLeader;
   const [lagging] = pair(cluster);
@@ -116,7 +116,7 @@ test('a damaged leader is compared before it sends a snapshot, and sends none un
   assert.deepEqual([cluster.members.map(storedAt), cluster.halts], [['value', 'value', 'value'], []]);
 });
 
-test('in five members, the comparison before a snapshot stops the damaged leader, and its successor sends', () => {
+test('with five members, the pre-snapshot check stops a corrupt leader and its successor sends the snapshot', () => {
   const cluster = shortLogged(5);
   const bad = cluster.theLeader;
   const [lagging] = pair(cluster);
@@ -128,7 +128,7 @@ test('in five members, the comparison before a snapshot stops the damaged leader
   assert.deepEqual([storedAt(lagging), cluster.halts], ['value', [`${bad.id} corrupt`]]);
 });
 
-test('a leader and one lagging follower become a working majority, also during the alarm', () => {
+test('a leader and one lagging follower form a working majority, even during the alarm', () => {
   const cluster = shortLogged(3);
   const leader = cluster.theLeader;
   const [lagging, other] = pair(cluster);
@@ -151,7 +151,7 @@ test('a snapshot does not wait for a member that responds but stores nothing', (
   assert.equal(leader.put('key', 'more').kind, 'put');
 });
 
-test('a check follows the transfer, and makes the confirmed copy a witness again', () => {
+test('a check after a snapshot transfer makes the receiver an independent witness again', () => {
   const cluster = shortLogged(3);
   const [copy, other] = pair(cluster);
   outrun(cluster, copy);
@@ -166,7 +166,7 @@ test('a check follows the transfer, and makes the confirmed copy a witness again
   assert.equal(check(cluster).stopped, other.id);
 });
 
-test('equal checks among the copies of one source prove nothing: the source is not repaired when a restart heals it', () => {
+test('a member that a restart has healed is not outvoted by copies of its own corrupt state', () => {
   const cluster = allCopied();
   const source = cluster.theLeader;
   for (const { result, witnesses } of [check(cluster), check(cluster)]) {
@@ -178,14 +178,14 @@ test('equal checks among the copies of one source prove nothing: the source is n
   assert.equal(storedAt(source), 'value');
 });
 
-test('copies of one source still repair damage that comes after an equal check', () => {
+test('members copied from one source still repair corruption that occurs after a passed check', () => {
   const cluster = allCopied();
   const source = cluster.theLeader;
   flip(source, 2);
   assert.equal(check(cluster).stopped, source.id);
 });
 
-test("during the alarm, a leader's own copy does not let it overwrite the member that contradicted it", () => {
+test('during the alarm, a leader backed only by its own copy cannot overwrite a member that disagrees', () => {
   const cluster = shortLogged(3);
   const bad = cluster.theLeader;
   const [copy, sound] = pair(cluster);
@@ -201,7 +201,7 @@ test("during the alarm, a leader's own copy does not let it overwrite the member
   assert.deepEqual([copies(sound, bad), storedAt(sound), isAlarmed(cluster)], [0, 'value', true]);
 });
 
-test('a lagging member waits for one check, which does not wait for the receiver of another snapshot', () => {
+test("a lagging member's pre-snapshot check does not wait for the receiver of another snapshot", () => {
   const cluster = shortLogged(5);
   const leader = cluster.theLeader;
   const [slow, second] = pair(cluster);
@@ -217,7 +217,7 @@ test('a lagging member waits for one check, which does not wait for the receiver
   assert.ok(waitedMs < 2 * ELECTION_MS, `${waitedMs} ms`);
 });
 
-test('a lagging member gets its snapshot although it falls silent more often than a check ends', () => {
+test('a lagging member gets its snapshot even if it never stays responsive for a whole check', () => {
   const cluster = shortLogged(3, { limits: { logMemoryStepBytes: 64, snapshotSliceBytes: 2 } });
   const leader = cluster.theLeader;
   const [lagging] = pair(cluster);
@@ -233,7 +233,7 @@ test('a lagging member gets its snapshot although it falls silent more often tha
   assert.equal(copies(lagging, leader), 1);
 });
 
-test('the alarm stays if the members are equal only because a copy has replaced the other state', () => {
+test('the alarm stays on if members agree only because snapshots overwrote the differing state', () => {
   const cluster = shortLogged(3);
   const bad = cluster.theLeader;
   const [first, second] = pair(cluster);
@@ -253,7 +253,7 @@ test('the alarm stays if the members are equal only because a copy has replaced 
   assert.deepEqual([check(cluster).result, isAlarmed(cluster)], ['equal', true]);
 });
 
-test('restored states, and those of release 0.6.0, are one witness until a check has been equal', () => {
+test('restored members and those of release 0.6.0 count as one witness until a check passes', () => {
   const cluster = shortLogged(3, { isRestored: true });
   const [bad] = pair(cluster);
   flip(bad);
@@ -267,7 +267,7 @@ test('restored states, and those of release 0.6.0, are one witness until a check
   assert.equal(check(cluster).stopped, bad.id);
 });
 
-test('a leader of release 0.6.0 gets no origins, and no hash from a fresh copy', () => {
+test('a 0.6.0 leader is sent no state origins, and no hash from a freshly copied member', () => {
   const cluster = shortLogged(3);
   const leader = cluster.theLeader;
   const [copy] = pair(cluster);
@@ -321,7 +321,7 @@ const DAMAGES: Readonly<Record<string, (leader: VirtualMember) => void>> = {
 };
 
 for (const [what, damage] of Object.entries(DAMAGES)) {
-  test(`[V7] the last sound member keeps its state if the leader's snapshot contradicts it in ${what}`, () => {
+  test(`[V7] the last healthy member saves its state if ${what} differs in the leader's snapshot`, () => {
     const { cluster, last } = lastWitness(damage);
     startAll(cluster);
     assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');
@@ -331,7 +331,7 @@ for (const [what, damage] of Object.entries(DAMAGES)) {
   });
 }
 
-test('[V7] a member keeps nothing if only later writes separate it from the snapshot', () => {
+test('[V7] a member does not save its old state if the snapshot differs only by later writes', () => {
   for (const isCompacted of [false, true]) {
     const { cluster, last } = lastWitness(() => {});
     const leader = cluster.theLeader;
@@ -343,7 +343,7 @@ test('[V7] a member keeps nothing if only later writes separate it from the snap
   }
 });
 
-test('[V7] a member without space for its contradicted state halts, and loses nothing', () => {
+test('[V7] a member with no disk space to save its conflicting state halts without losing data', () => {
   const { cluster, last } = lastWitness((leader) => flip(leader));
   cluster.theLeader.ask({ kind: 'compact', revision: cluster.theLeader.store.revision });
   const { disk } = last;
@@ -361,7 +361,7 @@ test('[V7] a member without space for its contradicted state halts, and loses no
   assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');
 });
 
-test('[V7] a second contradiction keeps the first file, and a start removes an unfinished one', () => {
+test('[V7] a second conflict keeps the first saved state, and startup removes an incomplete one', () => {
   const { cluster, last } = lastWitness((leader) => flip(leader));
   startAll(cluster);
   last.disk.create(`${FORMER_STATE}.tmp`, 0, () => {});
@@ -374,7 +374,7 @@ test('[V7] a second contradiction keeps the first file, and a start removes an u
   assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');
 });
 
-test('a transfer to a member whose disk hangs fails, so that the leader can drop its log', () => {
+test('a snapshot transfer to a member with a hung disk fails, so the leader can compact its log', () => {
   for (const place of [FORMER_STATE, 'snapshots/']) {
     const { cluster, last } = lastWitness((leader) => flip(leader));
     const write = last.disk.write.bind(last.disk);
@@ -390,7 +390,7 @@ test('a transfer to a member whose disk hangs fails, so that the leader can drop
   }
 });
 
-test('a member whose disk takes half a minute for a sync gets its snapshot', () => {
+test('a member whose disk syncs take 30 s still gets its snapshot', () => {
   const { cluster, last } = lastWitness(() => {});
   const sync = last.disk.sync.bind(last.disk);
   last.disk.sync = (path, done) =>

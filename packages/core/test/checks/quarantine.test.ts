@@ -29,7 +29,7 @@ function outcomeOf(cluster: VirtualCluster, begin: (done: (result: Result<unknow
   return outcomes.join();
 }
 
-test('an open watch gets no event after the verdict, and goes on without a gap if the verdict ends', () => {
+test('a watch gets no events during quarantine and resumes without a gap afterwards', () => {
   const cluster = clusterOf(3);
   const [bad] = pair(cluster);
   const seen: string[] = [];
@@ -56,7 +56,7 @@ test('an open watch gets no event after the verdict, and goes on without a gap i
   assert.deepEqual(seen.toSorted(), ['0 4', '1 2', '1 4']);
 });
 
-test('a read that waits while the verdict is applied is refused', () => {
+test('a pending read is rejected when the member is quarantined', () => {
   const cluster = clusterOf(3);
   const [bad] = pair(cluster);
   const { reads } = bad.replica ?? assert.fail('the member is up');
@@ -70,7 +70,7 @@ test('a read that waits while the verdict is applied is refused', () => {
   assert.match(outcome, /differs from the majority/);
 });
 
-test('a write that is applied after the verdict gets no response from the damaged state', () => {
+test('a write applied during quarantine gets no response computed from the corrupt state', () => {
   const cluster = clusterOf(3);
   const leader = cluster.theLeader;
   const [bad] = pair(cluster);
@@ -89,7 +89,7 @@ test('a write that is applied after the verdict gets no response from the damage
   assert.equal(result?.ok === false && result.outcome, 'unknown', inspect(result, { depth: 4 }));
 });
 
-test('the member passes on checks and alarms, also after its restart', () => {
+test('a quarantined member still forwards check and alarm requests, even after a restart', () => {
   const cluster = clusterOf(3);
   const [bad] = pair(cluster);
   convict(cluster, bad);
@@ -99,7 +99,7 @@ test('the member passes on checks and alarms, also after its restart', () => {
   assert.equal(check(cluster, bad).result, 'equal');
 });
 
-test('the leadership is not handed to the member, even by a leader that ignores the verdict', () => {
+test('a quarantined member does not take over leadership, even if the leader offers it', () => {
   const cluster = clusterOf(3);
   const [bad, sound] = pair(cluster);
   convict(cluster, bad);
@@ -114,7 +114,7 @@ test('the leadership is not handed to the member, even by a leader that ignores 
 });
 
 for (const position of [0, 1]) {
-  test(`the sound follower wins the election, not follower ${position}`, () => {
+  test(`the healthy follower wins the election over quarantined follower ${position}`, () => {
     const cluster = clusterOf(3);
     const bad = pair(cluster)[position] as VirtualMember;
     convict(cluster, bad);
@@ -124,7 +124,7 @@ for (const position of [0, 1]) {
   });
 }
 
-test('the member leads if it has the only complete log, and hands over once that log is replicated', () => {
+test('a quarantined member with the only complete log leads until that log is replicated', () => {
   const cluster = clusterOf(3);
   const leader = cluster.theLeader;
   const [bad, sound] = pair(cluster);
@@ -137,7 +137,7 @@ test('the member leads if it has the only complete log, and hands over once that
   assert.ok(sound.store.get('late'));
 });
 
-test('a snapshot that is under way fails at the verdict', () => {
+test('a snapshot in progress fails when the member is quarantined', () => {
   const cluster = shortLogged(5, {
     snapshotBytesPerSecondMax: 50,
     limits: { logMemoryStepBytes: 64, snapshotChunkBytes: 16 },
@@ -155,7 +155,7 @@ test('a snapshot that is under way fails at the verdict', () => {
   assert.deepEqual(snapshots.exchangedWith(lagging.id), { sent: 0, sendFailures: 1, received: 0 });
 });
 
-test('the doubt ends for a member that is forced to continue alone, which no check could clear', () => {
+test("forcing a new single-member cluster clears the member's suspect state", () => {
   const cluster = clusterOf(2);
   const [chosen] = pair(cluster);
   flip(cluster.theLeader);
@@ -168,7 +168,7 @@ test('the doubt ends for a member that is forced to continue alone, which no che
   assert.equal(chosen.replica?.quarantine.isStateSuspect, false);
 });
 
-test('a state that no majority has confirmed stays unfit for a full backup when the operator ends the alarm', () => {
+test('an unconfirmed state remains ineligible for a full backup after the operator clears the alarm', () => {
   const cluster = clusterOf(2);
   const [member] = pair(cluster);
   lead(cluster, member);

@@ -28,7 +28,7 @@ function verdictOf(words: string, circumstances: Partial<CheckContext> = {}): st
 }
 
 const CASES: readonly (readonly [string, string, string, Partial<CheckContext>?])[] = [
-  ['all agree', 'A A A', 'equal'],
+  ['all members agree', 'A A A', 'equal'],
   ['a voter is down', 'A A -', 'not-checked'],
   ['a learner is down', 'A A A -l', 'not-checked'],
   ['only the leader has hashed', 'A - -', 'not-checked'],
@@ -40,11 +40,11 @@ const CASES: readonly (readonly [string, string, string, Partial<CheckContext>?]
   ['a learner differs from the only voter', 'A Bl', 'different alarm'],
   ['two learners agree against the only voter', 'A Bl Bl', 'different alarm'],
   ['a learner confirms the only voter', 'A Al Bl', 'different 3 stop 3'],
-  ['learners make no majority', 'A B Bl Bl', 'different alarm'],
+  ['a majority would have to include learners', 'A B Bl Bl', 'different alarm'],
   ['three of four agree', 'A A A B', 'different 4 stop 4'],
-  ['four are split', 'A A B B', 'different alarm'],
-  ['two of four are no majority', 'A A B -', 'different alarm'],
-  ['two of five differ, and the leader goes first', 'A B A C A', 'different 2+4 stop 4', { leader: 4 }],
+  ['four members are evenly split', 'A A B B', 'different alarm'],
+  ['only two of four agree', 'A A B -', 'different alarm'],
+  ['two of five differ, including the leader', 'A B A C A', 'different 2+4 stop 4', { leader: 4 }],
   ['one of five differs and one is down', 'A A A B -', 'different 4 stop 4'],
   ['the quorum needs the differing member', 'A A! B', 'different 3'],
   ['the differing member has gone down', 'A A B!', 'different 3'],
@@ -53,20 +53,20 @@ const CASES: readonly (readonly [string, string, string, Partial<CheckContext>?]
   ['a stopped member agrees again', 'A A A', 'different 3 stop 3', { previous: { differing: [3], stopped: 3 } }],
   ['a waiting member agrees again', 'A A A', 'equal', { previous: { differing: [3] } }],
   ['a waiting member is down', 'A A -', 'different 3', { previous: { differing: [3] } }],
-  ['a copy sides with its source', 'A A<1 B', 'different alarm'],
-  ['two copies of a member that has left', 'A<9 A<9 B', 'different alarm'],
-  ['a copy of a copy', 'A A<1 A<1<2 B C', 'different alarm'],
-  ['a copy of two members joins their families', 'A A A<1<2 B -', 'different alarm'],
+  ['a copy agrees only with its source', 'A A<1 B', 'different alarm'],
+  ['the majority consists of two copies of a former member', 'A<9 A<9 B', 'different alarm'],
+  ['the majority includes a copy of a copy', 'A A<1 A<1<2 B C', 'different alarm'],
+  ['a copy has both other agreeing members as its sources', 'A A A<1<2 B -', 'different alarm'],
   ['a copy differs from two others', 'A A B<1', 'different 3 stop 3'],
-  ['a copy sides with a stranger', 'B A<1 A', 'different 1 stop 1'],
+  ['a copy agrees with a member other than its source', 'B A<1 A', 'different 1 stop 1'],
   ['a learner is the second witness', 'A A<1 B Al', 'different 3 stop 3'],
-  ['two witnesses stand against two', 'A A<1 A B B', 'different alarm'],
-  ['an unknown origin is no second witness', 'A A<0 B', 'different alarm'],
-  ['two witnesses need no third', 'A A A<0 B<0 -', 'different 4 stop 4'],
-  ['the differing state has been equal to the copies', 'A A<1 B<1=', 'different 3 stop 3'],
-  ['the source has gone back to its files', 'B A<1= A<1=', 'different alarm'],
+  ['each side has two independent witnesses', 'A A<1 A B B', 'different alarm'],
+  ['the second agreeing member has an unknown origin', 'A A<0 B', 'different alarm'],
+  ['two independent witnesses agree with a member of unknown origin', 'A A A<0 B<0 -', 'different 4 stop 4'],
+  ['the differing member previously agreed with the copies', 'A A<1 B<1=', 'different 3 stop 3'],
+  ['the source has reloaded its state from disk', 'B A<1= A<1=', 'different alarm'],
 ];
 
 for (const [name, hashes, expected, circumstances] of CASES) {
-  test(`${name}: ${expected}`, () => assert.equal(verdictOf(hashes, circumstances), expected));
+  test(`the verdict is "${expected}" when ${name}`, () => assert.equal(verdictOf(hashes, circumstances), expected));
 }

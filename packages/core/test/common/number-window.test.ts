@@ -50,7 +50,7 @@ describe('NumberWindow', () => {
     );
   });
 
-  it('needs slots for the present numbers only, not for a million that have passed through', () => {
+  it('does not grow after a million numbers have passed through it', () => {
     const window = new NumberWindow<number>();
     for (let key = 1; key <= 1_000_000; key += 1) {
       window.set(key, key);

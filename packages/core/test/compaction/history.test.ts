@@ -27,8 +27,8 @@ function weighing(historyBytes: number): HistoryView {
   return viewOf(1_000, 0, historyBytes);
 }
 
-describe('history by budget', () => {
-  it('loses about half when it exceeds its budget, and nothing before', () => {
+describe('size-based history compaction', () => {
+  it('drops about half of the history once it exceeds its budget, and nothing earlier', () => {
     const history = keeper({ historyBytesMax: 800 });
     let compacted: number | undefined;
     let revision = 1;
@@ -41,7 +41,7 @@ describe('history by budget', () => {
     assert.ok(compacted !== undefined && compacted > 200 && compacted < 600, `compacts at ${compacted}`);
   });
 
-  it('compacts nothing twice', () => {
+  it('never compacts the same revision twice', () => {
     const view = viewOf(5, 5, 100);
     const history = keeper({ historyBytesMax: 10 });
     history.sample(view, 0);
@@ -71,7 +71,7 @@ describe('history by budget', () => {
     ['is not read', () => 3],
     ['is read at a tenth of the rate of writes', (revision: number) => Math.ceil(revision / 10)],
   ] as const) {
-    it(`stays well within the quota beside a watch that ${who}`, () => {
+    it(`keeps the history well within the quota despite a watch that ${who}`, () => {
       const history = keeper({ historyBytesMax: 250 });
       let compactRevision = 0;
       let peakBytes = 0;
@@ -88,7 +88,7 @@ describe('history by budget', () => {
     });
   }
 
-  it('is compacted again in a full store, where it cannot grow', () => {
+  it('runs again in a full store, where the history cannot grow', () => {
     const history = keeper({ historyBytesMax: 250 });
     assert.equal(history.revisionToCompact(weighing(1_000), 0, pausedAt(3), 1_000), 3);
     assert.equal(history.revisionToCompact(viewOf(1_000, 3, 998), 0, pausedAt(3), 1_000), undefined);
@@ -104,8 +104,8 @@ describe('history by budget', () => {
   });
 });
 
-describe('history by time', () => {
-  it('stays readable for the retention after it was superseded, and is compacted soon after', () => {
+describe('time-based history compaction', () => {
+  it('keeps a superseded revision for the retention period and compacts it soon after', () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
     let compactRevision = 0;
     for (let nowMs = 0; nowMs <= 5_000; nowMs += 10) {
@@ -121,7 +121,7 @@ describe('history by time', () => {
     assert.ok(compactRevision >= 38, `is at ${compactRevision} in the end`);
   });
 
-  it('is compacted when there are no more writes, too', () => {
+  it('runs even after writes have stopped', () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
     const view = viewOf(9, 0, 0);
     for (let nowMs = 0; nowMs < 1_000; nowMs += 10) {
@@ -132,7 +132,7 @@ describe('history by time', () => {
     assert.equal(history.revisionToCompact(view, 1_000, NOBODY), 9);
   });
 
-  it('stays for a watch that catches up, but not for one whose client does not read', () => {
+  it('waits for a watch that is catching up, but not for one whose client is not reading', () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
     const view = viewOf(9, 0, 0);
     history.sample(view, 0);
@@ -142,7 +142,7 @@ describe('history by time', () => {
   });
 });
 
-describe('history by count', () => {
+describe('count-based history compaction', () => {
   it('keeps the configured number of revisions, and up to a tenth more', () => {
     const history = keeper({ historyMode: 'revision', historyRetentionRevisions: 100 });
     const at = (revision: number, compactRevision: number): number | undefined =>

@@ -17,7 +17,7 @@ function filled(bytes: number): LogWindow {
 }
 
 describe('LogWindow', () => {
-  it('keeps the newest entries up to the window', () => {
+  it('keeps the newest entries up to the window size', () => {
     assert.equal(filled(LOG_MEMORY_BYTES).compactTo(NOBODY), 0);
     assert.equal(filled(LOG_MEMORY_BYTES + 3 * LOG_MEMORY_STEP_BYTES).compactTo(NOBODY), 3);
   });
@@ -26,12 +26,12 @@ describe('LogWindow', () => {
     assert.equal(filled(LOG_MEMORY_BYTES + 3 * LOG_MEMORY_STEP_BYTES).compactTo(1), 1);
   });
 
-  it('releases them beyond the limit', () => {
+  it('releases entries beyond the memory limit even if a follower needs them', () => {
     const steps = (LOG_MEMORY_BYTES_MAX + 5 * LOG_MEMORY_STEP_BYTES) / LOG_MEMORY_STEP_BYTES;
     assert.equal(filled(steps * LOG_MEMORY_STEP_BYTES).compactTo(0), 5);
   });
 
-  it('begins again when a snapshot replaces the log', () => {
+  it('resets when a snapshot replaces the log', () => {
     const window = filled(LOG_MEMORY_BYTES_MAX);
     window.reset();
     assert.equal(window.compactTo(NOBODY), 0);

@@ -28,7 +28,7 @@ function stalledList({ store }: VirtualMember): RangeWalk {
   return walk;
 }
 
-test('a snapshot that takes long does not fill the quota', () => {
+test('a slow snapshot does not fill the quota', () => {
   const cluster = new VirtualCluster(1, QUOTA);
   overwrite(cluster);
   const { store } = cluster.theLeader;
@@ -37,7 +37,7 @@ test('a snapshot that takes long does not fill the quota', () => {
   assert.equal(snapshot.stateHash(), hash);
 });
 
-test('stalled backups are aborted, oldest first, before they hold more than the allowance beyond the quota', () => {
+test('stalled backups are aborted, oldest first, before they exceed the allowance above the quota', () => {
   const cluster = new VirtualCluster(1, QUOTA);
   const { store, replica } = cluster.theLeader;
   assert.ok(replica !== undefined);
@@ -52,7 +52,7 @@ test('stalled backups are aborted, oldest first, before they hold more than the 
   while (backups[6]?.next() !== undefined);
 });
 
-test('a list is aborted when a snapshot replaces its store', () => {
+test('a list operation is aborted when a snapshot replaces the store', () => {
   const cluster = new VirtualCluster(3, { limits: { logMemoryStepBytes: 512 } });
   const [follower] = cluster.followers as [VirtualMember];
   const { store } = follower;
@@ -65,7 +65,7 @@ test('a list is aborted when a snapshot replaces its store', () => {
   assert.equal(list.isAborted, true);
 });
 
-test('writes pay for the sweep, so that a long tick does not let them outrun it', () => {
+test('writes do a share of the sweep, so they cannot outrun it between ticks', () => {
   const cluster = new VirtualCluster(1, { historyBytesMax: 1e9 });
   const leader = cluster.theLeader;
   const write = (batch: number): void => {
@@ -128,7 +128,7 @@ for (const [limit, keyBytes, options] of [
   ['quota', 400, QUOTA],
   ['heap quota', 10, { ...QUOTA, heapQuotaBytes: 30 * KiB }],
 ] as const) {
-  test(`deleting all keys at once ends the alarm of a store whose keys fill the ${limit}`, () => {
+  test(`deleting all keys at once clears the alarm of a store whose keys fill the ${limit}`, () => {
     const cluster = new VirtualCluster(3, options);
     const leader = cluster.theLeader;
     fillWithKeys(leader, keyBytes);
@@ -153,7 +153,7 @@ test('a store that is full of live keys keeps its revision', () => {
   assert.deepEqual([leader.store.revision, leader.store.alarms().length], [revision, 1]);
 });
 
-test('an unread watch of keys that come and go does not fill the heap quota', () => {
+test('an unread watch on short-lived keys does not fill the heap quota', () => {
   const cluster = new VirtualCluster(1, {
     quotaBytes: 1024 * KiB,
     historyBytesMax: 40 * KiB,
@@ -171,7 +171,7 @@ test('an unread watch of keys that come and go does not fill the heap quota', ()
   assert.ok(compactRevision > 2 && seen.events === 1, `compacted at ${compactRevision}`);
 });
 
-test('without a quota, readers may hold a bounded amount, which is enough for the whole store', () => {
+test('without a quota, the memory that readers can pin is bounded but fits the whole store', () => {
   const cluster = new VirtualCluster(1, { quotaBytes: -1, heapQuotaBytes: 100 * KiB });
   const leader = cluster.theLeader;
   overwrite(cluster);
@@ -183,7 +183,7 @@ test('without a quota, readers may hold a bounded amount, which is enough for th
   assert.ok(heapBytes <= 150 * KiB, `${heapBytes} bytes of heap`);
 });
 
-test('an application learns from a `busy` error that its range in slices was aborted', () => {
+test('an aborted incremental range read fails with a `busy` error', () => {
   const { store } = new VirtualCluster(1).theLeader;
   const slices = new CheckedStoreReader(() => store).rangeInSlices(ALL);
   assert.ok(!('kind' in slices));

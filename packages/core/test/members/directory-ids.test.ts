@@ -88,7 +88,7 @@ class Node {
 const common = (id: number): Node => new Node(id, 'joined').publish(1, 2, 3);
 const differ = (one: Node, other: Node): boolean => isOtherHistory(one.judge.marks, other.judge.marks);
 
-it('data directories count as soon as they are in the log', () => {
+it('data directory ids take effect as soon as they are in the log', () => {
   const knowing = (instance: string, published: string): Node =>
     new Node(2, instance).append(encodePublication({ id: 1, instance: published }));
   const first = new Node(1, 'restored-00000001');
@@ -99,13 +99,13 @@ it('data directories count as soon as they are in the log', () => {
   assert.equal(differ(new Node(1, '00000001'), knowing('joined', '00000002')), true);
 });
 
-it('[M9] one uncommitted entry tells two bootstraps apart, although their leaders and holders differ', () => {
+it('[M9] one uncommitted entry distinguishes two bootstraps, even with different leaders', () => {
   const old = new Node(4, 'joined').append(new Node(1, '00000001').elected({ 3: 3 }));
   const again = new Node(5, 'joined').append(new Node(2, '00000002').elected({ 3: 0x33 }));
   assert.equal(differ(old, again), true);
 });
 
-it('two first leaders of one bootstrap agree, and a later leader records nothing', () => {
+it('two initial leaders of one bootstrap record matching ids, and a later leader records none', () => {
   const [one, two] = [new Node(1, '00000001'), new Node(2, '00000002')];
   one.append(one.elected({ 3: 3 }));
   const entry = two.elected({ 3: 3 });
@@ -113,7 +113,7 @@ it('two first leaders of one bootstrap agree, and a later leader records nothing
   assert.deepEqual([one.elected({}), two.elected({})], [undefined, undefined]);
 });
 
-it('[M9] the marks of the first voters outlive their removal, also that of a voter that started late', () => {
+it('[M9] the directory ids of the initial voters, including late starters, survive their removal', () => {
   const old = new Node(4, 'joined').apply(new Node(1, '00000001').elected({ 2: 2 }));
   old.publish(3).setVoters(4);
   for (const id of [1, 2, 3]) {
@@ -122,7 +122,7 @@ it('[M9] the marks of the first voters outlive their removal, also that of a vot
   }
 });
 
-it('[M9] member lists that cannot follow from each other are a fork, and a lagging one is none', () => {
+it('[M9] incompatible member lists count as a fork, but a lagging list does not', () => {
   const forced = common(1).setVoters(1).setVoters(1, 5).publish(5);
   const rest = common(4).setVoters(1, 2, 3, 4).publish(4);
   assert.equal(differ(forced, rest), false);
@@ -135,7 +135,7 @@ it('[M9] member lists that cannot follow from each other are a fork, and a laggi
   }
 });
 
-it('[M9] a forced member refuses the old cluster, even if that has replaced the same members and has applied more', () => {
+it('[M9] a member that forced a new cluster rejects its old cluster, even if that one is further ahead', () => {
   const forced = common(3).force(3).setVoters(3, 6);
   const rest = common(4).setVoters(3, 4, 5).publish(4, 5, 4, 5);
   assert.equal(forced.judge.isForked(rest.judge.marks), true);
@@ -147,7 +147,7 @@ it('[M9] a forced member refuses the old cluster, even if that has replaced the 
   }
 });
 
-it('[M9] a log without a record of its first voters is a fork for a member that has applied more', () => {
+it('[M9] a fork is detected even if the logs do not record their initial voters', () => {
   const old = new Node(3, '00000003').publish(1, 3).setVoters(2, 3);
   const again = new Node(2, '00000002').publish(1, 2, 1, 2);
   assert.equal(differ(old, again), false);
@@ -155,7 +155,7 @@ it('[M9] a log without a record of its first voters is a fork for a member that 
   assert.equal(old.judge.isForked(again.judge.marks), true);
 });
 
-it('[M9] a snapshot of another bootstrap contradicts entries that have arrived during its transfer', () => {
+it('[M9] a snapshot from another bootstrap conflicts with entries received during its transfer', () => {
   const entry = new Node(1, '00000001').elected({ 3: 3 });
   const { state } = new Node(1, '00000011').apply(new Node(1, '00000011').elected({ 3: 0x33 }));
   const member = new Node(2, '00000002');

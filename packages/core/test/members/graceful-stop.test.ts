@@ -16,8 +16,8 @@ function highestTerm(cluster: VirtualCluster): number {
   return Math.max(...cluster.members.map(({ replica }) => replica?.raft.term ?? 0));
 }
 
-describe('a departure', () => {
-  it('hands leadership to another member at once', () => {
+describe('a graceful stop', () => {
+  it('transfers leadership to another member immediately', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     const departure = depart(leader);
@@ -27,7 +27,7 @@ describe('a departure', () => {
     assert.equal(leader.replica?.raft.role, 'follower');
   });
 
-  it('hands leadership over right after an election, and in an idle cluster', () => {
+  it('transfers leadership right after an election and in an idle cluster', () => {
     for (const ledMs of [0, 3, 20, 10 * ELECTION_MS]) {
       const cluster = new VirtualCluster(3);
       const [member] = cluster.followers as [VirtualMember];
@@ -40,7 +40,7 @@ describe('a departure', () => {
     }
   });
 
-  it('stopping all members, one after the other, does not hand leadership on in a circle', () => {
+  it('does not pass leadership around in a circle when all members stop in turn', () => {
     for (const pauseMs of [0, 5, 20, 40, 150]) {
       const cluster = new VirtualCluster(3);
       const before = highestTerm(cluster);
@@ -56,7 +56,7 @@ describe('a departure', () => {
     }
   });
 
-  it('waits for a voter that stalls, whose forwarded write then succeeds', () => {
+  it('waits for a stalled voter, so that its forwarded write succeeds', () => {
     const cluster = new VirtualCluster(3);
     const [leader, stalled] = [cluster.theLeader, cluster.followers[0] as VirtualMember];
     stalled.pause();
@@ -82,7 +82,7 @@ describe('a departure', () => {
     assert.equal(leader.replica?.raft.role, 'follower');
   });
 
-  it('does not wait for a voter that is dead', () => {
+  it('does not wait for a dead voter', () => {
     const cluster = new VirtualCluster(3);
     cluster.followers[0]?.kill();
     cluster.theLeader.put('a', 'b');
@@ -105,7 +105,7 @@ describe('a departure', () => {
     cluster.until(() => cluster.leader === staying);
   });
 
-  it('does not wait long for a first leader to confirm a read', () => {
+  it('fails a pending read promptly if there has been no leader since startup', () => {
     const cluster = new VirtualCluster(3);
     const member = cluster.theLeader;
     for (const each of cluster.members) each.kill();
@@ -119,7 +119,7 @@ describe('a departure', () => {
     assert.deepEqual(outcomes, ['no-leader']);
   });
 
-  it('the stop of a member whose peers are gone ends while it still leads', () => {
+  it('a leader whose peers are gone finishes stopping while it is still the leader', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     for (const follower of cluster.followers) follower.kill();

@@ -94,18 +94,18 @@ function update(id: number, peerUrls: string[]): string {
 }
 
 describe('planAdd', () => {
-  it('adds a newcomer as a learner', () => {
+  it('adds a new member as a learner', () => {
     const plan = planAdd(cluster(), request(), NEW_ID);
     assert.equal(plan.kind, 'change');
     assert.deepEqual(plan.kind === 'change' && plan.change.changes, [{ type: 'add-learner', member: NEW_ID }]);
   });
 
-  it('answers a repeated request of the same directory with the same member', () => {
+  it('returns the same member for a repeated request from the same data directory', () => {
     const plan = planAdd(cluster(), request({ name: 'node2', peerAddress: 'host2:1', instance: 'folder2' }), NEW_ID);
     assert.deepEqual([plan.kind, plan.kind === 'exists' && plan.member.id], ['exists', 2]);
   });
 
-  it("answers the key API's call, which names no directory, with the member of that name and address", () => {
+  it('matches a key API request, which has no directory id, by member name and address', () => {
     const plan = planAdd(cluster(), request({ name: 'node2', peerAddress: 'host2:1', instance: '' }), NEW_ID);
     assert.equal(plan.kind, 'exists');
   });
@@ -131,7 +131,7 @@ describe('planAdd', () => {
     assert.equal(planAdd(cluster({ unreachable: [2] }), again, NEW_ID).kind, 'change');
   });
 
-  it('[M3] does not replace a member if the others would be no quorum', () => {
+  it('[M3] does not replace a member if the others would not form a quorum', () => {
     const view = cluster({ active: [1] });
     const plan = planAdd(view, request({ name: 'node2', peerAddress: 'host2:1', instance: 'another' }), NEW_ID);
     assert.equal(plan.kind === 'refused' && plan.failure.code, 'configuration-refused');
@@ -182,7 +182,7 @@ describe('planAdd', () => {
     });
   }
 
-  it('refuses to grow a full directory, but lets members move and be replaced', () => {
+  it('refuses to grow a full member list, but lets members move and be replaced', () => {
     const view = cluster({ active: [1, 3] });
     view.directory.applyPublication({ id: 3, name: 'x'.repeat(MEMBER_LIST_FULL_BYTES) });
     const grown = [
@@ -237,7 +237,7 @@ describe('planAddByUrls', () => {
     }
   });
 
-  it('refuses a voter if the members that are up could not reach the new quorum', () => {
+  it("refuses any member under etcd's rules until enough voters have been connected for 5 s", () => {
     assert.equal(admit(cluster({ active: [1, 2] }), ['http://new:1']), 'unhealthy');
     assert.equal(admit(cluster({ unreachable: [3] }), ['http://new:1']), 'unhealthy');
     assert.equal(admit(cluster({ voters: [1, 2, 3, 4], active: [1, 2, 3] }), ['http://new:1']), 'to vote');
@@ -265,7 +265,7 @@ describe('planAddByUrls', () => {
   }
 });
 
-describe('planUpdate', () => {
+describe("changes a member's URLs, and accepts its current ones", () => {
   it("changes a member's URLs, and accepts its present ones", () => {
     const said = JSON.stringify({ id: 2, peerAddress: 'new:1', peerUrls: ['http://new:1'] });
     assert.equal(update(2, ['http://new:1']), said);
@@ -279,14 +279,14 @@ describe('planUpdate', () => {
   });
 });
 
-describe('the directory', () => {
+describe('the member list', () => {
   it('derives URLs from addresses for members of earlier releases', () => {
     assert.deepEqual(cluster().directory.get(2)?.peerUrls, ['http://host2:1']);
     assert.deepEqual(cluster().directory.get(2)?.clientUrls, []);
     assert.deepEqual(MemberList.decode(cluster().directory.encode()).list(), cluster().directory.list());
   });
 
-  it('takes URLs, or addresses alone, that a member publishes', () => {
+  it('accepts published URLs as well as bare addresses', () => {
     const known = cluster().directory;
     known.applyPublication({ id: 2, name: 'b', peerAddress: 'new:1', clientAddress: 'new:2' });
     assert.deepEqual(known.get(2)?.peerUrls, ['http://new:1']);
@@ -296,14 +296,14 @@ describe('the directory', () => {
     assert.deepEqual(known.get(2)?.peerAddress, 'new:1');
   });
 
-  it('leaves a URL to the member that got it first', () => {
+  it('keeps a URL assigned to the first member that claimed it', () => {
     const known = cluster().directory;
     known.applyPublication({ id: 1, peerAddress: 'new:1', peerUrls: ['http://new:1'] });
     known.applyPublication({ id: 2, peerAddress: 'new:1', peerUrls: ['http://new:1'] });
     assert.equal(known.get(2)?.peerAddress, 'host2:1');
   });
 
-  it('[M4] leaves an id to the first directory that took it', () => {
+  it('[M4] keeps a member id bound to the first data directory that claimed it', () => {
     const known = cluster().directory;
     known.applyPublication({ id: 2, name: 'thief', clientAddress: 'x:1', instance: 'another directory' });
     assert.equal(known.get(2)?.name, 'node2');
@@ -322,7 +322,7 @@ describe('planPromote', () => {
     assert.deepEqual(plan.kind === 'change' && plan.change.changes, [{ type: 'add-voter', member: 4 }]);
   });
 
-  it('names a refused member by its id in hexadecimal, as member lists do', () => {
+  it('shows the member id in hexadecimal in its error, as member lists do', () => {
     const plans = [
       planPromote(cluster({ voters: [1, 2, 0xab] }), 0xab, undefined, true),
       planPromote(cluster({ learners: [0xab] }), 0xab, { match: 50, lastIndex: 100 }),
@@ -339,12 +339,12 @@ describe('planPromote', () => {
     assert.equal(plan.kind === 'refused' && plan.failure.code, 'member-not-caught-up');
   });
 
-  it('refuses a learner that does not answer', () => {
+  it('refuses an unresponsive learner', () => {
     const plan = planPromote(cluster({ learners: [4], active: [1, 2, 3] }), 4, { match: 100, lastIndex: 100 });
     assert.equal(plan.kind === 'refused' && plan.failure.code, 'member-not-caught-up');
   });
 
-  it('has nothing to do for a voter', () => {
+  it('is a no-op for a voter', () => {
     assert.equal(planPromote(cluster(), 2, undefined).kind, 'done');
   });
 
@@ -378,7 +378,7 @@ describe('planRemove', () => {
     );
   });
 
-  it('[M3] refuses if the remaining members are no quorum, even if a connection has only just broken', () => {
+  it('[M3] refuses if the remaining members would lack a quorum, even right after a disconnect', () => {
     for (const down of [{ active: [1, 2] }, { unreachable: [3] }]) {
       assert.equal(remove(cluster(down), 2), 'configuration-refused');
       assert.equal(remove(cluster(down), 2, true), 'unhealthy');
@@ -387,7 +387,7 @@ describe('planRemove', () => {
     }
   });
 
-  it("refuses by etcd's rules before enough voters have been connected for five seconds", () => {
+  it("refuses under etcd's rules until enough voters have been connected for 5 s", () => {
     const young = cluster({ stable: [1] });
     assert.equal(remove(young, 2), 'change');
     assert.equal(remove(young, 2, true), 'unhealthy');
@@ -396,7 +396,7 @@ describe('planRemove', () => {
     assert.equal(remove(cluster({ voters: [1, 2], stable: [1, 2] }), 2, true), 'change');
   });
 
-  it('removes a learner, whichever members are up', () => {
+  it('removes a learner regardless of which members are up', () => {
     assert.equal(remove(cluster({ learners: [4], active: [1, 2], stable: [] }), 4, true), 'change');
   });
 

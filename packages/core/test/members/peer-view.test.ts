@@ -36,7 +36,7 @@ function startedIn(directory: MemberList, heardOf: readonly number[]): readonly 
 }
 
 describe('a member counts as started', () => {
-  it('when the directory has its client URLs', () => {
+  it('when the member list has its client URLs', () => {
     const directory = directoryOf(1, 2, 3);
     assert.deepEqual(startedIn(directory, []), []);
     directory.applyPublication({ id: 2, instance: 'folder' });
@@ -44,19 +44,19 @@ describe('a member counts as started', () => {
     assert.deepEqual(startedIn(directory, []), [2, 3]);
   });
 
-  it('when it was heard from', () => {
+  it('when a message from it has been received', () => {
     assert.deepEqual(startedIn(directoryOf(1, 2, 3), [3]), [3]);
   });
 });
 
-describe('[M4] traces of members', () => {
+describe('[M4] evidence that a member has started', () => {
   const command = Uint8Array.of(1, 2, 3);
 
-  it('are votes given', () => {
+  it('includes a vote cast for that member', () => {
     assert.deepEqual(startedMembersIn(traced(2, 0, [])), [2]);
   });
 
-  it('are publications in the log, applied or not: a restart may have lost the commit index', () => {
+  it('includes addresses that it published in the log, even if they are not applied yet', () => {
     const published = encodePublication({ id: 2, instance: 'folder' });
     const addressed = encodePublication({ id: 3, clientUrls: ['http://host:3'] });
     assert.deepEqual(startedMembersIn(traced(0, 1, [command, published, new Uint8Array(0), addressed])), [0, 2, 3]);
@@ -67,7 +67,7 @@ describe('[M4] traces of members', () => {
     );
   });
 
-  it('are not publications by an operator about another member, nor other entries that look similar', () => {
+  it("excludes an operator's updates to that member, and other similar-looking entries", () => {
     const moved = encodePublication({ id: 2, peerUrls: ['http://host:9'] });
     assert.deepEqual(startedMembersIn(traced(0, 0, [moved])), [0]);
     assert.deepEqual(startedMembersIn(traced(0, 0, [Uint8Array.of(0xfe)], 'config')), [0]);

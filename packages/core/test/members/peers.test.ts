@@ -32,7 +32,7 @@ function directoryAt(place: string): MemberList {
   return MemberList.of(members);
 }
 
-describe('a member that has introduced itself', () => {
+describe('a member that has announced its address', () => {
   const here = { id: 2, address: 'here:2' };
 
   it('is dialled at that address, although the log still contains its earlier ones', () => {
@@ -55,7 +55,7 @@ describe('a member that has introduced itself', () => {
     });
   }
 
-  it('is dialled elsewhere when its address is changed', () => {
+  it('is dialled at the new address after an address change', () => {
     const { peers, dialled } = peersOf(directoryAt('here'));
     peers.introduced({ peer: here, version: 1, mark: undefined });
     peers.update(directoryAt('there'), config, 0);
@@ -64,7 +64,7 @@ describe('a member that has introduced itself', () => {
 });
 
 describe('a member whose address others have reported', () => {
-  it('is dialled there if it is silent', () => {
+  it('is dialled at the reported address if it is unresponsive', () => {
     const directory = directoryAt('host');
     const { peers, dialled } = peersOf(directory);
     peers.introduced({ peer: { id: 2, address: 'host:2' }, version: 1, mark: undefined });

@@ -66,7 +66,7 @@ function assertStays(cluster: VirtualCluster, leader: VirtualMember, forMs: numb
 }
 
 describe('election priorities', () => {
-  it('move the leadership once, to the highest, after it has been steady', () => {
+  it('move leadership once, to the highest-priority member, after it has been stable', () => {
     for (const priorities of [
       [1, 50, 100],
       [100, 150, 200],
@@ -80,7 +80,7 @@ describe('election priorities', () => {
     }
   });
 
-  it('leave a leader alone among equals', () => {
+  it('do not move leadership between members of equal priority', () => {
     const { cluster, a } = trio([200, 200, 1]);
     assertStays(cluster, a, 2 * STEADY_MS);
   });
@@ -96,14 +96,14 @@ describe('election priorities', () => {
     },
   };
   for (const [trouble, begin] of Object.entries(troubles)) {
-    it(`give nothing to a member that ${trouble}`, () => {
+    it(`do not move leadership to a member that ${trouble}`, () => {
       const parts = trio([100, 100, 200]);
       begin(parts);
       assertStays(parts.cluster, parts.a, 2 * STEADY_MS);
     });
   }
 
-  it('wait twice as long each time for a member that crashes when it leads', () => {
+  it('back off exponentially for a member that crashes whenever it leads', () => {
     const { cluster, c } = trio([100, 100, 200]);
     const waits: number[] = [];
     for (let crashes = 0; crashes < 4; crashes += 1) {
@@ -117,7 +117,7 @@ describe('election priorities', () => {
     assert.deepEqual(waits, [1, 2, 4, 8]);
   });
 
-  it('cost one failed transfer if the disk of an idle member hangs', () => {
+  it('cause only one failed transfer to an idle member whose disk hangs', () => {
     const { cluster, a, c } = trio([100, 100, 200]);
     c.disk.hang();
     cluster.until(() => a.replica?.raft.transferee === c.id);
@@ -125,7 +125,7 @@ describe('election priorities', () => {
     assertStays(cluster, a, 3 * STEADY_MS);
   });
 
-  it('let a low member lose an election that another can win', () => {
+  it('make a low-priority member lose an election that another member can win', () => {
     for (let seed = 1; seed <= 4; seed += 1) {
       const { cluster, a, b, c } = seed % 2 === 0 ? trio([100, 1, 100], {}, seed) : trio([100, 100, 1], {}, seed);
       a.kill();
@@ -133,7 +133,7 @@ describe('election priorities', () => {
     }
   });
 
-  it('let a low member lead if it alone has the newest writes, and then hand over', () => {
+  it('let a low-priority member lead temporarily if it alone has the newest writes', () => {
     const { cluster, a, b, c } = trio([100, 100, 1]);
     cluster.network.cut(a.id, b.id);
     a.put('newest', 'write');
@@ -142,7 +142,7 @@ describe('election priorities', () => {
     cluster.until(() => leads(b), 2 * STEADY_MS);
   });
 
-  it('choose the successor of a leader that stops, or that is told to give way', () => {
+  it('choose the successor of a leader that stops or is asked to step down', () => {
     for (const priorities of [
       [100, 1, 100],
       [200, 100, 150],
@@ -156,7 +156,7 @@ describe('election priorities', () => {
     }
   });
 
-  it("respect an operator's move for ten minutes", () => {
+  it('respect a manual leadership transfer for ten minutes', () => {
     const { cluster, a, b } = trio([200, 100, 100]);
     move(cluster, b.id);
     cluster.run(595_000);
@@ -164,7 +164,7 @@ describe('election priorities', () => {
     cluster.until(() => leads(a), 2 * STEADY_MS);
   });
 
-  it('wait for cluster version 6', () => {
+  it('take effect only from cluster version 6', () => {
     const old = { versions: { lowest: 1, highest: 5 } };
     const { cluster, a, b, c } = trio([1, 100, 200], old);
     for (const member of [b, c]) upgrade(member);

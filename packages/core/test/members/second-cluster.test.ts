@@ -28,8 +28,13 @@ const CASES: readonly (readonly [string, ClusterReport, ClusterReport | 'dials',
   ['a member of its cluster', report(7, [1, 2, 3]), report(7, [2, 1, 3]), 'sees none'],
   ['a removed member that follows nobody', report(7, [1]), report(7, [2, 1, 3], 0), 'sees none'],
   ['the members that it has forced out, with a leader', report(7, [1]), report(7, [2, 1, 3]), 'yields'],
-  ['them after it has grown', report(7, [1, 4, 5, 6]), report(7, [2, 1, 3]), 'yields'],
-  ['the member that was forced', report(7, [2, 1, 3]), report(7, [1]), 'sees none'],
+  [
+    'the members that it has forced out, after its own cluster has grown',
+    report(7, [1, 4, 5, 6]),
+    report(7, [2, 1, 3]),
+    'yields',
+  ],
+  ['the member that forced a new cluster', report(7, [2, 1, 3]), report(7, [1]), 'sees none'],
   ['a newer leader while it has none', report(7, [1, 2], 0), report(7, [2, 1, 3], 3), 'sees none'],
   ['its own leader, which joined while it was away', report(7, [1, 2], 3), report(7, [2, 1, 3], 3), 'sees none'],
   [
@@ -38,20 +43,20 @@ const CASES: readonly (readonly [string, ClusterReport, ClusterReport | 'dials',
     asLearner(report(7, [4, 1, 2, 3], 3)),
     'sees none',
   ],
-  ['a learner that is left of a lost cluster', report(7, [1, 2, 3]), asLearner(report(8, [4, 5, 6, 7], 5)), 'stays'],
+  ['a learner left over from a lost cluster', report(7, [1, 2, 3]), asLearner(report(8, [4, 5, 6, 7], 5)), 'stays'],
   ['another member that is alone', report(7, [1]), report(8, [2]), 'yields'],
   ['its former cluster without a leader', report(7, [1]), report(8, [2, 1, 3], 0), 'yields'],
-  ['a stranger without a leader', report(7, [1]), report(8, [2, 3], 0), 'stays'],
+  ['an unrelated cluster without a leader', report(7, [1]), report(8, [2, 3], 0), 'stays'],
   ['a larger cluster', report(7, [1, 2, 3]), report(8, [4, 5, 6, 7]), 'yields'],
   ['a cluster of its size', report(7, [1, 2, 3]), report(8, [4, 5, 6]), 'yields'],
   ['a smaller cluster', report(7, [1, 2, 3]), report(8, [4]), 'stays'],
   ['a leftover member that lists it', report(7, [1, 2]), report(8, [3, 1, 2], 0), 'stays'],
-  ['a caller while it is alone', report(7, [1]), 'dials', 'yields'],
-  ['a caller while it has company', report(7, [1, 2]), 'dials', 'stays'],
+  ['an inbound connection from another cluster while it is alone', report(7, [1]), 'dials', 'yields'],
+  ['an inbound connection from another cluster while it has peers', report(7, [1, 2]), 'dials', 'stays'],
 ];
 
 for (const [what, own, other, expected] of CASES) {
-  it(`[M9] a member that meets ${what} ${expected}`, () => {
+  it(`[M9] split-brain detection returns "${expected}" when a member finds ${what}`, () => {
     const second = other === 'dials' ? secondCluster(own, [], 8) : secondCluster(own, [other], undefined);
     assert.equal(outcomeOf(second), expected);
   });
@@ -66,17 +71,17 @@ it('the reason names the cluster to which the member yields', () => {
 const AFTER_YIELDING: readonly (readonly [string, number, ClusterReport | 'dials', Outcome])[] = [
   ['the members that it has forced out, without a leader', 7, report(7, [3, 1, 4], 0), 'yields'],
   ['only a member of its own cluster', 7, report(7, [2, 1], 1), 'sees none'],
-  ['that cluster without a leader', 8, report(8, [3, 4, 5], 0), 'yields'],
-  ['that cluster, which is now smaller', 8, report(8, [3]), 'yields'],
-  ['a caller from that cluster', 8, 'dials', 'yields'],
+  ['the second cluster without a leader', 8, report(8, [3, 4, 5], 0), 'yields'],
+  ['the second cluster, which is now smaller', 8, report(8, [3]), 'yields'],
+  ['an inbound connection from the second cluster', 8, 'dials', 'yields'],
   ['a cluster without a leader, after losing the id', ANY_CLUSTER, report(8, [3, 4, 5], 0), 'yields'],
-  ['a caller, after losing the id', ANY_CLUSTER, 'dials', 'yields'],
+  ['an inbound connection, after losing the id', ANY_CLUSTER, 'dials', 'yields'],
   ['only its own cluster, after losing the id', ANY_CLUSTER, report(7, [2, 1], 1), 'sees none'],
   ['only a third cluster', 8, report(9, [3]), 'stays'],
 ];
 
 for (const [what, yieldedId, other, expected] of AFTER_YIELDING) {
-  it(`[M9] a member that has given way and meets ${what} ${expected}`, () => {
+  it(`[M9] split-brain detection returns "${expected}" when a member that has yielded finds ${what}`, () => {
     const [others, diallingId] = other === 'dials' ? [[], 8] : [[other], undefined];
     assert.equal(outcomeOf(secondCluster(report(7, [1, 2]), others, diallingId, yieldedId)), expected);
   });

@@ -19,15 +19,15 @@ const self = { memberId: 2, name: 'b', peerAddress: 'peer:1', clientAddress: 'cl
 const publish = (publisher: PublisherOptions, ...members: ListedMember[]): ReturnType<typeof publicationOf> =>
   publicationOf(publisher, MemberList.of(members));
 
-describe('a member that joined by its own call', () => {
-  it('publishes its changes, its peer address included', () => {
+describe('a member that joined on its own request', () => {
+  it('publishes its changes, including its peer address', () => {
     assert.equal(publish(self, known), undefined);
     const moved = publish({ ...self, peerAddress: 'peer:2' }, known);
     assert.equal(moved?.peerAddress, 'peer:2');
     assert.equal(publish({ ...self, clientUrls: ['http://x:1'] }, known)?.clientUrls?.[0], 'http://x:1');
   });
 
-  it('publishes a URL with https where members need TLS, and leaves alone one that another member has', () => {
+  it('publishes an https URL when peer TLS is on, unless another member has that URL', () => {
     const secure = { ...self, isPeerSecure: true };
     const peerUrls = ['https://peer:1'];
     assert.deepEqual(publish(secure, known), { id: 2, peerUrls });
@@ -40,10 +40,10 @@ describe('a member that joined by its own call', () => {
   });
 });
 
-describe('a member whose id existed before its directory', () => {
+describe('a member that was added before its data directory existed', () => {
   const given = { ...self, directoryOfGivenId: 'folder' };
 
-  it('claims the id for its directory, and leaves its peer URLs to the directory', () => {
+  it('claims the id for its data directory and keeps its registered peer addresses', () => {
     const said = publish(given, { ...known, name: '', instance: '', clientAddress: '', clientUrls: [] });
     assert.deepEqual(said, {
       id: 2,

@@ -42,8 +42,8 @@ function askAll(leader: VirtualMember, follower: VirtualMember): { answer?: stri
 
 const answersOf = (asked: readonly { answer?: string }[]): (string | undefined)[] => asked.map(({ answer }) => answer);
 
-describe('a request about the membership', () => {
-  it('ends when its leader has lost the others, and no other leader appears', () => {
+describe('a membership request', () => {
+  it('fails when the leader loses its quorum and no new leader is elected', () => {
     const { cluster, leader, follower } = setUp();
     const asked = askAll(leader, follower);
     cluster.until(() => leader.replica?.raft.leader === 0);
@@ -57,7 +57,7 @@ describe('a request about the membership', () => {
     ]);
   });
 
-  it('is accepted five seconds after the voters have connected, although a busy leader has skipped ticks', () => {
+  it('is accepted 5 s after the voters connect, even if a busy leader has skipped ticks', () => {
     const cluster = new VirtualCluster(3);
     cluster.catchUp();
     const leader = cluster.theLeader;
@@ -76,7 +76,7 @@ describe('a request about the membership', () => {
     assert.equal(remove(), 'done');
   });
 
-  it('ends when its member halts', () => {
+  it('fails when the member is shut down', () => {
     const { leader, follower } = setUp();
     const asked = askAll(leader, follower);
     leader.replica?.stop(() => {});
@@ -88,7 +88,7 @@ describe('a request about the membership', () => {
     ]);
   });
 
-  it('ends when its member is stopped', () => {
+  it('fails when the member halts', () => {
     const { leader, follower } = setUp();
     const asked = askAll(leader, follower);
     const others = [1, 2, 3].filter((id) => id !== leader.id);
@@ -101,7 +101,7 @@ describe('a request about the membership', () => {
     ]);
   });
 
-  it('delays a graceful stop of its member', () => {
+  it('delays a graceful stop of the member', () => {
     const { cluster, leader, follower } = setUp();
     const asked = ask(leader, { kind: 'transfer', target: follower.id });
     let isDrained = false;
@@ -112,7 +112,7 @@ describe('a request about the membership', () => {
     cluster.until(() => isDrained);
   });
 
-  it('is decided by the next leader, even after a while without one', () => {
+  it('is handled by the next leader, even after a period without one', () => {
     const { cluster, leader, follower } = setUp();
     ask(leader, { kind: 'remove', id: follower.id });
     const waiting = ask(leader, newcomer);
@@ -156,7 +156,7 @@ describe('a voter that reaches the leader, but that the leader cannot reach', ()
     assert.equal(answerTo(cluster, { kind: 'transfer', target: deaf.id }), 'done');
   });
 
-  it('adds nothing to its count of acknowledgements', () => {
+  it('does not advance its acknowledgement count on the leader', () => {
     const { cluster, deaf, sound } = oneWay(200);
     const before = cluster.theLeader.replica?.acknowledgements;
     cluster.run(3000);
@@ -166,8 +166,8 @@ describe('a voter that reaches the leader, but that the leader cannot reach', ()
   });
 });
 
-describe('the removal of a member', () => {
-  it('[M3] is refused while another member is silent, even if it has only just fallen silent', () => {
+describe('removing a member', () => {
+  it('[M3] is refused while another member is unresponsive, even if only for a moment', () => {
     for (const silentMs of [0, 50, 150, 400, 900]) {
       for (const isKilled of [true, false]) {
         const cluster = new VirtualCluster(3);
@@ -183,7 +183,7 @@ describe('the removal of a member', () => {
     }
   });
 
-  it('takes a moment while the others are up', () => {
+  it('completes quickly while the other members are up', () => {
     const cluster = new VirtualCluster(3);
     cluster.catchUp();
     const [follower] = cluster.followers as [VirtualMember];

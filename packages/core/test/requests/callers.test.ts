@@ -86,7 +86,7 @@ class Trio {
   }
 }
 
-describe('a member that lags', () => {
+describe('a lagging member', () => {
   it('applies no anonymous write after authentication was enabled', () => {
     const trio = new Trio();
     trio.changeUnseen(ENABLE);
@@ -95,10 +95,10 @@ describe('a member that lags', () => {
 
   const ENDS_OF_A_LOGIN: Readonly<Record<string, readonly AuthChange[]>> = {
     'a new password': [{ change: 'change-password', user: 'anna', passwordHash: 'y' }],
-    'a new key for tokens': [ROTATE],
+    'a new token signing key': [ROTATE],
   };
   for (const [name, changes] of Object.entries(ENDS_OF_A_LOGIN)) {
-    it(`carries nothing out for a login that ${name} has ended`, () => {
+    it(`rejects requests from a login that was invalidated by ${name}`, () => {
       const asks: readonly ((trio: Trio, door: UserDoor) => string | undefined)[] = [
         (trio, door) => trio.execute(door, PUT),
         (trio, door) => trio.execute(door, { kind: 'auth', change: 'add-role', role: 'new' }),
@@ -118,7 +118,7 @@ describe('a member that lags', () => {
 });
 
 describe('the leader', () => {
-  it('judges the caller of a membership change that another member forwards', () => {
+  it('authorizes the caller of a forwarded membership change', () => {
     const trio = new Trio(['root', 'anna', 'ben']);
     trio.change(ENABLE);
     const { revision } = trio.cluster.theLeader.store.auth;
@@ -135,7 +135,7 @@ describe('the leader', () => {
 });
 
 describe('a cluster at version 3', () => {
-  it('refuses to rotate the key for tokens', () => {
+  it('refuses to rotate the token signing key', () => {
     const cluster = new VirtualCluster(3, { versions: { lowest: 1, highest: 3 } });
     const asked = cluster.theLeader.execute({ kind: 'auth', ...ROTATE });
     cluster.until(() => asked.result !== undefined);
@@ -143,7 +143,7 @@ describe('a cluster at version 3', () => {
   });
 });
 
-describe('the gate for clients', () => {
+describe('the client gate', () => {
   it('opens when the member has caught up, and stays open without a majority', () => {
     const trio = new Trio();
     trio.changeUnseen(ENABLE);
@@ -159,7 +159,7 @@ describe('the gate for clients', () => {
     assert.equal(gate.isOpen, true);
   });
 
-  it('refuses a waiting call if the member has begun to give way meanwhile', () => {
+  it('rejects a waiting call if the member has since yielded to a second cluster', () => {
     const trio = new Trio();
     trio.changeUnseen(ENABLE);
     let isYielding = false;
@@ -171,7 +171,7 @@ describe('the gate for clients', () => {
     assert.equal(outcome, 'no-leader');
   });
 
-  it('waits for authentication if that is required', () => {
+  it('stays closed until authentication is enabled, if authentication is required', () => {
     const trio = new Trio();
     const gate = new ClientGate(doorOf(trio.follower), { isAuthRequired: true });
     assert.equal(
@@ -185,7 +185,7 @@ describe('the gate for clients', () => {
     );
   });
 
-  it('lets a lone survivor be backed up, unless it may have missed `auth enable`', () => {
+  it('allows a backup of the last surviving member, unless it may have missed `auth enable`', () => {
     const guarded = new Trio();
     guarded.change(ENABLE);
     guarded.change({ change: 'add-role', role: 'later' });

@@ -34,7 +34,7 @@ function assertWrittenOnce(cluster: VirtualCluster, keys: readonly string[], ans
 }
 
 describe('a write through a follower', () => {
-  it('is answered when the follower has applied it', () => {
+  it('returns once the follower has applied it', () => {
     const { cluster, follower } = setUp();
     for (const key of names('key', 50)) {
       const [answer] = putAll(follower, [key]) as [Answer];
@@ -44,7 +44,7 @@ describe('a write through a follower', () => {
     }
   });
 
-  it('is not taken for a request that the follower made before its restart', () => {
+  it('is not mistaken for a request that the follower made before its restart', () => {
     const { cluster, follower } = setUp();
     assertWrittenOnce(cluster, ['before'], putAll(follower, ['before']));
     follower.kill();
@@ -62,7 +62,7 @@ describe('a write through a follower', () => {
     cluster.catchUp();
   });
 
-  it('[R6] is sent again when the connection has lost it, and applied once', () => {
+  it('[R6] is resent if it is lost in transit, and applied only once', () => {
     const { cluster, leader, follower } = setUp();
     const keys = names('key', 60);
     const answers: Answer[] = [];
@@ -76,7 +76,7 @@ describe('a write through a follower', () => {
     assertWrittenOnce(cluster, keys, answers);
   });
 
-  it("[R6] is answered although the connection has lost the leader's response", () => {
+  it("[R6] returns even if the leader's response is lost in transit", () => {
     const { cluster, leader, follower } = setUp();
     const keys = names('key', 60);
     const answers: Answer[] = [];
@@ -96,7 +96,7 @@ describe('a write through a follower', () => {
     assertWrittenOnce(cluster, keys, answers);
   });
 
-  it('[R4] is decided by the log when the leader that proposed it is lost', () => {
+  it('[R4] gets its outcome from the log when the leader that proposed it is lost', () => {
     const { cluster, leader, follower } = setUp();
     const other = cluster.members.find((member) => member !== leader && member !== follower) as VirtualMember;
     const keys = names('key', 5);
@@ -115,8 +115,8 @@ describe('a write through a follower', () => {
   });
 });
 
-describe('a write at a deposed leader', () => {
-  it('[R4] goes to the next leader, although no other write fills its log index', () => {
+describe('a write sent to a deposed leader', () => {
+  it('[R4] is forwarded to the next leader, even if no other write fills its log index', () => {
     const { cluster, leader, follower } = setUp();
     const { term } = cluster.theLeader.replica?.raft ?? assert.fail();
     const keys = names('key', 10);

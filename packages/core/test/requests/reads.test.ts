@@ -54,7 +54,7 @@ describe('Reads', () => {
     assert.deepEqual(answers, ['early']);
   });
 
-  it('[R3] asks again under a new context, and ignores the response to the former one', () => {
+  it('[R3] retries with a new context and ignores the response to the old one', () => {
     const { reads, contexts, answers, source } = setUp();
     reads.add(() => answers.push('served'), FAR);
     reads.issue(source, 1);
@@ -80,7 +80,7 @@ describe('Reads', () => {
     assert.equal(reads.pending, 0);
   });
 
-  it('ends a read at its deadline in every state', () => {
+  it('times out a read at its deadline in every state', () => {
     const { reads, contexts, answers, source } = setUp();
     const add = (): void => reads.add((result) => answers.push(result.ok ? 'served' : result.code), 10);
     add();
@@ -96,7 +96,7 @@ describe('Reads', () => {
     assert.equal(reads.pending, 0);
   });
 
-  it('ends a read whose request is never answered, however often it is repeated', () => {
+  it('times out a read whose request gets no response despite retries', () => {
     const { reads, contexts, answers, source } = setUp();
     reads.add((result) => answers.push(result.ok ? 'served' : result.code), 10);
     // On each tick, do what a member does: fail the overdue reads, and repeat any unanswered request for a read index.
@@ -113,7 +113,7 @@ describe('Reads', () => {
     assert.equal(answers.length, 1);
   });
 
-  it('keeps the reads of a request that have time left', () => {
+  it('keeps the reads in a batch that have not timed out yet', () => {
     const { reads, contexts, answers, source } = setUp();
     for (const deadlineTick of [10, FAR]) {
       reads.add((result) => answers.push(result.ok ? 'served' : result.code), deadlineTick);
@@ -126,7 +126,7 @@ describe('Reads', () => {
     assert.equal(reads.pending, 0);
   });
 
-  it('ends every read when the member stops', () => {
+  it('fails every read when the member stops', () => {
     const { reads, contexts, answers, source } = setUp();
     const add = (): void => reads.add((result) => answers.push(result.ok ? 'served' : result.code), FAR);
     add();

@@ -80,7 +80,7 @@ function answerOf(valueCount: number, kind: keyof typeof FORWARD_KINDS): readonl
 }
 
 describe('RequestRouter', () => {
-  it('[R6] refuses requests of a removed member, because it has forgotten which it had received', () => {
+  it('[R6] rejects requests from a removed member, because it can no longer detect duplicates', () => {
     const removed = new Set<number>();
     let proposed = 0;
     const router = routerAtLeader({
@@ -98,7 +98,7 @@ describe('RequestRouter', () => {
     assert.equal(proposed, 2);
   });
 
-  it('[R4] returns a command that another leader has overwritten: its sender may send it again itself', () => {
+  it('[R4] leaves the retry to the sender when another leader overwrites a forwarded command', () => {
     const sent: PeerMessage[] = [];
     let proposed = 0;
     const requests = new Requests();

@@ -46,7 +46,7 @@ describe('ReceivedRequests', () => {
     assert.equal(taken.register(3, 7), false);
   });
 
-  it('remembers more requests than a sender can have in progress, and accepts no older ones', () => {
+  it('remembers more requests than a sender can have in flight, and rejects older ones', () => {
     const taken = new ReceivedRequests();
     const last = 2 * WAITING_REQUESTS_MAX;
     for (let id = 1; id <= last; id++) taken.register(2, id);
@@ -55,7 +55,7 @@ describe('ReceivedRequests', () => {
     assert.equal(taken.find(2, last), PENDING);
   });
 
-  it('accepts the requests of a restarted sender, wherever their numbers begin', () => {
+  it('accepts requests from a restarted sender, whatever their first id', () => {
     const taken = new ReceivedRequests();
     const lives = [2 ** 51, 2 ** 50, 1, 2 ** 49];
     for (const first of lives) {
@@ -81,7 +81,7 @@ describe('ReceivedRequests', () => {
 });
 
 describe('Requests', () => {
-  it('[R4] answers a proposal by an entry of its own term only', () => {
+  it('[R4] completes a proposal only with an entry of the same term', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.propose(5, proposed(ends, 'a', 2));
@@ -92,7 +92,7 @@ describe('Requests', () => {
     assert.equal(requests.pending, 0);
   });
 
-  it('[R4] answers a command, proposes it again when it was overwritten, and reports an unknown outcome', () => {
+  it('[R4] completes a command, proposes it again if overwritten, or reports an unknown outcome', () => {
     const heard: unknown[] = [];
     const requests = new Requests();
     const owner: CommandDependencies = {
@@ -114,7 +114,7 @@ describe('Requests', () => {
     assert.equal(requests.pending, 0);
   });
 
-  it('[R4] decides all proposals of one index when it is applied: until then another log may contain any of them', () => {
+  it('[R4] settles all proposals for an index only when that index is applied', () => {
     const ends: string[] = [];
     const requests = new Requests();
     for (const index of [5, 6, 7]) {
@@ -130,7 +130,7 @@ describe('Requests', () => {
     assert.equal(requests.pending, 0);
   });
 
-  it('[R4] counts the proposals of earlier terms as overwritten, also those that it learns of later', () => {
+  it('[R4] treats proposals of earlier terms as overwritten, even those registered later', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.propose(7, proposed(ends, 'displaced', 2));
@@ -143,7 +143,7 @@ describe('Requests', () => {
     assert.deepEqual([ends, requests.pending], [['displaced overwritten', 'old overwritten', 'late overwritten'], 1]);
   });
 
-  it('delays a response until its entry is applied here, or until the deadline', () => {
+  it('delays a response until its entry is applied locally or the deadline passes', () => {
     const told: number[] = [];
     const requests = new Requests();
     for (const index of [5, 6, 7]) requests.delay(index, 10 * index, () => told.push(index));
@@ -165,7 +165,7 @@ describe('Requests', () => {
     assert.equal(requests.pending, 1);
   });
 
-  it('[R5] asks the leader about commands on a broken connection while it leads', () => {
+  it('[R5] asks the current leader for the outcome of commands sent on a broken connection', () => {
     const ends: string[] = [];
     const requests = new Requests();
     const ids = ['a', 'b', 'c'].map((name, at) => requests.forward(command(ends, name), at === 2 ? 3 : 2, 4, FAR));
@@ -181,7 +181,7 @@ describe('Requests', () => {
     assert.equal(ends.length, 3);
   });
 
-  it('[R5] stops asking a leader that does not answer', () => {
+  it('[R5] stops asking an unresponsive leader', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.forward(command(ends, 'a'), 2, 4, FAR);
@@ -191,7 +191,7 @@ describe('Requests', () => {
     assert.deepEqual(ends, ['a outcome-unknown/unknown']);
   });
 
-  it('accepts one response, from the member that was asked', () => {
+  it('accepts only one response, and only from the member that was asked', () => {
     const requests = new Requests();
     const id = requests.forward(command([]), 2, 1, FAR) ?? 0;
     assert.equal(requests.takeForwarded(id, 3), undefined);
@@ -199,7 +199,7 @@ describe('Requests', () => {
     assert.equal(requests.takeForwarded(id, 2), undefined);
   });
 
-  it('gives a former leader a short time to answer', () => {
+  it('gives a former leader a short time to respond', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.forward(command(ends, 'a'), 2, 1, FAR);
@@ -219,7 +219,7 @@ describe('Requests', () => {
     assert.deepEqual(ends, ['a outcome-unknown/unknown']);
   });
 
-  it('ends waiting requests as surely not applied, and proposed ones as unknown', () => {
+  it('fails queued requests as not applied, and proposed ones with an unknown outcome', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.wait(command(ends, 'waiting', 10));

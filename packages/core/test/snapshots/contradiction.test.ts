@@ -34,7 +34,7 @@ function compared(earlier: State, later: State, between: () => void = () => {}):
   }
 }
 
-test('a key with another name, and a lost key, are differences', () => {
+test('a renamed or missing key counts as a contradiction', () => {
   const earlier = storeOf([put('a'), put('b')]);
   assert.equal(compared(earlier, storeOf([put('a'), put('c'), put('d')])), 'the write at revision 3 differs');
   assert.equal(compared(earlier, storeOf([put('a'), put('a'), put('d')])), 'the write at revision 3 differs');
@@ -45,7 +45,7 @@ test('a key with another name, and a lost key, are differences', () => {
   );
 });
 
-test('entries that the member applies between two slices are no difference, even past the later state', () => {
+test('entries applied during the comparison cause no false contradiction', () => {
   const common = Array.from({ length: 5_000 }, (_, n) => put(`key ${n}`));
   const rest = [
     put('key 999'),
@@ -62,7 +62,7 @@ test('entries that the member applies between two slices are no difference, even
   }
 });
 
-test('a later state with a lower revision is a difference', () => {
+test('a later state with a lower revision counts as a contradiction', () => {
   const nothing = { kind: 'delete', key: 'none', rangeEnd: undefined, returnPrevious: false } as const;
   const later = storeOf([put('a'), nothing, nothing]);
   assert.equal(compared(storeOf([put('a'), put('b')]), later), 'the snapshot ends at revision 2');
@@ -73,7 +73,7 @@ test('a later state with a lower revision is a difference', () => {
   assert.equal(compared(storeOf([put('a'), nothing, nothing, put('b')]), later), undefined);
 });
 
-test('a password that nobody has changed is compared although a role was added since', () => {
+test('an unchanged password is still compared after a role has been added', () => {
   const later = storeOf([user('one'), { kind: 'auth', change: 'add-role', role: 'r' }]);
   assert.equal(compared(storeOf([user('one')]), later), undefined);
   assert.equal(compared(storeOf([user('onf')]), later), 'the users or roles differ');

@@ -29,7 +29,7 @@ function filled(snapshotLogBytesMin = SNAPSHOT_LOG_BYTES_MIN) {
   return { member, replica, empty, taken };
 }
 
-test('a log of live data stays, and a log of deleted data is replaced once', () => {
+test('a log of deleted data triggers one early snapshot, but a log of live data does not', () => {
   const { member, empty, taken } = filled();
   assert.equal(taken(), 0);
   empty();
@@ -38,7 +38,7 @@ test('a log of live data stays, and a log of deleted data is replaced once', () 
   assert.equal(taken(), 1);
 });
 
-test('a snapshot of deleted data is replaced, although the log is short', () => {
+test('a snapshot of deleted data is replaced even if the log is short', () => {
   const { replica, empty, taken } = filled();
   replica.snapshots.takeSoon();
   assert.equal(taken(), 1);
@@ -53,7 +53,7 @@ test('a raised threshold applies to early snapshots too', () => {
   assert.equal(taken(), 0);
 });
 
-test('the log stays until the backup has it, also at a member without backup settings', () => {
+test('the log is kept until it is backed up, even on a member without backup settings', () => {
   const { replica, empty, taken } = filled();
   replica.state.directory.applyPublication({ id: 0, timeline: { id: '0123456789abcdef' } });
   empty();
@@ -64,14 +64,14 @@ test('the log stays until the backup has it, also at a member without backup set
   assert.equal(taken(), 1);
 });
 
-test('the log stays while the alarm CORRUPT is on', () => {
+test('the log is kept while the CORRUPT alarm is active', () => {
   const { member, empty, taken } = filled();
   empty();
   member.ask({ kind: 'alarm', action: 'activate', alarm: 'corrupt', member: member.id });
   assert.equal(taken(), 0);
 });
 
-test('a state that exceeds its estimate is written only once', (t) => {
+test('a state larger than estimated triggers only one early snapshot', (t) => {
   const { member, replica, taken } = filled();
   t.mock.getter(replica.state.store.keyspace, 'likelyStreamBytes', () => 0);
   assert.equal(taken(), 1);
@@ -79,7 +79,7 @@ test('a state that exceeds its estimate is written only once', (t) => {
   assert.equal(taken(), 1);
 });
 
-test('an early snapshot on a full disk is not repeated, and the member goes on', () => {
+test('an early snapshot on a full disk is not retried, and the member keeps running', () => {
   const { member, empty, taken } = filled();
   const sync = member.disk.sync.bind(member.disk);
   let attempts = 0;

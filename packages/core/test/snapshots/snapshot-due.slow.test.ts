@@ -11,7 +11,7 @@ const VALUE = new Uint8Array(1_000).fill(7);
 const SNAPSHOT_LOG_BYTES_MIN = 50_000;
 
 describe('a snapshot is due', () => {
-  it('at a member that was receiving another one from a leader that is gone', () => {
+  it('on a member whose incoming snapshot was abandoned by a failed leader', () => {
     const settings = { snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN, snapshotBytesPerSecondMax: 10_000 };
     const cluster = new VirtualCluster(3, { ...settings, limits: { snapshotChunkBytes: 1_000 } });
     cluster.catchUp();
@@ -40,7 +40,7 @@ describe('a snapshot is due', () => {
     cluster.until(() => replica.snapshots.takenTotal > 0);
   });
 
-  it('when the log since the last snapshot is larger than that one, even if no key is ever overwritten', () => {
+  it('when the log outgrows the last snapshot, even if no key is ever overwritten', () => {
     const cluster = new VirtualCluster(3, { snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN });
     const leader = cluster.theLeader;
     const found = new Map(cluster.members.map((member) => [member, new Set<number>()]));
@@ -58,7 +58,7 @@ describe('a snapshot is due', () => {
     }
   });
 
-  it('when the log is larger than the next snapshot, if that one is smaller than the last', () => {
+  it('when the store has shrunk and the log outgrows the expected snapshot size', () => {
     const cluster = new VirtualCluster(1, { snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN, historyBytesMax: 1_000 });
     const member = cluster.theLeader;
     for (let i = 0; i < 500; i += 1) member.ask(putOf(`key${i}`, VALUE));
@@ -74,7 +74,7 @@ describe('a snapshot is due', () => {
   });
 });
 
-it('[B36] an own snapshot that ends after a newer one was installed does not take its place', () => {
+it('[B36] a local snapshot that finishes after a newer one was installed does not replace it', () => {
   const cluster = new VirtualCluster(3, { limits: { logMemoryStepBytes: 64 } });
   const leader = cluster.theLeader;
   leader.put('key', 'value');

@@ -38,7 +38,7 @@ function takerOn(world: World): { readonly taker: SnapshotTaker; readonly taken:
 }
 
 describe('a snapshot that is being taken', () => {
-  it('writes no more per tick than its limit, with any disk and any number of turns', () => {
+  it('respects its per-tick write limit with any disk and any number of turns', () => {
     const world = new World();
     const { taker, taken } = takerOn(world);
     const serialised: number[] = [];
@@ -60,7 +60,7 @@ describe('a snapshot that is being taken', () => {
     assert.equal(listSnapshots(world.disk)[0]?.index, 24);
   });
 
-  it('loses its limit per tick once it holds too much memory', () => {
+  it('ignores its per-tick limit once it pins too much memory', () => {
     const world = new World();
     const { taker, taken } = takerOn(world);
     taker.start(Object.assign(stateOf(10), { isOverLimit: true }));
@@ -72,7 +72,7 @@ describe('a snapshot that is being taken', () => {
     assert.equal(taken.length, 1);
   });
 
-  it('is synced while it is written, so that its end does not delay the log', () => {
+  it('is synced incrementally, so that the final sync does not delay the log', () => {
     const world = new World();
     const { taker, taken } = takerOn(world);
     taker.start(stateOf(200));

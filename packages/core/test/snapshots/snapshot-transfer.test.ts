@@ -184,7 +184,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.outcomes.slice(3), [`${RECEIVER} failed`]);
   });
 
-  it('contains the state at its beginning, whatever is applied later', () => {
+  it('contains the state from when it began, regardless of later writes', () => {
     const pair = new Pair(CHUNK_BYTES);
     const hash = pair.state.store.hash();
     const position = pair.state.position;
@@ -200,7 +200,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.arrived[0]?.metadata, position);
   });
 
-  it('resumes after a loss of messages, and repeats no acknowledged chunk', () => {
+  it('resumes after message loss without resending acknowledged chunks', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     let chunks = 0;
@@ -211,7 +211,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('repeats nothing on a link that takes longer than any timeout', () => {
+  it('resends nothing on a link whose latency exceeds every timeout', () => {
     const pair = new Pair();
     pair.isActive = true;
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
@@ -223,7 +223,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('outlasts long waits for its own rate limit', () => {
+  it('survives long waits caused by its own rate limit', () => {
     const ticksPerChunk = 2 * GIVE_UP_TICKS;
     const pair = new Pair(CHUNK_BYTES / ticksPerChunk);
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
@@ -231,7 +231,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('repeats no chunk after a loss of acknowledgements', () => {
+  it('resends no chunks when acknowledgements are lost', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.run(({ kind }) => kind !== 'snapshot-ack');
@@ -239,7 +239,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('repeats nothing while the receiver waits for its disk', () => {
+  it('resends nothing while the receiver waits for its disk', () => {
     const pair = new Pair();
     pair.installsAtOnce = false;
     pair.disk.hang();
@@ -274,7 +274,7 @@ describe('a snapshot that is being sent', () => {
     }
   });
 
-  it('ends when the receiver has lost its part', () => {
+  it('is aborted when the receiver loses the partial snapshot', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     let chunks = 0;
@@ -307,7 +307,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(chunksPerTurn, [2, 2, 2, 2, 2, 2, 2, 2]);
   });
 
-  it('stays within its bytes per tick', () => {
+  it('stays within its per-tick byte limit', () => {
     const pair = new Pair(CHUNK_BYTES);
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.run();
@@ -351,7 +351,7 @@ describe('a snapshot that is being sent', () => {
     });
   }
 
-  it('is dropped by a receiver to which its sender has not been the leader for long', () => {
+  it('is dropped by the receiver after a long time without the sender as leader', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     let chunks = 0;
@@ -370,7 +370,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.disk.list('snapshots'), []);
   });
 
-  it('is not dropped after all of it has arrived: Raft decides on it', () => {
+  it('is left to Raft instead of being dropped once it has fully arrived', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.run((message) => {
@@ -382,7 +382,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('outlasts a long comparison, during which no start would load it [V7]', () => {
+  it('survives a long comparison, during which a restart would not load it [V7]', () => {
     const pair = new Pair();
     pair.isComparing = true;
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
@@ -398,7 +398,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('leaves no file for the next start when it ends early', () => {
+  it('leaves no file behind when it is aborted', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.run((message) => {
@@ -421,7 +421,7 @@ describe('a snapshot that is being sent', () => {
     assert.equal(pair.arrived.length, 0);
   });
 
-  it('does not wait for a transfer to a member that never answers', () => {
+  it('does not wait for a transfer to an unresponsive member', () => {
     const silent = 3;
     const outcomes: string[] = [];
     const sent: [number, PeerMessage][] = [];
@@ -463,7 +463,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(outcomes.toSorted(), [`${RECEIVER} finished`, `${silent} failed`]);
   });
 
-  it('ends when its receiver is removed', () => {
+  it('is aborted when its receiver is removed', () => {
     const pair = new Pair(CHUNK_BYTES);
     pair.sender.start(RECEIVER, 1, pair.state.freeze());
     pair.sender.dropAllBut(new Set([SENDER]));

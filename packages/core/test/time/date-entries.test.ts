@@ -19,7 +19,7 @@ function change(cluster: VirtualCluster): [revision: number, dateMs: number] {
   return [cluster.theLeader.store.revision, dateMs];
 }
 
-test('a member knows the dates of changes that it missed, and of all changes after a restart', () => {
+test('a member knows the timestamps of changes that it missed, and of all changes after a restart', () => {
   const cluster = started(3);
   const follower = cluster.followers[0] as VirtualMember;
   follower.kill();
@@ -41,7 +41,7 @@ test('a member knows the dates of changes that it missed, and of all changes aft
   }
 });
 
-test('the writes of a second share one date entry, and an idle cluster writes none', () => {
+test('writes in the same second share one date entry, and an idle cluster writes none', () => {
   const cluster = started(1);
   const lastIndex = (): number => cluster.theLeader.replica?.raft.lastIndex ?? 0;
   const before = lastIndex();
@@ -51,7 +51,7 @@ test('the writes of a second share one date entry, and an idle cluster writes no
   assert.equal(lastIndex(), before + 11);
 });
 
-test('the expiry of a lease has a date of its own', () => {
+test('a lease expiry gets its own timestamp', () => {
   const cluster = started(1);
   const leader = cluster.theLeader;
   leader.grant(7n, 4);
@@ -60,7 +60,7 @@ test('the expiry of a lease has a date of its own', () => {
   assert.equal(leader.store.dates.dateOf(leader.store.revision), START_MS + 7_000);
 });
 
-test('a leader whose clock is behind gives no earlier date', () => {
+test('timestamps do not go backwards under a leader whose clock is behind', () => {
   const cluster = started(3);
   const [, dateMs] = change(cluster);
   for (const member of cluster.members) member.dateErrorMs = -60_000;
@@ -68,7 +68,7 @@ test('a leader whose clock is behind gives no earlier date', () => {
   assert.equal(cluster.theLeader.store.dates.dateOf(revision), dateMs);
 });
 
-test('dates begin again after a raised revision, without a write', () => {
+test('the revision timeline restarts after a revision bump, even without a write', () => {
   const cluster = started(1);
   const leader = cluster.theLeader;
   leader.ask({ kind: 'raise-revision', revision: 500 });
@@ -77,7 +77,7 @@ test('dates begin again after a raised revision, without a write', () => {
   assert.equal(leader.store.dates.revisionAt(START_MS + 5_000, 501), 501);
 });
 
-test('a cluster below version 6 has no dates', () => {
+test('a cluster below version 6 records no timestamps', () => {
   const cluster = started(1, { versions: { ...VERSIONS, highest: 5 } });
   change(cluster);
   assert.equal(cluster.theLeader.store.dates.latestMs, undefined);

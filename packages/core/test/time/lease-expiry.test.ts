@@ -51,7 +51,7 @@ class Leader {
   }
 }
 
-test('[E31] a leader that was paused waits for an election timeout before it ends leases again', () => {
+test('[E31] a leader that was paused waits for an election timeout before expiring leases again', () => {
   const leader = new Leader();
   leader.run(ELECTION_MS);
   assert.equal(leader.proposals, 0, 'after its election');

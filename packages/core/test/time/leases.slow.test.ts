@@ -28,7 +28,7 @@ function expiredTotal(cluster: VirtualCluster): number {
 }
 
 describe('a lease', () => {
-  it('ends on time, and deletes its keys in one revision on all members', () => {
+  it('expires on time and deletes its keys in one revision on all members', () => {
     const cluster = new VirtualCluster(3);
     const [follower] = cluster.followers as [VirtualMember];
     const grantedMs = cluster.nowMs;
@@ -45,7 +45,7 @@ describe('a lease', () => {
     }
   });
 
-  it('stays while it is renewed, through any member', () => {
+  it('stays alive while it is renewed through any member', () => {
     const cluster = new VirtualCluster(3);
     cluster.theLeader.grant(LEASE, 2);
     for (let n = 0; n < 10; n++) {
@@ -61,7 +61,7 @@ describe('a lease', () => {
     assert.deepEqual(refusal, { kind: 'error', code: 'lease-not-found' });
   });
 
-  it('is known to be revoked by every member that counts as the current leader', () => {
+  it('is never seen as alive by the current leader after it was revoked', () => {
     let unaware = 0;
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = new VirtualCluster(3, {}, seed);
@@ -87,7 +87,7 @@ describe('a lease', () => {
     assert.ok(unaware > 0, 'no new leader still had the lease');
   });
 
-  it('counts each of its renewals once in the metrics of all members', () => {
+  it('has each renewal counted once in the metrics of all members', () => {
     const cluster = new VirtualCluster(3);
     cluster.theLeader.grant(LEASE, 9);
     for (const member of cluster.members) member.ask({ kind: 'lease-renew', lease: LEASE, timeMs: 0 });
@@ -99,7 +99,7 @@ describe('a lease', () => {
     );
   });
 
-  it('survives changes of leaders without getting its whole time again', () => {
+  it('survives leader changes without its TTL being reset', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = new VirtualCluster(5, {}, seed);
       const grantedMs = cluster.nowMs;
@@ -117,7 +117,7 @@ describe('a lease', () => {
     }
   });
 
-  it('gains no more than the time since the last mark when the next leader has just started', () => {
+  it('is extended by at most one checkpoint interval when the new leader has just restarted', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = new VirtualCluster(3, {}, seed);
       const grantedMs = cluster.nowMs;
@@ -139,7 +139,7 @@ describe('a lease', () => {
     }
   });
 
-  it('has its full time left when it is renewed at the moment of a leader change', () => {
+  it('gets its full TTL when it is renewed during a leader change', () => {
     for (let seed = 1; seed <= 10; seed++) {
       const cluster = new VirtualCluster(3, {}, seed);
       cluster.theLeader.grant(LEASE, 3);
@@ -158,7 +158,7 @@ describe('a lease', () => {
     }
   });
 
-  it('is not ended by a leader that paused and lost leadership meanwhile', () => {
+  it('is not expired by a leader that lost leadership while paused', () => {
     const cluster = new VirtualCluster(3);
     const former = cluster.theLeader;
     former.grant(LEASE, 5);
@@ -178,7 +178,7 @@ describe('a lease', () => {
     assert.equal(expiredTotal(cluster), 0);
   });
 
-  it('[L2] is kept by a renewal that arrived during a pause of the leader, however long', () => {
+  it('[L2] is kept alive by a renewal that arrives while the leader is paused, however long', () => {
     for (const stillMs of [4_000, 60_000]) {
       const cluster = new VirtualCluster(1);
       const [member] = cluster.members as [VirtualMember];
@@ -198,7 +198,7 @@ describe('a lease', () => {
     }
   });
 
-  it('has about its remaining time left after a restart of all members, and loses none while they are down', () => {
+  it('keeps roughly its remaining TTL across a full cluster restart, not counting the downtime', () => {
     const cluster = new VirtualCluster(3);
     cluster.theLeader.grant(LEASE, 60);
     cluster.run(40_000);
@@ -210,7 +210,7 @@ describe('a lease', () => {
     assert.ok(leftMs >= 19_000 && leftMs <= 20_000 + TIME_CHECKPOINT_MS + LATE_MS, `had ${leftMs} ms left`);
   });
 
-  it('causes marks of the time, which stop with it', () => {
+  it('causes time checkpoints only while it exists', () => {
     const cluster = new VirtualCluster(1);
     const [member] = cluster.members as [VirtualMember];
     const before = member.replica?.state.appliedIndex ?? 0;
@@ -224,7 +224,7 @@ describe('a lease', () => {
 });
 
 describe('leases that expire together', () => {
-  it('end as fast as their keys can be deleted, while others write', () => {
+  it('are removed as fast as their keys can be deleted, without blocking writes', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     const LEASES = 10_000;
@@ -248,7 +248,7 @@ describe('leases that expire together', () => {
     assert.equal(leader.store.keyCount, 1);
   });
 
-  it('do not pile up behind writers who create more in a round trip than one entry ends', () => {
+  it('do not pile up when writers create more per round trip than one entry can expire', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     cluster.network.setLatency(20, 20);
@@ -261,7 +261,7 @@ describe('leases that expire together', () => {
     assert.ok(leader.store.keyCount <= 3_000, `${leader.store.keyCount} of ${created} keys are left`);
   });
 
-  it('wait for the next tick while the store refuses to end them', () => {
+  it('are retried on the next tick while the store refuses to expire them', () => {
     const cluster = new VirtualCluster(1);
     const { theLeader: member } = cluster;
     member.grant(LEASE, 2);

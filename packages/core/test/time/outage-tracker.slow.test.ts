@@ -47,7 +47,7 @@ function leftMs({ theLeader: { store, replica } }: VirtualCluster, key: string):
 }
 
 for (const size of [1, 3]) {
-  it(`no member of ${size} shows a key whose time passed in an outage, and a granted lease loses nothing`, () => {
+  it(`an outage of a ${size}-member cluster counts against key TTLs but not against granted leases`, () => {
     const cluster = new VirtualCluster(size);
     // The leader needs several batches to delete this many keys.
     putMany(cluster.theLeader, 2_500, MINUTE_MS);
@@ -62,7 +62,7 @@ for (const size of [1, 3]) {
     assert.ok(leftMs(cluster, 'lock') > 9_000);
   });
 
-  it(`the first write after an outage of ${size} does not meet an overdue key`, () => {
+  it(`the first write after an outage of a ${size}-member cluster does not see an expired key`, () => {
     const cluster = new VirtualCluster(size);
     putFor(cluster.theLeader, 'key', MINUTE_MS);
     restart(cluster, 2 * MINUTE_MS);
@@ -72,7 +72,7 @@ for (const size of [1, 3]) {
   });
 }
 
-it('requests wait for few rounds of replication, although many keys are overdue', () => {
+it('requests wait for only a few replication rounds even if many keys are overdue', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   putMany(member, 6_000, MINUTE_MS);
@@ -83,7 +83,7 @@ it('requests wait for few rounds of replication, although many keys are overdue'
   assert.ok(entries < 10, `${entries} entries`);
 });
 
-it('a member whose date is wrong ends no key early, whether it leads before an outage or after it', () => {
+it('a member with a wrong clock expires no key early, whether it leads before or after an outage', () => {
   for (const errorMs of [DAY_MS, -DAY_MS]) {
     for (let wrong = 0; wrong < 3; wrong++) {
       for (const isWrongBefore of [true, false]) {
@@ -102,7 +102,7 @@ it('a member whose date is wrong ends no key early, whether it leads before an o
   }
 });
 
-it('members whose dates all differ end no key early when the leader changes', () => {
+it('members whose clocks all differ expire no key early when the leader changes', () => {
   const cluster = new VirtualCluster(3);
   for (const member of cluster.members) member.dateErrorMs = member.id * DAY_MS;
   putFor(cluster.theLeader, 'key', 10 * MINUTE_MS);
@@ -116,7 +116,7 @@ it('members whose dates all differ end no key early when the leader changes', ()
   assert.ok(leftMs(cluster, 'key') > 9 * MINUTE_MS);
 });
 
-it('a date that jumps while a member runs ends nothing, and a later outage still counts', () => {
+it('a clock jump on a running member expires nothing, and a later outage still counts', () => {
   for (const jumpMs of [DAY_MS, -DAY_MS]) {
     const cluster = new VirtualCluster(1);
     putFor(cluster.theLeader, 'key', 10 * MINUTE_MS);
@@ -127,7 +127,7 @@ it('a date that jumps while a member runs ends nothing, and a later outage still
   }
 });
 
-it('a date that jumps during an outage of a sole member ends no granted lease', () => {
+it('a clock jump while the only member is down expires no granted lease', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   putFor(member, 'key', MINUTE_MS);
@@ -140,7 +140,7 @@ it('a date that jumps during an outage of a sole member ends no granted lease', 
   assert.deepEqual([member.store.get('key'), member.store.get('lock')?.lease], [undefined, 1n]);
 });
 
-it('the time in which a machine was suspended counts for keys, but not for granted leases', () => {
+it('time spent suspended counts against key TTLs but not against granted leases', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   putFor(member, 'key', 10 * MINUTE_MS);
@@ -152,7 +152,7 @@ it('the time in which a machine was suspended counts for keys, but not for grant
   assert.equal(member.store.lease(1n)?.ttlSeconds, 10);
 });
 
-it('below cluster version 5, an outage does not count', () => {
+it('below cluster version 5, an outage does not count against TTLs', () => {
   const cluster = new VirtualCluster(3, { versions: { lowest: 1, highest: 4 } });
   putFor(cluster.theLeader, 'key', MINUTE_MS);
   restart(cluster, 2 * MINUTE_MS);

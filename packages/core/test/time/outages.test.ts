@@ -19,7 +19,7 @@ function reopen(cluster: VirtualCluster, outageMs: number): VirtualMember {
 }
 
 // A member cannot tell a long outage from a clock that was corrected during a short one.
-test('no outage ends a granted lease, whether it holds markers of once or nothing', () => {
+test('an outage never expires a granted lease, whether it is empty or holds once() records', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   for (const lease of [1n, 2n]) member.grant(lease, 1_200);
@@ -33,13 +33,13 @@ test('no outage ends a granted lease, whether it holds markers of once or nothin
   );
 });
 
-test('leases end in a store that is never open for a whole grace period', () => {
+test('leases expire even in a store that is never open for a whole grace period', () => {
   const cluster = new VirtualCluster(1);
   const counts = Array.from({ length: 40 }, () => reopen(cluster, HOUR_MS).store.leaseCount);
   assert.ok(Math.max(...counts) < 25, counts.join(' '));
 });
 
-test('a start compacts no history, whatever its dates say', () => {
+test('startup compacts no history, regardless of its timestamps', () => {
   const cluster = new VirtualCluster(1, { historyMode: 'periodic', historyRetentionMs: HOUR_MS });
   cluster.theLeader.put('a', '1');
   reopen(cluster, 100 * HOUR_MS).put('a', '2');

@@ -14,7 +14,7 @@ function collecting(): { readonly notices: CommitNotices; readonly sent: Message
   return { notices: new CommitNotices((message) => void sent.push(message)), sent };
 }
 
-test('a notice is sent at the second call of sendOld(), and only the latest one for each member', () => {
+test('only the latest commit notice per member is sent, on the second sendOld() call', () => {
   const { notices, sent } = collecting();
   notices.postpone(notice(2, 5));
   notices.postpone(notice(3, 5));
@@ -25,7 +25,7 @@ test('a notice is sent at the second call of sendOld(), and only the latest one 
   assert.deepEqual(sent, [notice(2, 6), notice(3, 5)]);
 });
 
-test('a notice that is replaced between two calls waits for two more', () => {
+test('a commit notice replaced between two sendOld() calls waits for two more', () => {
   const { notices, sent } = collecting();
   notices.postpone(notice(2, 5));
   notices.sendOld();
@@ -36,7 +36,7 @@ test('a notice that is replaced between two calls waits for two more', () => {
   assert.deepEqual(sent, [notice(2, 6)]);
 });
 
-test('another message to a member drops its notice, and a response sends it first', () => {
+test('a pending commit notice is dropped by another message, but flushed before a response', () => {
   const { notices, sent } = collecting();
   notices.postpone(notice(2, 5));
   notices.postpone(notice(3, 5));
@@ -47,7 +47,7 @@ test('another message to a member drops its notice, and a response sends it firs
   assert.equal(notices.sendOld(), false);
 });
 
-test('a former leader sends all notices', () => {
+test('a former leader sends all pending commit notices', () => {
   const { notices, sent } = collecting();
   notices.postpone(notice(2, 5));
   notices.postpone(notice(3, 5));
@@ -68,7 +68,7 @@ test('followers get the last commit index without another write, long before the
   assert.ok(waitedMs < HEARTBEAT_MS / 2, `${waitedMs} ms`);
 });
 
-test('a read at a follower does not wait for the pause: the notice is sent before the response', () => {
+test('a follower read is not delayed, because the commit notice is sent before the response', () => {
   const cluster = new VirtualCluster(3);
   const leader = cluster.theLeader;
   const [follower] = cluster.followers as [VirtualMember, VirtualMember];

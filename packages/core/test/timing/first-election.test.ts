@@ -49,7 +49,7 @@ test('the first voter starts one election once a majority has connected', () => 
   assert.equal(dueTick(election, founding, [1, 2, 3, 4], 200), undefined);
 });
 
-test('the other voters follow one after the other if no leader appears', () => {
+test('the other voters campaign in turn if no leader is elected', () => {
   assert.equal(dueTick(electionOf(2, new Set([3])), founding, [1, 2, 3]), 1 + HEARTBEAT_TICKS);
   assert.equal(dueTick(electionOf(3, new Set([2])), founding, [1, 2, 3]), 1 + 2 * HEARTBEAT_TICKS);
   const election = electionOf(2, new Set([3]));
@@ -62,24 +62,24 @@ test('a cluster that has had a leader waits for its heartbeat', () => {
   assert.equal(dueTick(electionOf(1, new Set([2])), restarted, [1, 2, 3]), 1 + 2 * HEARTBEAT_TICKS);
 });
 
-test('the last leader does not wait, unless it has learned of a later term', () => {
+test('the previous leader campaigns immediately unless it has seen a later term', () => {
   assert.equal(dueTick(electionOf(3, new Set([2]), 3), restarted, [1, 2, 3]), 1);
   assert.equal(dueTick(electionOf(3, new Set(), 3), restarted, [1, 2, 3]), undefined);
   assert.equal(dueTick(electionOf(3, new Set([2]), 2), restarted, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
   assert.equal(dueTick(electionOf(3, new Set([2]), 3), { ...restarted, term: 8 }, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
 });
 
-test('a candidate of a term that had no leader waits for its turn', () => {
+test('a candidate from a term without a leader waits for its turn', () => {
   assert.equal(dueTick(electionOf(3, new Set([2]), 3, 6), restarted, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
 });
 
-test('a sole voter waits for nobody', () => {
+test('a sole voter campaigns immediately', () => {
   assert.equal(dueTick(electionOf(1, new Set()), restarted, [1]), 1);
   const leaving = { ...applied([1]), config: { ...EMPTY_CONFIG, voters: [1], votersOutgoing: [1, 2, 3] } };
   assert.equal(electionOf(1, new Set()).isDue(restarted, leaving, 1), false);
 });
 
-test('a member that sees another candidate waits again', () => {
+test('a member that sees another candidate restarts its wait', () => {
   const election = electionOf(2, new Set([3]));
   assert.equal(election.isDue(restarted, applied([1, 2, 3]), 1), false);
   assert.equal(dueTick(election, { ...restarted, term: 8 }, [1, 2, 3], 15), 15 + 3 * HEARTBEAT_TICKS);

@@ -54,7 +54,7 @@ test('three or five voters elect a leader within a heartbeat interval, in one te
   }
 });
 
-test('a member with a low priority or none lets another one lead', () => {
+test('a member with low or zero priority lets another member lead', () => {
   for (const priority of [0, 1]) {
     const cluster = clusterOf([{}, { priority }, {}]);
     assert.ok(failOver(cluster) < HEARTBEAT_MS);
@@ -68,7 +68,7 @@ test('a member with a low priority leads before the timeout if no other can', ()
   assert.equal(cluster.theLeader.id, 3);
 });
 
-test('lease reads keep the timeout, at the leader alone or at the followers alone', () => {
+test('failover waits for the election timeout if the leader or the followers use lease reads', () => {
   const lease = { reads: 'lease' } as const;
   for (const settings of [
     [lease, {}, {}],
@@ -78,7 +78,7 @@ test('lease reads keep the timeout, at the leader alone or at the followers alon
   }
 });
 
-test('an idle member repeats its request at the next tick', () => {
+test('an idle member retries its request on the next tick', () => {
   for (let seed = 1; seed <= 5; seed++) {
     const cluster = clusterOf([{}, {}, {}], seed * TICK_MS);
     const [leader, second] = cluster.members;
@@ -94,7 +94,7 @@ test('an idle member repeats its request at the next tick', () => {
   }
 });
 
-test('signs at one follower, again and again, change neither its leader nor the term', () => {
+test('repeated failure hints on one follower change neither its leader nor the term', () => {
   const cluster = clusterOf([{}, {}, {}]);
   const seen = (): unknown =>
     cluster.members.map(({ replica }) => [replica?.raft.term, replica?.counters.leaderChanges]);
@@ -107,7 +107,7 @@ test('signs at one follower, again and again, change neither its leader nor the 
   assert.deepEqual(seen(), before);
 });
 
-test('a parked write outlasts an early election that fails', () => {
+test('a queued write survives a failed early election', () => {
   const cluster = clusterOf([{}, {}, {}]);
   const [leader, second] = cluster.members as [VirtualMember, VirtualMember];
   leader.kill();

@@ -32,7 +32,7 @@ function framesOf(t: TestContext, cluster: VirtualCluster, reads: number, togeth
 }
 
 for (const size of [3, 5]) {
-  test(`reads in a cluster of ${size} ask half of the followers, and nobody campaigns`, (t) => {
+  test(`reads in a ${size}-member cluster contact only half of the followers and cause no election`, (t) => {
     const cluster = quickCluster(size);
     const reads = 3 * ELECTION_MS;
     const frames = framesOf(t, cluster, reads).reduce((sum, count) => sum + count);
@@ -40,7 +40,7 @@ for (const size of [3, 5]) {
     for (const { replica } of cluster.members) assert.equal(replica?.counters.leaderChanges, 1);
   });
 
-  test(`a read in a cluster of ${size} waits three milliseconds at most for a follower that stands still`, () => {
+  test(`a read in a ${size}-member cluster waits at most 3 ms for a stalled follower`, () => {
     const cluster = quickCluster(size);
     let longestMs = 0;
     for (const follower of [...cluster.followers, ...cluster.followers]) {
@@ -53,7 +53,7 @@ for (const size of [3, 5]) {
   });
 }
 
-test('a read that comes alone does not wait for a follower that stands still', () => {
+test('an isolated read does not wait for a stalled follower', () => {
   const cluster = quickCluster(3);
   for (const follower of [...cluster.followers, ...cluster.followers]) {
     for (let left = 20; left > 0; left--) read(cluster, 1);
@@ -63,13 +63,13 @@ test('a read that comes alone does not wait for a follower that stands still', (
   }
 });
 
-test('with TLS between members, a read that comes alone asks one of two followers', (t) => {
+test('with peer TLS, an isolated read contacts only one of two followers', (t) => {
   const reads = 1_000;
   const frames = framesOf(t, quickCluster(3, true), reads, 1).reduce((sum, count) => sum + count);
   assert.ok(frames < 1.2 * reads, `${frames}`);
 });
 
-test('a leader without a quorum answers no read', () => {
+test('a leader without a quorum serves no reads', () => {
   const cluster = quickCluster(3);
   for (let left = 5; left > 0; left--) read(cluster);
   for (const follower of cluster.followers) follower.pause();

@@ -31,7 +31,7 @@ function streamOf(store: Store): Uint8Array {
   return store.freeze().chunks().next(1024) ?? new Uint8Array(0);
 }
 
-describe('a cluster whose members are upgraded one after the other', () => {
+describe('the cluster version during a rolling upgrade', () => {
   it('[M8] rises once, when the last member is upgraded', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
@@ -48,7 +48,7 @@ describe('a cluster whose members are upgraded one after the other', () => {
     assert.equal(cluster.theLeader.replica?.state.appliedIndex, appliedIndex);
   });
 
-  it('rises to the version that all members know, and keeps it over restarts', () => {
+  it('rises to the highest version that all members support, and persists across restarts', () => {
     const cluster = new VirtualCluster(3, { versions: VERSIONS });
     const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
     cluster.until(() => versionsOf(cluster).every((version) => version === highest));
@@ -59,7 +59,7 @@ describe('a cluster whose members are upgraded one after the other', () => {
     cluster.until(() => versionsOf(cluster).every((version) => version === NEXT.highest));
   });
 
-  it('waits for a member that is down: it may return with its former release', () => {
+  it('waits for a member that is down, which may return with its old release', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
     restart(three, VERSIONS);
@@ -83,7 +83,7 @@ describe('a cluster whose members are upgraded one after the other', () => {
     cluster.until(() => versionsOf(cluster).every((version) => version === highest));
   });
 
-  it('stops a member that returns too late to a former release, and names the version that it needs', () => {
+  it('stops a member that is downgraded too late, with an error that names the required version', () => {
     const cluster = new VirtualCluster(3);
     cluster.until(() => versionsOf(cluster).every((version) => version === highest));
     const [member] = cluster.followers as [VirtualMember];
@@ -107,7 +107,7 @@ describe('a cluster whose members are upgraded one after the other', () => {
 });
 
 describe('a store command', () => {
-  it('is refused at every member while some member does not know its version', () => {
+  it('is rejected on every member while any member does not support its version', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const put = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.from('value')), limits: undefined });
     const later = put.slice();
@@ -134,7 +134,7 @@ describe('a store command', () => {
     expect(one, `start or remove members that do not respond (${nameOf(three)})`);
   });
 
-  it('waits for the version if all members know it, and fails if its member stops meanwhile', () => {
+  it('waits for a cluster version that all members support, and fails if the member stops first', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const [one, two] = cluster.members as [VirtualMember, VirtualMember];
     for (const member of cluster.members) restart(member, VERSIONS);
@@ -152,7 +152,7 @@ describe('a store command', () => {
     assert.deepEqual(results, ['stopped', 'auth']);
   });
 
-  it('that waits for the version keeps its place among later commands, unless a member is down', () => {
+  it('keeps its order while waiting for the cluster version, unless a member is down', () => {
     for (const isOneDown of [false, true]) {
       const cluster = new VirtualCluster(3, { versions: OLD });
       const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
@@ -167,7 +167,7 @@ describe('a store command', () => {
     }
   });
 
-  it('that raises the version is the first one of that version', () => {
+  it('that raises the cluster version takes effect as soon as it is applied', () => {
     const state = new StateMachine(nodePlatform);
     assert.equal(state.apply({ index: 1, term: 1, type: 'normal', data: encodeVersionEntry(2) }), undefined);
     assert.equal(state.store.clusterVersion, 2);
@@ -185,7 +185,7 @@ describe('a store command', () => {
 });
 
 describe('a snapshot', () => {
-  it('[M8] stays readable for former releases until the version rises, and keeps it afterwards', () => {
+  it('[M8] stays readable by older releases until the cluster version rises, then records that version', () => {
     const store = new Store(nodePlatform);
     assert.equal(streamOf(store)[4], 2);
     store.raiseClusterVersion(2);
@@ -198,7 +198,7 @@ describe('a snapshot', () => {
     assert.equal(copy.stateHash(), store.stateHash());
   });
 
-  it('a later format needs a newer release', () => {
+  it('in a newer format requires a newer release', () => {
     const later = streamOf(new Store(nodePlatform)).slice();
     later[4] = SNAPSHOT_FORMAT + 1;
     assert.throws(() => Store.loader(nodePlatform).push(later), StoreVersionError);
