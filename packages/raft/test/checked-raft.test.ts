@@ -57,7 +57,7 @@ const OTHERS: readonly unknown[] = [
   Object.create(null),
 ];
 
-test('a refused call leaves the member as it was', () => {
+test('a rejected call leaves the member unchanged', () => {
   const raft = new Raft(CONFIG, INITIAL);
   const before = snapshotState(raft);
   const any = raft as unknown as Readonly<Record<string, (...values: readonly unknown[]) => unknown>>;
@@ -95,7 +95,7 @@ test('a refused call leaves the member as it was', () => {
   assert.deepEqual(snapshotState(raft), before);
 });
 
-test('settings, the initial state and the results of random() are checked, too', () => {
+test('settings, the initial state and the results of random() are validated', () => {
   for (const value of OTHERS) {
     assert.throws(() => new Raft(value as RaftConfig, INITIAL), RangeError);
     assert.throws(() => new Raft(CONFIG, value as InitialState), RangeError);
@@ -104,7 +104,7 @@ test('settings, the initial state and the results of random() are checked, too',
   }
 });
 
-test('functions on configurations refuse wrong arguments, and encode only what they can decode', () => {
+test('configuration functions reject invalid arguments and encode only what they can decode', () => {
   const any = core as unknown as Readonly<Record<string, (...values: readonly unknown[]) => unknown>>;
   const change = { changes: [{ type: 'remove', member: 1 }], transition: 'auto', context: new Uint8Array(0) };
   for (const value of OTHERS) {

@@ -67,14 +67,14 @@ function refused(bytes: readonly number[], message: RegExp): void {
   );
 }
 
-describe('the codec of configuration changes', () => {
+describe('the configuration change codec', () => {
   it('decodes what it encoded', () => {
     fc.assert(
       fc.property(change, (change) => assert.deepEqual(decodeConfigChange(encodeConfigChange(change)), change)),
     );
   });
 
-  it('decodes or refuses any value in any field of a change', () => {
+  it('round-trips or rejects any value in any field of a change', () => {
     fc.assert(
       fc.property(change, fc.nat(), fc.nat(), (change, where, what) => {
         let bytes: Uint8Array;
@@ -123,7 +123,7 @@ describe('the codec of configuration changes', () => {
     );
   });
 
-  it('refuses bytes that are cut or too long', () => {
+  it('rejects truncated input and trailing bytes', () => {
     fc.assert(
       fc.property(change, fc.nat(255), (change, byte) => {
         const bytes = [...encodeConfigChange(change)];

@@ -145,7 +145,7 @@ describe('configuration changes in random histories', () => {
     );
   });
 
-  it('reach the target in one step exactly if at most one voter changes', () => {
+  it('reach the target in one step if and only if at most one voter changes', () => {
     fc.assert(
       fc.property(stableConfig, changeList, (config, list) => {
         const target = targetOf(config, list);
@@ -174,7 +174,7 @@ describe('configuration changes in random histories', () => {
     );
   });
 
-  it('are refused in a joint configuration, except the one that ends it', () => {
+  it('are rejected in a joint configuration, except for the change that leaves it', () => {
     fc.assert(
       fc.property(stableConfig, changeList, change, (config, list, change) => {
         const joint = attempt(() => enterJoint(config, false, list));
@@ -197,31 +197,31 @@ function refuses(config: ConfigState, change: ConfigChange, message: string): vo
 }
 
 describe('applyConfigChange', () => {
-  it('takes one step for one voter', () => {
+  it('changes one voter in a single step', () => {
     assert.equal(result(three, changeOf('v4')), 'voters=(1 2 3 4) learners=(7)');
     assert.equal(result(three, changeOf('r1')), 'voters=(2 3) learners=(7)');
     assert.equal(result(three, changeOf('l1')), 'voters=(2 3) learners=(1 7)');
     assert.equal(result(three, changeOf('v7')), 'voters=(1 2 3 7)');
   });
 
-  it('takes one step for one voter and any number of learners', () => {
+  it('changes one voter and any number of learners in a single step', () => {
     assert.equal(result(three, changeOf('r1 l4')), 'voters=(2 3) learners=(4 7)');
     assert.equal(result(three, changeOf('l4 l5 r7 r1')), 'voters=(2 3) learners=(4 5)');
     assert.equal(result(three, changeOf('r1 v1')), 'voters=(1 2 3) learners=(7)');
   });
 
-  it('uses a joint configuration for more voters, which ends automatically', () => {
+  it('changes several voters through a joint configuration that it leaves automatically', () => {
     assert.equal(result(three, changeOf('r1 v4')), 'voters=(2 3 4)&&(1 2 3) learners=(7) autoleave');
     assert.equal(result(three, changeOf('l1 v7')), 'voters=(2 3 7)&&(1 2 3) learners_next=(1) autoleave');
   });
 
-  it('uses a joint configuration when requested, also for one voter or none', () => {
+  it('uses a joint configuration on request, even if at most one voter changes', () => {
     assert.equal(result(three, changeOf('v4', 'joint-implicit')), 'voters=(1 2 3 4)&&(1 2 3) learners=(7) autoleave');
     assert.equal(result(three, changeOf('v4', 'joint-explicit')), 'voters=(1 2 3 4)&&(1 2 3) learners=(7)');
     assert.equal(result(three, changeOf('', 'joint-explicit')), 'voters=(1 2 3)&&(1 2 3) learners=(7)');
   });
 
-  it('ends a joint configuration by an empty change', () => {
+  it('leaves a joint configuration on an empty change', () => {
     const joint = applyConfigChange(three, changeOf('l1 v7', 'joint-explicit'));
     assert.equal(result(joint, changeOf('')), 'voters=(2 3 7) learners=(1)');
     assert.throws(

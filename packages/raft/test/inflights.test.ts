@@ -85,7 +85,7 @@ describe('Inflights', () => {
     assert.equal(window.bytes, 149);
   });
 
-  it('frees all bytes when acknowledgements are late, doubled and out of order [B57]', () => {
+  it('frees all bytes when acknowledgements are late, duplicated and out of order [B57]', () => {
     const window = new Inflights(3, 30);
     for (let round = 0; round < 1_000; round++) {
       const base = round * 3;
@@ -117,7 +117,7 @@ describe('Inflights', () => {
     }
   });
 
-  it('counts a message without bytes', () => {
+  it('counts an empty message', () => {
     const window = new Inflights(1, 10);
     window.add(5, 0);
     assert.ok(window.full());
@@ -127,7 +127,7 @@ describe('Inflights', () => {
     assert.equal(window.count, 0);
   });
 
-  it('refuses indexes out of order, and limits without room for a message', () => {
+  it('rejects out-of-order indexes and limits too small for any message', () => {
     const window = new Inflights(4, 10);
     window.add(5, 1);
     assert.throws(() => window.add(5, 1), /assertion failed/);

@@ -45,13 +45,17 @@ describe('checkState', () => {
   });
 
   const cases: readonly (readonly [string, string, (raft: Raft) => void])[] = [
-    ['[S1]', 'more applied than committed', (raft) => set(writable(raft).log, 'commit', 1)],
-    ['[S1]', 'more durable than was handed to the disk', (raft) => set(writable(raft).log, 'persistedIndex', 99)],
+    ['[S1]', 'an applied index beyond the commit index', (raft) => set(writable(raft).log, 'commit', 1)],
+    [
+      '[S1]',
+      'a persisted index beyond the entries sent to the disk',
+      (raft) => set(writable(raft).log, 'persistedIndex', 99),
+    ],
     ['[S2]', 'an entry of a later term than the member', (raft) => set(writable(raft), 'term', 1)],
-    ['[S3]', 'a leader that believes in another', (raft) => set(writable(raft), 'leader', 2)],
-    ['[S3]', 'a leader that voted for another', (raft) => set(writable(raft), 'vote', 2)],
+    ['[S3]', 'a leader that follows another leader', (raft) => set(writable(raft), 'leader', 2)],
+    ['[S3]', 'a leader that voted for another member', (raft) => set(writable(raft), 'vote', 2)],
     ['[S4]', 'a leader without its own progress', (raft) => raft.core.progress.clear()],
-    ['[S6]', 'bytes that nobody proposed', (raft) => set(writable(raft), 'uncommittedBytes', 7)],
+    ['[S6]', 'a wrong count of uncommitted bytes', (raft) => set(writable(raft), 'uncommittedBytes', 7)],
     [
       '[S7]',
       'a follower with a leader’s state',
@@ -62,14 +66,14 @@ describe('checkState', () => {
     ],
   ];
   for (const [id, name, breakIt] of cases) {
-    it(`${id} ${name}`, () => {
+    it(`${id} detects ${name}`, () => {
       const raft = leader();
       breakIt(raft);
       assert.throws(() => checkState(raft), broken(id));
     });
   }
 
-  it('[S5] two unapplied configuration changes of one term', () => {
+  it('[S5] detects two unapplied configuration changes in one term', () => {
     const raft = leader();
     const change = { changes: [], transition: 'auto', context: DATA } as const;
     raft.proposeConfigChange({ ...change, changes: [{ type: 'add-learner', member: 2 }] });
@@ -82,16 +86,16 @@ describe('checkState', () => {
 
 describe('checkTransition', () => {
   const cases: readonly (readonly [string, string, (before: ReturnType<typeof snapshotState>) => object])[] = [
-    ['[T1]', 'the term goes back', (before) => ({ term: before.term + 1 })],
+    ['[T1]', 'the term decreases', (before) => ({ term: before.term + 1 })],
     ['[T2]', 'the vote changes within a term', () => ({ vote: 3 })],
-    ['[T3]', 'the commit index goes back', (before) => ({ commit: before.commit + 1 })],
-    ['[T3]', 'the applied index goes back', (before) => ({ applied: before.applied + 1 })],
+    ['[T3]', 'the commit index decreases', (before) => ({ commit: before.commit + 1 })],
+    ['[T3]', 'the applied index decreases', (before) => ({ applied: before.applied + 1 })],
     ['[T4]', 'a committed entry changes', (before) => ({ commitTerm: before.commitTerm + 1 })],
     ['[T5]', 'a leader loses an entry', (before) => ({ lastIndex: before.lastIndex + 1 })],
     ['[T6]', 'a follower leads without having been a candidate', () => ({ role: 'follower' })],
   ];
   for (const [id, name, wrongBefore] of cases) {
-    it(`${id} ${name}`, () => {
+    it(`${id} fails when ${name}`, () => {
       const raft = leader();
       const before = snapshotState(raft);
       checkTransition(before, raft);

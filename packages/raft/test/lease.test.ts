@@ -33,7 +33,7 @@ function leaseHolder(): {
   return { cluster, clock, tick };
 }
 
-test('[C5] a leader whose program was busy does not use an expired lease', () => {
+test('[C5] a leader whose process was stalled does not use an expired lease', () => {
   const { cluster, clock, tick } = leaseHolder();
   cluster.isolate(1);
   clock.ticks += 3 * ELECTION_TICKS;
@@ -54,7 +54,7 @@ test('[C5] a leader whose program was busy does not use an expired lease', () =>
   assert.equal(cluster.member(1).raft.leader, 2);
 });
 
-test('[C5] a follower whose ticks come all at once keeps its promise to the leader', () => {
+test("[C5] a follower honours the leader's lease even if its ticks arrive in a burst", () => {
   const { cluster, clock, tick } = leaseHolder();
   cluster.cut(1, 3);
   clock.ticks += ELECTION_TICKS - 1;

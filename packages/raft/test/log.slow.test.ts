@@ -266,11 +266,11 @@ function checkAgainstModel(list: readonly Step[], bytesMax: number): void {
   model.checkHeld();
 }
 
-test('the log equals a simple model, and calls only entries durable that no write in flight will replace', () => {
+test('the log matches a simple model, and never reports an entry as durable if a pending write replaces it', () => {
   fc.assert(fc.property(stepsOf(fc.nat(4)), fc.nat(20), checkAgainstModel), { numRuns: 1_000 });
 });
 
-test('the same with more entries than one chunk of packed ones', () => {
+test('the log matches the model when its entries span several packed chunks', () => {
   fc.assert(fc.property(stepsOf(fc.integer({ min: 100, max: 300 })), fc.nat(20), checkAgainstModel), { numRuns: 50 });
 });
 
@@ -310,7 +310,7 @@ test('a higher last term is more up to date than a longer log (Raft paper 5.4.1)
   assert.equal(afterSnapshot.isUpToDate(10, 4), true);
 });
 
-test('positions outside of the log have no term, also after a truncation', () => {
+test('indexes outside the log have no term, even after a truncation', () => {
   const log = logOf([5, 5, 5], { index: 10, term: 4 });
   assert.equal(log.termAt(9), undefined);
   assert.equal(log.termAt(10), 4);
@@ -339,13 +339,13 @@ test('committed entries are never replaced, and the commit index never passes th
   assert.equal(log.commit, 2);
 });
 
-test('a state that does not fit its log is refused', () => {
+test('an initial state that does not match its log is rejected', () => {
   assert.throws(() => new RaftLog({ index: 5, term: 1 }, entriesFrom(6, [1]), 7, 0), /applied 7 is outside/);
   assert.throws(() => new RaftLog({ index: 5, term: 1 }, entriesFrom(6, [1]), 4, 0), /applied 4 is outside/);
   assert.throws(() => new RaftLog({ index: 5, term: 1 }, entriesFrom(7, [1]), 5, 0), /entry 7@1 follows 5@1/);
   assert.throws(() => new RaftLog({ index: 5, term: 3 }, entriesFrom(6, [2]), 5, 0), /entry 6@2 follows 5@3/);
 });
 
-test('a commit index after the end of the log is lowered at the start', () => {
+test('a commit index beyond the end of the log is lowered at startup', () => {
   assert.equal(new RaftLog({ index: 0, term: 0 }, entriesFrom(1, [1, 1]), 0, 9).commit, 2);
 });

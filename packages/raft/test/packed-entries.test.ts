@@ -28,7 +28,7 @@ test('missing entries cannot be read', () => {
   assert.throws(() => entries.dropTo(15), /dropping up to 15 from \(12, 14\]/);
 });
 
-test('terms and data of all sizes are kept', () => {
+test('terms and data of all sizes round-trip', () => {
   const entries = new PackedEntries(Number.MAX_SAFE_INTEGER - 3);
   const large = new Uint8Array(100_000).fill(7);
   const index = Number.MAX_SAFE_INTEGER - 2;

@@ -35,39 +35,39 @@ function progressAt(start: Start): Progress {
 }
 
 describe('Progress: states', () => {
-  it('begins in probe, not paused and active', () => {
+  it('starts in the probe state, active and not paused', () => {
     assert.equal(progressAt({ next: 1 }).describe(), 'StateProbe match=0 next=1');
   });
 
-  it('probes after match, and forgets messages in flight', () => {
+  it('probes after the match index and forgets in-flight messages', () => {
     const progress = progressAt({ state: 'replicate', match: 3, next: 9 });
     assert.equal(progress.describe(), 'StateReplicate match=3 next=9 inflight=1');
     progress.becomeProbe();
     assert.equal(progress.describe(), 'StateProbe match=3 next=4');
   });
 
-  it('probes after the snapshot once it was sent', () => {
+  it('probes after the snapshot index once the snapshot has been sent', () => {
     const progress = progressAt({ state: 'snapshot', match: 1, snapshot: 10 });
     assert.equal(progress.describe(), 'StateSnapshot match=1 next=11 paused pendingSnap=10');
     progress.becomeProbe();
     assert.equal(progress.describe(), 'StateProbe match=1 next=11');
   });
 
-  it('probes after match if the snapshot failed', () => {
+  it('probes after the match index if the snapshot failed', () => {
     const progress = progressAt({ state: 'snapshot', match: 1, snapshot: 10 });
     progress.pendingSnapshot = 0;
     progress.becomeProbe();
     assert.equal(progress.describe(), 'StateProbe match=1 next=2');
   });
 
-  it('probes after match if that is later than the snapshot', () => {
+  it('probes after the match index if it is beyond the snapshot', () => {
     const progress = progressAt({ state: 'snapshot', match: 1, snapshot: 10 });
     assert.ok(progress.maybeUpdate(20));
     progress.becomeProbe();
     assert.equal(progress.describe(), 'StateProbe match=20 next=21');
   });
 
-  it('replicates from match on', () => {
+  it('starts replicating after the match index', () => {
     const progress = progressAt({ match: 4, next: 20 });
     progress.sentEntries(1, 1);
     assert.ok(progress.isPaused());
@@ -89,7 +89,7 @@ describe('Progress: states', () => {
 });
 
 describe('Progress: acknowledgements', () => {
-  it('raise match and next, and end the pause', () => {
+  it('advance the match and next indexes, and resume sending', () => {
     const progress = progressAt({ match: 3, next: 5 });
     progress.sentEntries(1, 1);
     assert.ok(progress.maybeUpdate(4));
@@ -98,7 +98,7 @@ describe('Progress: acknowledgements', () => {
     assert.equal(progress.describe(), 'StateProbe match=9 next=10');
   });
 
-  it('change nothing if they are late or doubled', () => {
+  it('are ignored if they are late or duplicated', () => {
     const progress = progressAt({ match: 3, next: 5 });
     progress.sentEntries(1, 1);
     for (const index of [0, 2, 3]) assert.ok(!progress.maybeUpdate(index));
@@ -106,8 +106,8 @@ describe('Progress: acknowledgements', () => {
   });
 });
 
-describe('Progress: refusals', () => {
-  it('move a probe to the hint, at least one entry back', () => {
+describe('Progress: append rejections', () => {
+  it('move the probe back to the hinted index, by at least one entry', () => {
     const cases = [
       { match: 0, next: 10, hint: 9, expected: 9 },
       { match: 0, next: 10, hint: 20, expected: 9 },
@@ -123,26 +123,26 @@ describe('Progress: refusals', () => {
     }
   });
 
-  it('never move a probe to match or below [B22]', () => {
+  it('never move the probe to or below the match index [B22]', () => {
     const progress = progressAt({ match: 5, next: 10 });
     assert.ok(progress.maybeDecrementTo(9, 2));
     assert.equal(progress.describe(), 'StateProbe match=5 next=6');
   });
 
-  it('change nothing if they are for an earlier probe', () => {
+  it('are ignored if they belong to an earlier probe', () => {
     const progress = progressAt({ next: 10 });
     progress.sentEntries(1, 1);
     for (const rejected of [0, 8, 10, 12]) assert.ok(!progress.maybeDecrementTo(rejected, 3));
     assert.equal(progress.describe(), 'StateProbe match=0 next=10 paused');
   });
 
-  it('change nothing if the entry was acknowledged since [B22]', () => {
+  it('are ignored if the entry has since been acknowledged [B22]', () => {
     const progress = progressAt({ state: 'replicate', match: 5, next: 10 });
     for (const rejected of [0, 4, 5]) assert.ok(!progress.maybeDecrementTo(rejected, 0));
     assert.equal(progress.describe(), 'StateReplicate match=5 next=10 inflight=1');
   });
 
-  it('refusals of an entry in flight move next back to match', () => {
+  it('rewind the next index to just after the match index if the entry was in flight', () => {
     for (const rejected of [6, 9, 30]) {
       const progress = progressAt({ state: 'replicate', match: 5, next: 10 });
       assert.ok(progress.maybeDecrementTo(rejected, 8));
@@ -150,14 +150,14 @@ describe('Progress: refusals', () => {
     }
   });
 
-  it('change nothing if they are older than a snapshot', () => {
+  it('are ignored if they predate a snapshot', () => {
     const progress = progressAt({ state: 'snapshot', snapshot: 10 });
     for (const rejected of [3, 10]) assert.ok(!progress.maybeDecrementTo(rejected, 1));
     assert.equal(progress.describe(), 'StateSnapshot match=0 next=11 paused pendingSnap=10');
   });
 });
 
-describe('Progress: flow', () => {
+describe('Progress: flow control', () => {
   it('sends one probe at a time, with or without entries', () => {
     for (const count of [0, 3]) {
       const progress = progressAt({ next: 5 });
@@ -167,7 +167,7 @@ describe('Progress: flow', () => {
     }
   });
 
-  it('sends ahead in replicate until the window is full of messages', () => {
+  it("pipelines appends in the replicate state up to the window's message limit", () => {
     const progress = progressAt({ state: 'replicate', match: 0, messagesMax: 2 });
     progress.sentEntries(3, 10);
     assert.equal(progress.describe(), 'StateReplicate match=0 next=4 inflight=1');
@@ -177,7 +177,7 @@ describe('Progress: flow', () => {
     assert.equal(progress.describe(), 'StateReplicate match=0 next=5 paused inflight=2[full]');
   });
 
-  it('sends ahead in replicate until the window is full of bytes', () => {
+  it("pipelines appends in the replicate state up to the window's byte limit", () => {
     const progress = progressAt({ state: 'replicate', match: 0, bytesMax: 100 });
     progress.sentEntries(1, 99);
     assert.ok(!progress.isPaused());
@@ -195,7 +195,7 @@ describe('Progress: flow', () => {
     assert.throws(() => progress.sentEntries(1, 10), /full window/);
   });
 
-  it('goes on after an acknowledgement', () => {
+  it('resumes after an acknowledgement', () => {
     const progress = progressAt({ state: 'replicate', match: 0, messagesMax: 1 });
     progress.sentEntries(2, 10);
     assert.ok(progress.maybeUpdate(2));
@@ -211,7 +211,7 @@ describe('Progress: flow', () => {
 });
 
 describe('Progress: the commit index', () => {
-  it('is worth sending if it is new', () => {
+  it('is sent if it has advanced', () => {
     const progress = progressAt({ state: 'replicate', match: 0, next: 10 });
     assert.ok(!progress.canBumpCommit(0));
     assert.ok(progress.canBumpCommit(5));
@@ -220,7 +220,7 @@ describe('Progress: the commit index', () => {
     assert.ok(progress.canBumpCommit(6));
   });
 
-  it('is not worth sending if the last one covered all entries in flight', () => {
+  it('is not sent if the previous one covered all entries in flight', () => {
     const progress = progressAt({ state: 'replicate', match: 0, next: 10 });
     progress.sentCommit(9);
     assert.ok(!progress.canBumpCommit(12));
@@ -228,7 +228,7 @@ describe('Progress: the commit index', () => {
     assert.ok(progress.canBumpCommit(12));
   });
 
-  it('is sent again after next has gone back', () => {
+  it('is resent after the next index moves back', () => {
     const progress = progressAt({ state: 'replicate', match: 3, next: 10 });
     progress.sentCommit(9);
     progress.becomeProbe();
@@ -238,7 +238,7 @@ describe('Progress: the commit index', () => {
     assert.ok(progress.canBumpCommit(9));
   });
 
-  it('is sent again after a refusal', () => {
+  it('is resent after a rejection', () => {
     const probing = progressAt({ match: 3, next: 10 });
     probing.sentEntries(1, 1);
     probing.sentCommit(9);
@@ -333,7 +333,7 @@ function apply(progress: Progress, event: Event, sentMax: number): void {
 }
 
 describe('Progress: random histories', () => {
-  it('keep match growing and below next, and the window within its limits', () => {
+  it('keep the match index monotonic and below the next index, and the window within its limits', () => {
     fc.assert(
       fc.property(fc.array(event, { maxLength: 80 }), fc.integer({ min: 1, max: 4 }), (events, messagesMax) => {
         const progress = progressAt({ match: 0, next: 10, messagesMax, bytesMax: 60 });
@@ -354,7 +354,7 @@ describe('Progress: random histories', () => {
     );
   });
 
-  it('never block for good: a response to everything in flight continues replication [B57]', () => {
+  it('always resume replication once every in-flight message has a response [B57]', () => {
     fc.assert(
       fc.property(fc.array(event, { maxLength: 60 }), (events) => {
         const progress = progressAt({ match: 0, next: 10, messagesMax: 2, bytesMax: 30 });

@@ -25,7 +25,7 @@ const at =
     matches[id] ?? 0;
 
 describe('committedIndex', () => {
-  it('is the highest index that a majority of each half has stored', () => {
+  it('is the highest index stored by a majority in each half of the configuration', () => {
     fc.assert(
       fc.property(config, perMember(match), (config, matches) => {
         const matchOf = (id: MemberId): number => matches[id] ?? 0;
@@ -35,12 +35,12 @@ describe('committedIndex', () => {
     );
   });
 
-  it('sorts by number and not by text [B13]', () => {
+  it('sorts indexes numerically, not as strings [B13]', () => {
     assert.equal(committedIndex(single(1, 2, 3), at({ 1: 9, 2: 10, 3: 100 })), 10);
     assert.equal(committedIndex(single(1, 2, 3), at({ 1: 100, 2: 10, 3: 9 })), 10);
   });
 
-  it('needs three of four and two of two [B15]', () => {
+  it('requires three of four voters, and two of two [B15]', () => {
     assert.equal(committedIndex(single(1, 2, 3, 4), at({ 1: 7, 2: 7 })), 0);
     assert.equal(committedIndex(single(1, 2, 3, 4), at({ 1: 7, 2: 7, 3: 5 })), 5);
     assert.equal(committedIndex(single(1, 2), at({ 1: 7 })), 0);
@@ -76,7 +76,7 @@ describe('committedIndex', () => {
 });
 
 describe('voteResult', () => {
-  it('is won, lost or pending according to the missing votes', () => {
+  it('is won, lost or pending, depending on the outstanding votes', () => {
     fc.assert(
       fc.property(config, perMember(fc.constantFrom(true, false, undefined)), (config, votes) => {
         const voteOf = (id: MemberId): boolean | undefined => votes[id];

@@ -48,7 +48,7 @@ function entriesOf(from: number, to: number, term: number): readonly Entry[] {
   return Array.from({ length: to - from + 1 }, (_, at) => ({ index: from + at, term, type: 'normal', data: NO_DATA }));
 }
 
-test('invalid settings are refused by name', () => {
+test('an invalid setting is rejected with an error that names it', () => {
   const cases: [Partial<RaftConfig>, RegExp][] = [
     [{ id: 0 }, /id is 0, must be a positive integer/],
     [{ electionTicks: 1 }, /electionTicks is 1, must be greater than heartbeatTicks, which is 1/],
@@ -75,7 +75,7 @@ test('an impossible initial state is refused', () => {
   );
 });
 
-test('messages for other members and reports out of order fail an assertion', () => {
+test('misaddressed messages and out-of-order progress reports fail an assertion', () => {
   const raft = new Raft(configOf(), initialOf([1, 2]));
   assert.throws(() => raft.step({ type: 'timeout-now', from: 2, to: 3, term: 1 }), /message for 3 given to 1/);
   assert.throws(() => raft.step({ type: 'timeout-now', from: 2, to: 1, term: 0 }), /term is 0/);
@@ -111,7 +111,7 @@ test('a follower commits only up to the last entry of the message (Raft paper, f
   assert.equal(raft.commit, 2);
 });
 
-test('a heartbeat with a commit index after the end of the log shows that entries were lost', () => {
+test('a heartbeat with a commit index beyond the end of the log is reported as lost entries', () => {
   const raft = new Raft(configOf(), initialOf([1, 2]));
   assert.throws(
     () => raft.step({ type: 'heartbeat', from: 2, to: 1, term: 1, commit: 5, readContext: 0 }),
@@ -119,7 +119,7 @@ test('a heartbeat with a commit index after the end of the log shows that entrie
   );
 });
 
-test('a member stops if its leader lacks an entry that it has committed, and the leader goes on', () => {
+test('a member stops if the leader lacks one of its committed entries, and the leader keeps running', () => {
   // The scenario: members 1 and 2 committed entry 3 in term 1. Member 2 then lost its disk and voted for member 3,
   // which lacks that entry.
   const ahead = new Raft(configOf(), initialOf([1, 2, 3]));
@@ -168,7 +168,7 @@ test('reports about entries that a snapshot has replaced are ignored [B19]', () 
   assert.equal(raft.appliedIndex, 9);
 });
 
-test('one acknowledgement is no quorum of four, and two are none of five [B15]', () => {
+test('one acknowledgement is not a quorum of four voters, nor are two a quorum of five [B15]', () => {
   for (const [voters, needed] of [
     [[1, 2, 3, 4], 2],
     [[1, 2, 3, 4, 5], 2],
@@ -216,7 +216,7 @@ test('a follower with a hanging disk acknowledges nothing, but accepts entries',
   assert.equal(ready.mustSync, true);
 });
 
-test('a follower that answers always counts as active, also right after a check-quorum', () => {
+test('a responsive follower always counts as active, even right after a quorum check', () => {
   const { electionTicks } = configOf();
   const raft = leaderOfThree();
   const isActive = (id: number): boolean => raft.status().progress.some((p) => p.member === id && p.isActive);
@@ -234,7 +234,7 @@ test('a follower that answers always counts as active, also right after a check-
   assert.ok(!isActive(3), 'one that never answered is silent');
 });
 
-test('compact() keeps the entries after a snapshot in flight, also right after a check-quorum', () => {
+test('compact() keeps the entries after an in-flight snapshot, even right after a quorum check', () => {
   const raft = leaderOfThree();
   const { electionTicks } = configOf();
   for (let i = 0; i < 5; i += 1) raft.propose(NO_DATA);
@@ -266,7 +266,7 @@ test('compact() keeps the entries after a snapshot in flight, also right after a
   }
 });
 
-test('with lease reads, a new member answers heartbeats only after its term is durable', () => {
+test('with lease reads, a new member responds to heartbeats only after its term is durable', () => {
   for (const reads of ['lease', 'safe'] as const) {
     const fresh = { index: 0, term: 0 };
     const hardState = { term: 0, vote: 0, commit: 0 };

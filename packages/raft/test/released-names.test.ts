@@ -5,6 +5,6 @@ import * as testing from '../src/testing/index.js';
 /** The build fails if one of these types is missing. */
 export type Types = [testing.Cluster, testing.ClusterOptions, testing.Disk];
 
-test('@quorate/raft/testing keeps the names of release 0.1.0', () => {
+test('@quorate/raft/testing still exports the names from release 0.1.0', () => {
   assert.equal(testing.Cluster, testing.RaftCluster);
 });

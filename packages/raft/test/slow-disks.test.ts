@@ -61,29 +61,29 @@ class Disks {
   }
 }
 
-test('a leader stays unless the other disks are clearly better', () => {
+test("a leader does not step down unless the other members' disks are clearly faster", () => {
   for (const disks of [[HUNG], [SLOW, SLOW, SLOW], [2 * SLOW, SLOW, SLOW], [SLOW, SLOW, 0]]) {
     assert.equal(new Disks(...disks).ticksUntilResignation(), Infinity, disks.join());
   }
 });
 
-test('a leader resigns for a majority with better disks', () => {
+test('a leader steps down if a majority has faster disks', () => {
   assert.equal(new Disks(HUNG, HUNG, 0, 0, 0).ticksUntilResignation(), ELECTION_TICKS + 1);
 });
 
-test('a leader resigns if all voters that it hears have better disks', () => {
+test('a leader steps down if all voters that it hears from have faster disks', () => {
   const disks = new Disks(HUNG, 0, 0);
   disks.cluster.cut(3, 1);
   assert.ok(disks.ticksUntilResignation() < 5 * ELECTION_TICKS);
 });
 
-test('a leader with a dead disk resigns in the end, for a majority that it cannot hear', () => {
+test('a leader with a dead disk eventually steps down, even if it cannot hear from a majority', () => {
   const disks = new Disks(HUNG, HUNG, 0, 0, 0);
   disks.cluster.cut(5, 1);
   assert.equal(disks.ticksUntilResignation(), 32 * ELECTION_TICKS + 1);
 });
 
-test('a leader stays while slow disks store the commit of a membership change', () => {
+test('a leader does not step down while slow disks persist the commit of a membership change', () => {
   const disks = new Disks(SLOW, SLOW, SLOW);
   const leader = disks.cluster.member(1);
   const changes = [{ type: 'add-learner', member: 4 }] as const;
@@ -95,7 +95,7 @@ test('a leader stays while slow disks store the commit of a membership change', 
   assert.deepEqual(leader.raft.config.learners, [4]);
 });
 
-test('slow and mixed disks elect a leader that stays', () => {
+test('members with slow or mixed-speed disks elect a stable leader', () => {
   for (const others of [
     [SLOW, SLOW],
     [0, SLOW],
@@ -140,7 +140,7 @@ test('only a candidate doubles its timeout, up to a limit, and until it knows a 
   assert.deepEqual(failCampaigns(cluster, 2), [1, 2]);
 });
 
-test('a candidate with a long timeout repeats its lost requests', () => {
+test('a candidate with a long timeout resends lost vote requests', () => {
   const disks = new Disks(0, 0, 0);
   disks.cluster.member(1).crash();
   // Member 3 never campaigns, as if its log were too short.
@@ -149,7 +149,7 @@ test('a candidate with a long timeout repeats its lost requests', () => {
   assert.ok(disks.ticksUntil(() => disks.roleOf(2) === 'leader') < 2 * ELECTION_TICKS);
 });
 
-test('a split vote does not wait a long timeout for an unreachable voter', () => {
+test('after a split vote, candidates do not wait out a long timeout for an unreachable voter', () => {
   const { cluster } = new Disks(0, 0, 0);
   const member = cluster.member(2);
   failCampaigns(cluster, 7);

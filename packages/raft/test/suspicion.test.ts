@@ -36,7 +36,7 @@ function views(cluster: RaftCluster): string {
   return cluster.up.map(({ raft }) => `${raft.term}:${raft.leader}`).join(' ');
 }
 
-test('the survivors elect the lowest id without a tick, in whatever order their signs come', () => {
+test('the survivors immediately elect the lowest id, in whatever order their failure hints arrive', () => {
   for (const signs of [[[2, 3]], [[3, 2]], [[2], [3]], [[3], [2]]]) {
     const cluster = led([1, 2, 3]);
     cluster.isolate(1);
@@ -45,7 +45,7 @@ test('the survivors elect the lowest id without a tick, in whatever order their 
   }
 });
 
-test('of five voters one wins the next term, as soon as three have a sign', () => {
+test('one of five voters wins the next term as soon as three have a failure hint', () => {
   const together = led([1, 2, 3, 4, 5]);
   together.isolate(1);
   sign(together, [5, 4, 3, 2]);
@@ -58,7 +58,7 @@ test('of five voters one wins the next term, as soon as three have a sign', () =
   assert.equal(views(apart), '2:1 3:3 3:3 3:3 3:3');
 });
 
-test('the longer log goes before the lower id', () => {
+test('a longer log takes precedence over a lower id', () => {
   const cluster = led([1, 2, 3]);
   cluster.cut(1, 2);
   cluster.member(1).run((raft) => raft.propose(Uint8Array.of(1)));
@@ -68,7 +68,7 @@ test('the longer log goes before the lower id', () => {
   assert.equal(views(cluster), '2:1 3:3 3:3');
 });
 
-test('a member that is to wait gives way to an equal log, also after its wait', () => {
+test('a member with a campaign delay defers to a peer with an equal log, even after the delay', () => {
   const cluster = led([1, 2, 3]);
   cluster.isolate(1);
   sign(cluster, [2], 1);
@@ -77,7 +77,7 @@ test('a member that is to wait gives way to an equal log, also after its wait', 
   assert.equal(views(cluster), '2:1 3:3 3:3');
 });
 
-test('a lost request is repeated at the next tick', () => {
+test('a lost request is resent on the next tick', () => {
   const cluster = led([1, 2, 3]);
   for (const id of [1, 2]) cluster.isolate(id);
   sign(cluster, [2, 3]);
@@ -87,7 +87,7 @@ test('a lost request is repeated at the next tick', () => {
   assert.equal(views(cluster), '2:1 3:2 3:2');
 });
 
-test('a member stops backing a rival that has fallen silent', () => {
+test('a member stops supporting a rival candidate that has become unresponsive', () => {
   const cluster = led([1, 2, 3, 4, 5]);
   cluster.isolate(1);
   sign(cluster, [2, 3]);
@@ -98,7 +98,7 @@ test('a member stops backing a rival that has fallen silent', () => {
   assert.equal(views(cluster), '2:1 2:1 3:3 3:3 3:3');
 });
 
-test('a learner neither asks nor counts', () => {
+test('a learner neither starts an early election nor counts in one', () => {
   const cluster = led([1, 3, 4], [2]);
   cluster.isolate(1);
   sign(cluster, [2, 3]);
@@ -107,7 +107,7 @@ test('a learner neither asks nor counts', () => {
   assert.equal(views(cluster), '2:1 3:3 3:3 3:3');
 });
 
-test('a false sign changes no term, vote or leader, and the next heartbeat ends it', () => {
+test('a false failure hint changes no term, vote or leader, and the next heartbeat clears it', () => {
   const cluster = led([1, 2, 3]);
   for (const id of [2, 3, 2]) {
     sign(cluster, [id]);
@@ -118,7 +118,7 @@ test('a false sign changes no term, vote or leader, and the next heartbeat ends 
   }
 });
 
-test('a sign does not move the election timeout, and ends there', () => {
+test('a failure hint expires at the election timeout and does not postpone it', () => {
   const cluster = led([1, 2, 3]);
   cluster.isolate(2);
   const { raft } = cluster.member(2);
