@@ -60,7 +60,7 @@ function altered(bytes: Uint8Array, change: (copy: Uint8Array) => Uint8Array): W
 }
 
 describe('write-ahead log: damage', () => {
-  test('[D5] every flipped bit is refused, except where nothing was written yet', () => {
+  test('[D5] every flipped bit is detected, except in unwritten space', () => {
     const written = write();
     const end = written.ends.at(-1) as number;
     const { disk } = written.world;
@@ -79,7 +79,7 @@ describe('write-ahead log: damage', () => {
     assert.ok(refused > (end - 40) * 8, `only ${refused} of ${end * 8} refused`);
   });
 
-  test('cut off at any byte, a preallocated segment is refused', () => {
+  test('a preallocated segment truncated at any byte is rejected', () => {
     const written = write();
     const bytes = written.world.disk.read(FILE, 0, SEGMENT_BYTES);
     for (let length = 0; length < SEGMENT_BYTES; length += length < (written.ends.at(-1) as number) ? 1 : 61) {
@@ -91,7 +91,7 @@ describe('write-ahead log: damage', () => {
     }
   });
 
-  test('the last write cut off at any byte is a torn tail: reported, zeroed, and everything before it restored', () => {
+  test('a last write truncated at any byte is reported and zeroed, and all earlier data is recovered', () => {
     const written = write();
     const bytes = written.world.disk.read(FILE, 0, SEGMENT_BYTES);
     const [begin, end] = written.ends.slice(-2) as [number, number];
@@ -112,7 +112,7 @@ describe('write-ahead log: damage', () => {
     }
   });
 
-  test('a log cut off in an earlier write is refused if a later one is still there', () => {
+  test('a truncated write is rejected as corruption if a later write is still present', () => {
     const written = write();
     const bytes = written.world.disk.read(FILE, 0, SEGMENT_BYTES);
     const [begin, end] = written.ends.slice(-2) as [number, number];
@@ -122,7 +122,7 @@ describe('write-ahead log: damage', () => {
     }
   });
 
-  test('a last write with any missing sectors is a torn tail', () => {
+  test('a last write with any missing sectors is treated as a torn tail', () => {
     for (let missing = 1; missing < 2 ** 5; missing += 1) {
       const world = new World();
       const { wal } = world.open({ segmentBytes: SEGMENT_BYTES });
@@ -146,7 +146,7 @@ describe('write-ahead log: damage', () => {
     }
   });
 
-  test('stale bytes behind a torn tail are never taken for frames', () => {
+  test('stale bytes after a torn tail are never mistaken for frames', () => {
     const written = write();
     const bytes = written.world.disk.read(FILE, 0, SEGMENT_BYTES);
     const [begin, end] = written.ends.slice(-2) as [number, number];

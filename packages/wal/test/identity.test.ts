@@ -12,8 +12,8 @@ function write(world: World, identity: Identity): void {
   world.succeed((done) => writeIdentity(world.disk, nodePlatform, identity, done));
 }
 
-describe('identity of a data directory', () => {
-  test('a fresh directory has none', () => {
+describe('the identity file', () => {
+  test('is absent in a fresh data directory', () => {
     assert.equal(readIdentity(new World().disk, nodePlatform), undefined);
   });
 
@@ -27,7 +27,7 @@ describe('identity of a data directory', () => {
     assert.equal((JSON.parse(text) as Identity).name, IDENTITY.name);
   });
 
-  test('after a power cut during a replacement, it is the old or the new one', () => {
+  test('is either the old or the new version after a power cut during its replacement', () => {
     const next = { ...IDENTITY, memberId: 18 };
     for (let seed = 1; seed < 60; seed += 1) {
       const world = new World(seed);
@@ -39,7 +39,7 @@ describe('identity of a data directory', () => {
     }
   });
 
-  test('a damaged bit anywhere is refused', () => {
+  test('is rejected if any bit is flipped', () => {
     const world = new World();
     write(world, IDENTITY);
     for (let offset = 0; offset < world.disk.size(IDENTITY_FILE); offset += 1) {
@@ -51,7 +51,7 @@ describe('identity of a data directory', () => {
     }
   });
 
-  test('a later format version is refused by its number, an empty file as damaged', () => {
+  test('is rejected with a specific error if it is empty or has a newer format version', () => {
     const world = new World();
     const text = new TextEncoder().encode('{ "formatVersion": 2, "new": true }');
     world.succeed((done) => world.disk.create(IDENTITY_FILE, 0, done));

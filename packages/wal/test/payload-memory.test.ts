@@ -10,7 +10,7 @@ import { entries, hardState, OPTIONS, ORIGIN, show, World } from './support.js';
 const MiB = 1024 * 1024;
 
 describe('memory for entries read from the log', () => {
-  test('is reused in order, when its entries are no longer needed', () => {
+  test('is reused in order once its entries are no longer needed', () => {
     const memory = new PayloadMemory(nodePlatform);
     const taken: Uint8Array[] = [];
     for (let index = 1; index <= 8; index += 1) {
@@ -25,7 +25,7 @@ describe('memory for entries read from the log', () => {
     assert.deepEqual(new Set(used), new Set([0, 1, 2, -1]));
   });
 
-  test('a block that also has later entries is kept', () => {
+  test('keeps a block that also holds later entries', () => {
     const memory = new PayloadMemory(nodePlatform);
     const before = memory.take(MiB);
     memory.setLastIndex(1);
@@ -50,7 +50,7 @@ describe('memory for entries read from the log', () => {
   });
 });
 
-test('a start that releases applied entries still reads the others unchanged', () => {
+test('keeps the remaining entries intact when recovery releases the applied ones', () => {
   const world = new World();
   const { wal } = world.open();
   const list = entries(1, 400, 1, 40_000);

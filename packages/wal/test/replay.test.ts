@@ -38,7 +38,7 @@ function refusal(records: readonly LogRecord[], snapshot = NOTHING): string | un
   return undefined;
 }
 
-describe('replay of a log', () => {
+describe('log replay', () => {
   const filled = [state(2, 3, 0), put(1, 1), put(2, 2), put(3, 2), state(2, 3, 2)];
   const cases: readonly [title: string, LogRecord, RegExp][] = [
     ['an entry that leaves a gap', put(5, 2), /^corrupt: gap in the log: entry 5 follows index 3/],
@@ -53,23 +53,23 @@ describe('replay of a log', () => {
       put(4, 3),
       /^corrupt: entry 4 has term 3, higher than the current term 2/,
     ],
-    ['a term that goes back', state(1, 0, 2), /^corrupt: term went backwards from 2 to 1/],
-    ['a commit index that goes back', state(2, 3, 1), /^corrupt: commit index went backwards from 2 to 1/],
+    ['a term that decreases', state(1, 0, 2), /^corrupt: term went backwards from 2 to 1/],
+    ['a commit index that decreases', state(2, 3, 1), /^corrupt: commit index went backwards from 2 to 1/],
     ['a commit index beyond the log', state(2, 3, 4), /^corrupt: commit index 4 is beyond the last log index 3/],
     ['a second vote in a term', state(2, 4, 2), /^corrupt: two votes in term 2/],
     ['a vote that is taken back', state(2, 0, 2), /^corrupt: two votes in term 2/],
-    ['a reset behind what is committed', { type: 'reset', index: 1, term: 1 }, /^corrupt: the log is reset to index 1/],
+    ['a reset below the commit index', { type: 'reset', index: 1, term: 1 }, /^corrupt: the log is reset to index 1/],
     ['a reset beyond the snapshot', { type: 'reset', index: 9, term: 2 }, /^missing: .*snapshot at 9/],
   ];
   for (const [title, record, expected] of cases) {
-    test(`${title} is refused`, () => assert.match(refusal([...filled, record]) ?? 'accepted', expected));
+    test(`rejects ${title}`, () => assert.match(refusal([...filled, record]) ?? 'accepted', expected));
   }
 
-  test('a vote where there was none, a later term and an equal hard state are accepted', () => {
+  test('accepts a first vote, a later term and an unchanged hard state', () => {
     assert.equal(refusal([state(1, 0, 0), state(1, 2, 0), state(2, 0, 0), state(2, 0, 0)]), undefined);
   });
 
-  test('entries are returned when they are committed, in pieces of bounded size, and only once', () => {
+  test('returns each committed entry once, in batches of bounded size', () => {
     const replay = new Replay(NOTHING);
     take(replay, state(1, 0, 0));
     for (let i = 1; i <= 10; i += 1) take(replay, put(i, 1));
@@ -91,7 +91,7 @@ describe('replay of a log', () => {
     assert.equal(replay.entries.length, 0);
   });
 
-  test('truncated entries never come back, also if the log ends before the snapshot for a while [B32]', () => {
+  test('never restores truncated entries, even if the log temporarily ends before the snapshot [B32]', () => {
     const replay = new Replay({ index: 3, term: 2 });
     for (const record of [state(1, 0, 0), put(1, 1), put(2, 1), put(3, 1), put(4, 1), put(5, 1)]) take(replay, record);
     assert.equal(replay.entries.length, 2);

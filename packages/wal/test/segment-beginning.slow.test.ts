@@ -76,7 +76,7 @@ function openBehindHeader(world: World): Recovered {
 }
 
 describe('write-ahead log: a segment with only the header of its first write', () => {
-  test('[D1] then gets term and vote, so that earlier segments can be removed', () => {
+  test('[D1] receives the term and vote later, so that earlier segments can be removed', () => {
     const world = worldWithOnlyHeaderSector();
     const { wal } = openBehindHeader(world);
     world.append(wal, { entries: entries(3, 4, 7) });
@@ -88,7 +88,7 @@ describe('write-ahead log: a segment with only the header of its first write', (
     assert.deepEqual(show(again.all), show(entries(3, 4, 7)));
   });
 
-  test('[D1] keeps the segment before it until its own term and vote are durable', () => {
+  test('[D1] keeps the previous segment until its own term and vote are durable', () => {
     const world = worldWithOnlyHeaderSector();
     const { wal } = openBehindHeader(world);
     world.succeed((done) => wal.release(FULL.index, done));
@@ -97,7 +97,7 @@ describe('write-ahead log: a segment with only the header of its first write', (
     assert.deepEqual(world.open(OPTIONS, FULL).hardState, hardState(7, 2, FULL.index));
   });
 
-  test('[D1] keeps it also if its own term and vote were written without a sync', () => {
+  test('[D1] keeps the previous segment if its own term and vote were written without a sync', () => {
     let crashes = 0;
     for (let seed = 1; seed <= 100; seed += 1) {
       const world = onlyHeaderSectorLeft(seed);
@@ -137,7 +137,7 @@ function failedFirstWrite(bytes: number): World {
 }
 
 describe('write-ahead log: a segment whose first write failed', () => {
-  test('[D1] after any number of bytes, a start restores everything acknowledged and continues', () => {
+  test('[D1] loses no acknowledged data and stays usable, wherever the write stopped', () => {
     for (let bytes = 1; bytes <= 200; bytes += 1) {
       const world = failedFirstWrite(bytes);
       const recovered = world.open(OPTIONS);
@@ -151,7 +151,7 @@ describe('write-ahead log: a segment whose first write failed', () => {
     }
   });
 
-  test('[D1] a power cut after such a start changes nothing', () => {
+  test('[D1] loses nothing in a power cut that follows recovery', () => {
     for (let bytes = 1; bytes <= 200; bytes += 7) {
       const world = failedFirstWrite(bytes);
       world.open(OPTIONS);
@@ -162,7 +162,7 @@ describe('write-ahead log: a segment whose first write failed', () => {
     }
   });
 
-  test('[D5] but a flipped bit in a complete header is refused', () => {
+  test('[D5] is still rejected if its header is complete but has a flipped bit', () => {
     const world = new World();
     const wal = firstSegmentFull(world);
     world.append(wal, { entries: entries(3, 3, 7, 60) });
@@ -187,7 +187,7 @@ describe('write-ahead log: a segment whose first write failed', () => {
 });
 
 describe('write-ahead log: a segment that begins with a snapshot and entries after it', () => {
-  test('[D1] has term and vote, also if it is the only remaining segment', () => {
+  test('[D1] contains the term and vote, even if it is the only remaining segment', () => {
     const world = new World();
     const wal = firstSegmentFull(world);
     const snapshot = { index: 50, term: 6 };

@@ -75,13 +75,13 @@ describe('snapshot files', () => {
     assert.ok(Buffer.concat(chunks).equals(found.bytes));
   });
 
-  test('an empty stream is a snapshot too', () => {
+  test('an empty stream is a valid snapshot', () => {
     const world = new World();
     const file = write(world, 1, 1, []);
     assert.equal(read(world, file).bytes.length, 0);
   });
 
-  test('the newest comes first; older ones and left-over temporary files are removed, nothing else', () => {
+  test('snapshots are listed newest first, and cleanup removes only older ones and temporary files', () => {
     const world = new World();
     write(world, 90, 1, content(1));
     const newest = write(world, 1000, 2, content(1));
@@ -103,7 +103,7 @@ describe('snapshot files', () => {
     );
   });
 
-  test('two writers of the same snapshot do not disturb each other', () => {
+  test('two writers of the same snapshot do not interfere with each other', () => {
     const world = new World();
     const other = new SnapshotWriter(world.disk, nodePlatform, IDS, metadata(20, 3));
     other.write(new Uint8Array(500), () => {});
@@ -136,7 +136,7 @@ describe('snapshot files', () => {
     }
   });
 
-  test('a damaged bit anywhere is refused, as is a file that is cut off or longer', () => {
+  test('a file that is truncated, has trailing bytes or has any bit flipped is rejected', () => {
     const world = new World();
     const file = write(world, 20, 3, content(3, 40));
     for (let offset = 0; offset < file.bytes; offset += 1) {
@@ -158,7 +158,7 @@ describe('snapshot files', () => {
     }
   });
 
-  test('another cluster\u2019s or member\u2019s snapshot, and one under a wrong name, are refused', () => {
+  test('a snapshot of another cluster or member, or with the wrong file name, is rejected', () => {
     const world = new World();
     const file = write(world, 20, 3, content(1));
     assert.throws(() => read(world, file, { ...IDS, clusterId: 1 }), refuses('foreign'));
@@ -179,7 +179,7 @@ describe('snapshot files', () => {
     }
   });
 
-  test('a snapshot\u2019s name is made durable before the log starts after it', () => {
+  test("a snapshot's file name is made durable before the log depends on it", () => {
     for (let seed = 1; seed <= 40; seed += 1) {
       const world = new World(seed);
       const { wal } = world.open();

@@ -10,7 +10,7 @@ function refuses(code: WalErrorCode, detail?: RegExp): (error: unknown) => boole
 }
 
 describe('write-ahead log', () => {
-  test('a new directory gets an empty log, which is there after a restart', () => {
+  test('a new directory gets an empty log that survives a restart', () => {
     const world = new World();
     const first = world.open();
     assert.equal(first.fresh, true);
@@ -62,7 +62,7 @@ describe('write-ahead log', () => {
     assert.deepEqual(show(world.open().all), show([...entries(1, 1, 1), ...entries(2, 2, 3)]));
   });
 
-  test('appends during a write share the next one and its sync, and are acknowledged in order', () => {
+  test('appends made during a write are batched into one write and sync, and acknowledged in order', () => {
     const world = new World();
     const { wal } = world.open();
     world.operations.length = 0;
@@ -103,7 +103,7 @@ describe('write-ahead log', () => {
     assert.equal(recovered.finalCount, 2);
   });
 
-  test('segments follow each other without a gap, and release removes the old ones only', () => {
+  test('segments are contiguous, and release() removes only the old ones', () => {
     const world = new World();
     let { wal } = world.open({ segmentBytes: 2048 });
     for (let i = 1; i <= 200; i += 1) {
@@ -138,7 +138,7 @@ describe('write-ahead log', () => {
     }
   });
 
-  test('a reset makes the log begin after the snapshot; without that snapshot it is refused', () => {
+  test('a reset starts the log after the snapshot, and recovery fails without that snapshot', () => {
     const world = new World();
     const { wal } = world.open();
     world.append(wal, { hardState: hardState(1, 0, 2), entries: entries(1, 8, 1) });
@@ -151,7 +151,7 @@ describe('write-ahead log', () => {
     assert.equal(recovered.hardState.commit, 20);
   });
 
-  test('a durable snapshot that the log does not record replaces a log that does not match it', () => {
+  test('a durable snapshot replaces a conflicting log, even if the log has no record of it', () => {
     for (const snapshot of [
       { index: 30, term: 4 },
       { index: 5, term: 3 },
@@ -178,14 +178,14 @@ describe('write-ahead log', () => {
     assert.deepEqual(show(world.recover({}, { index: 5, term: 2 }).all), show(entries(6, 8, 2)));
   });
 
-  test('a snapshot of another term than the committed entry is refused [B23]', () => {
+  test("a snapshot whose term differs from the committed entry's is rejected [B23]", () => {
     const world = new World();
     const { wal } = world.open();
     world.append(wal, { hardState: hardState(2, 0, 6), entries: entries(1, 8, 2) });
     assert.throws(() => world.recover({}, { index: 5, term: 1 }), refuses('corrupt', /committed in term 2/));
   });
 
-  test('an append that would break the log is a programmer\u2019s error', () => {
+  test('an append that would corrupt the log fails an assertion', () => {
     const world = new World();
     const { wal } = world.open();
     world.append(wal, { hardState: hardState(2, 3, 2), entries: entries(1, 4, 2) });
@@ -241,8 +241,8 @@ describe('write-ahead log', () => {
   });
 });
 
-describe('write-ahead log: crashes that need the right moment', () => {
-  test('a power cut at any moment of a change of segments', () => {
+describe('write-ahead log: timing-sensitive crashes', () => {
+  test('a power cut at any point of a segment rotation loses no acknowledged entry', () => {
     for (let seed = 1; seed <= 400; seed += 1) {
       const world = new World(seed);
       const { wal } = world.open({ segmentBytes: 1024 });
@@ -261,7 +261,7 @@ describe('write-ahead log: crashes that need the right moment', () => {
     }
   });
 
-  test('a power cut after a segment was begun with commit indexes only, which need no sync', () => {
+  test('a power cut loses no entries when a new segment holds only unsynced commit indexes', () => {
     for (let seed = 1; seed <= 200; seed += 1) {
       const world = new World(seed);
       const { wal } = world.open({ segmentBytes: 1024 });
@@ -277,7 +277,7 @@ describe('write-ahead log: crashes that need the right moment', () => {
     }
   });
 
-  test('a power cut after the log was released up to a segment that was just begun', () => {
+  test('the last index and term survive a power cut right after all older segments are released', () => {
     for (let seed = 1; seed <= 200; seed += 1) {
       const world = new World(seed);
       const { wal } = world.open({ segmentBytes: 1024 });
@@ -292,7 +292,7 @@ describe('write-ahead log: crashes that need the right moment', () => {
     }
   });
 
-  test('a release keeps the term and the vote if a power cut has left the last segment with only its header', () => {
+  test('release() keeps the term and vote if a power cut left the last segment with only its header', () => {
     const world = new World();
     const options = { segmentBytes: 1024 };
     const snapshot = { index: 2, term: 1 };
@@ -309,7 +309,7 @@ describe('write-ahead log: crashes that need the right moment', () => {
     assert.deepEqual(world.open(options, snapshot).hardState, hardState(4, 9, 2));
   });
 
-  test('unsynced commit indexes may be lost before an append that is still there: the log ends at the gap', () => {
+  test('the log ends at the gap if unsynced commit indexes are lost but a later append survives', () => {
     let gaps = 0;
     for (let seed = 1; seed <= 300; seed += 1) {
       const world = new World(seed);
@@ -357,7 +357,7 @@ describe('write-ahead log: a failing disk', () => {
     }
   });
 
-  test('a full disk fails the append; acknowledged entries stay, and the log continues when there is room', () => {
+  test('a full disk fails the append, but the log keeps acknowledged entries and resumes when there is room', () => {
     const world = new World();
     let { wal } = world.open({ segmentBytes: 4096 });
     world.disk.limitTo(20_000);
@@ -410,14 +410,14 @@ function filled(): World {
   return world;
 }
 
-describe('write-ahead log: directories that are refused', () => {
-  test('another cluster\u2019s or another member\u2019s log', () => {
+describe('write-ahead log: recovery of an invalid directory', () => {
+  test('rejects the log of another cluster or member', () => {
     const world = filled();
     assert.throws(() => world.recover({ clusterId: 78 }), refuses('foreign', /member 5 of cluster 77/));
     assert.throws(() => world.recover({ memberId: 6 }), refuses('foreign'));
   });
 
-  test('a missing log that must exist: no files, or only later segments [B35] [B66]', () => {
+  test('rejects a required log that is missing entirely or has only later segments [B35] [B66]', () => {
     const world = new World();
     assert.throws(() => world.recover({ mustExist: true }), refuses('missing'));
     assert.throws(() => world.recover({}, { index: 9, term: 1 }), refuses('missing'));
@@ -427,7 +427,7 @@ describe('write-ahead log: directories that are refused', () => {
     assert.equal(world.open().fresh, true);
   });
 
-  test('a missing segment, in the middle or at the beginning', () => {
+  test('rejects a log whose first or middle segment is missing', () => {
     const world = filled();
     world.succeed((done) => world.disk.remove('wal/0000000000000003.log', done));
     assert.throws(() => world.recover(), refuses('missing', /0000000000000003\.log/));
@@ -436,7 +436,7 @@ describe('write-ahead log: directories that are refused', () => {
     assert.throws(() => other.recover(), refuses('gap', /begins after index/));
   });
 
-  test('a segment under another one\u2019s name, or a name that no segment has', () => {
+  test('rejects a segment with a wrong or invalid file name', () => {
     const world = filled();
     const bytes = world.disk.read('wal/0000000000000002.log', 0, 4096);
     world.succeed((done) => world.disk.write('wal/0000000000000003.log', 0, [bytes], done));
@@ -448,13 +448,13 @@ describe('write-ahead log: directories that are refused', () => {
     assert.throws(() => world.recover(), refuses('corrupt', /wal\/1\.log/));
   });
 
-  test('a segment that is cut off', () => {
+  test('rejects a truncated segment', () => {
     const world = filled();
     world.succeed((done) => world.disk.truncate('wal/0000000000000004.log', 900, done));
     assert.throws(() => world.recover(), refuses('corrupt', /0000000000000004\.log at byte 900/));
   });
 
-  test('a later format version, by its number', () => {
+  test('rejects a newer format version and reports its number', () => {
     const world = filled();
     const file = 'wal/0000000000000001.log';
     const header = Buffer.from(world.disk.read(file, 0, 64));
@@ -464,7 +464,7 @@ describe('write-ahead log: directories that are refused', () => {
     assert.throws(() => world.recover(), refuses('version', /format version 2, this program reads 1/));
   });
 
-  test('but not one whose first write failed: it was never used', () => {
+  test('accepts a segment whose first write failed, because it was never used', () => {
     for (const length of [1, 8, 59]) {
       const world = filled();
       const prepared = `wal/${world.disk.list('wal').at(-1)}`;
@@ -475,7 +475,7 @@ describe('write-ahead log: directories that are refused', () => {
     }
   });
 
-  test('a lost sector before the end, even one that reads as zeros', () => {
+  test('rejects a lost sector before the end, even one that reads as zeros', () => {
     for (const sector of [0, 512]) {
       const world = filled();
       world.disk.loseSector('wal/0000000000000003.log', sector);
@@ -483,7 +483,7 @@ describe('write-ahead log: directories that are refused', () => {
     }
   });
 
-  test('refusing changes nothing on disk', () => {
+  test('changes nothing on disk when it rejects a log', () => {
     const world = filled();
     world.disk.loseSector('wal/0000000000000003.log', 512);
     world.operations.length = 0;
