@@ -53,7 +53,7 @@ for (const [name, transportOf] of [
   // Also test a write limit of 1 byte, far below the socket's high-water mark. A socket emits `drain` only after
   // reaching that mark. A sender that stopped at the lower limit and waited for `drain` would wait forever.
   for (const handoverBytes of [1, TCP_LIMITS.handoverBytes]) {
-    test(`[N1] a backlog arrives whole over ${name} with handoverBytes ${handoverBytes}`, async (t) => {
+    test(`[N1] a backlog arrives intact over ${name} with handoverBytes ${handoverBytes}`, async (t) => {
       const transport = await transportOf(t);
       const dial = t.mock.method(transport, 'dial');
       const one = await start(t, 1, transport, { handoverBytes });
@@ -86,7 +86,7 @@ for (const [name, transportOf] of [
   });
 }
 
-test('a link with a full socket notices that its peer is silent', async (t) => {
+test('a link with a full socket buffer detects an unresponsive peer', async (t) => {
   const stalled = await stalledMember(2);
   t.after(() => {
     for (const socket of stalled.sockets) socket.destroy();

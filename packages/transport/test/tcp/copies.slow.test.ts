@@ -11,7 +11,7 @@ async function start(t: TestContext, id: number, options: Partial<TcpNetworkOpti
   return member;
 }
 
-test('a connected member keeps its place, and its copy is told why', async (t) => {
+test('a connected member stays connected, and a duplicate of it is rejected with a reason', async (t) => {
   const [peer, original, copy] = await Promise.all([start(t, 1), start(t, 2), start(t, 2)]);
   original.network.setPeers([peer]);
   await waitUntil(() => peer.log.introduced.length === 2, 'both channels connect');

@@ -20,7 +20,7 @@ async function socketPair() {
   return { sender, receiver };
 }
 
-test('all bytes arrive in order and before the end, although the receiver pauses now and then', async () => {
+test('all bytes arrive in order before the stream ends, even if the receiver pauses occasionally', async () => {
   const { sender, receiver } = await socketPair();
   const bytes = randomBytes(8 * 1024 * 1024);
   const received = createHash('sha256');
@@ -50,7 +50,7 @@ test('a paused socket stops reading', async () => {
   receiver.destroy();
 });
 
-test('sockets read into one buffer, and chunks that wait for a listener are not overwritten', async () => {
+test('sockets share one read buffer without overwriting unconsumed chunks', async () => {
   const [waiting, flowing] = [await socketPair(), await socketPair()];
   waiting.sender.end('first');
   while (waiting.receiver.readableLength === 0) await nextTurn();

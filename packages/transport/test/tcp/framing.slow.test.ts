@@ -37,7 +37,7 @@ function parse(chunks: readonly Uint8Array[]): void {
 }
 
 describe('frames', () => {
-  test('are decoded unchanged, wherever the stream is cut', () => {
+  test('are decoded unchanged wherever the stream is split', () => {
     fc.assert(
       fc.property(
         fc.array(fc.array(payload, { minLength: 1, maxLength: 3 }), { maxLength: 8 }),
@@ -57,7 +57,7 @@ describe('frames', () => {
     );
   });
 
-  test('are decoded from single bytes, and keepalives are skipped', () => {
+  test('are decoded when they arrive byte by byte, skipping keepalives', () => {
     const stream = Buffer.concat([
       KEEPALIVE_FRAME,
       streamOf([[Buffer.from('one')]]),
@@ -80,7 +80,7 @@ describe('frames', () => {
     });
   });
 
-  test('are not delivered any more when the receiver returns false', () => {
+  test('stop being delivered once the receiver returns false', () => {
     const frames: number[] = [];
     new FrameParser(platform, 100).push(streamOf([[Buffer.from('one')], [Buffer.from('two')]]), (frame) => {
       frames.push(frame.length);
@@ -89,7 +89,7 @@ describe('frames', () => {
     assert.deepEqual(frames, [3]);
   });
 
-  test('with a wrong bit anywhere are not delivered', () => {
+  test('are not delivered if any bit is flipped', () => {
     const stream = streamOf([[Buffer.from('something')]]);
     for (let bit = 0; bit < stream.length * 8; bit += 1) {
       const damaged = Buffer.from(stream);
@@ -103,7 +103,7 @@ describe('frames', () => {
     }
   });
 
-  test('that are too long are refused after their header', () => {
+  test('are rejected right after the header if they are too long', () => {
     const header = Buffer.from('ffffffff00000000', 'hex');
     assert.throws(() => parse([header]), { code: 'length' });
     assert.throws(() => parse([...header].map((byte) => Uint8Array.of(byte))), { code: 'length' });
@@ -137,7 +137,7 @@ describe('FrameQueue', () => {
     );
   });
 
-  test('reuses its front: many frames pass through a short queue', () => {
+  test('reuses its slots when many frames pass through a short queue', () => {
     const queue = new FrameQueue({ frames: 10, bytes: 1000 });
     for (let number = 0; number < 10_000; number += 1) {
       queue.push({ chunks: [], bytes: 1 });
@@ -160,7 +160,7 @@ describe('the handshake', () => {
     address: '[::1]:7001',
   } as const;
 
-  test('can be decoded again, wherever it is cut', () => {
+  test('is decoded correctly wherever it is split', () => {
     const bytes = Buffer.from(encodeHello(platform, hello));
     for (let cut = 0; cut < bytes.length; cut += 1) {
       const reader = new HandshakeReader(platform, 'hello');
@@ -179,7 +179,7 @@ describe('the handshake', () => {
     }
   });
 
-  test('is refused with a wrong bit anywhere', () => {
+  test('is rejected if any bit is flipped', () => {
     const bytes = encodeHello(platform, hello);
     for (let bit = 0; bit < bytes.length * 8; bit += 1) {
       const damaged = Uint8Array.from(bytes);
@@ -198,7 +198,7 @@ describe('the handshake', () => {
 });
 
 describe('addresses', () => {
-  test('are host:port or [IPv6]:port, and are formatted the same way', () => {
+  test('are parsed and formatted as host:port or [IPv6]:port', () => {
     for (const address of [
       'localhost:1',
       '127.0.0.1:65535',
@@ -210,7 +210,7 @@ describe('addresses', () => {
     }
   });
 
-  test('other forms are refused, with the right form in the error', () => {
+  test('in any other form are rejected with an error that shows the expected form', () => {
     for (const address of [
       '',
       'localhost',

@@ -42,14 +42,14 @@ it('[M9] refuses the next frame after both sides have learned of different data 
   await assertRefused(sender, receiver);
 });
 
-it('[M9] refuses the next frame of a sender that turns out to be a fork, also at its next hello', async (t) => {
+it('[M9] rejects the next frame and the next handshake of a sender that turns out to be a fork', async (t) => {
   const [sender, receiver] = await connected(t);
   sender.judge.marks = [{ id: 3, mark: 1, listedAt: 7 }];
   await assertRefused(sender, receiver);
   await waitUntil(() => sender.member.log.refused[0]?.reason === 'other-cluster', 'the hello is refused');
 });
 
-it('keeps the connection while the marks agree, and refuses a frame as soon as the receiver knows better', async (t) => {
+it('keeps the connection while directory ids match, and rejects frames once they conflict', async (t) => {
   const [sender, receiver] = await connected(t);
   sender.judge.marks = [{ id: 3, mark: 1 }];
   sender.member.send(2, 'append', 'agreed');

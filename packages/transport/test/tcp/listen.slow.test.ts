@@ -28,7 +28,7 @@ async function isFoundAt(host: string, port: number): Promise<boolean> {
   }
 }
 
-test('a server at a name listens on all its addresses, with one port', {
+test('a server bound to a host name listens on the same port at all of its addresses', {
   skip: await withoutAddress('127.0.0.2'),
 }, async (t) => {
   const { port, servers } = await listenAtHost(
@@ -44,7 +44,7 @@ test('a server at a name listens on all its addresses, with one port', {
   assert.equal(await isFoundAt('127.0.0.3', port), false, 'it listens at none if it cannot at one');
 });
 
-test('a name without addresses, or without one of this machine, is refused', async () => {
+test('a host name that does not resolve to a local address is rejected', async () => {
   await assert.rejects(listenAtHost(create, { host: 'elsewhere', port: 0 }, having(NOT_HERE)), {
     code: 'EADDRNOTAVAIL',
   });

@@ -172,7 +172,7 @@ describe('TcpNetwork', () => {
     stalled.server.close();
   });
 
-  test('[N6] drops the entries that wait behind a lost connection', async (t) => {
+  test('[N6] drops the entries that were queued for a lost connection', async (t) => {
     const stalled = await stalledMember(2);
     t.after(() => void stalled.server.close());
     const one = await start(1, { limits: { backoffFirstMs: 600_000, backoffMaxMs: 600_000 } });
@@ -188,7 +188,7 @@ describe('TcpNetwork', () => {
     assert.equal(queuedBytes, 0);
   });
 
-  test('gives up a peer that stopped reading, and dials again', async () => {
+  test('disconnects from a peer that has stopped reading, and redials', async () => {
     const stalled = await stalledMember(2);
     const one = await start(1, { limits: QUICK });
     one.network.setPeers([{ id: 2, address: stalled.address }]);

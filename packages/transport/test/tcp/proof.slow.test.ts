@@ -93,7 +93,7 @@ for (const [what, transport, ours, theirs] of [
   ],
   ['another token', () => having(OTHER), 'the peer has a different join token', 'the peer has a different join token'],
 ] as const) {
-  test(`a member with ${what} neither sends nor receives, and both sides say why`, async (t) => {
+  test(`a member with ${what} can neither send nor receive, and both sides report why`, async (t) => {
     const [a, b] = [await start(t, 1, { transport: having(TOKEN) }), await start(t, 2, { transport: transport() })];
     acquaint(a, b);
     a.send(2, 'control', 'secret');
@@ -105,7 +105,7 @@ for (const [what, transport, ours, theirs] of [
   });
 }
 
-test('a member that is bootstrapping shows its view only for the token', async (t) => {
+test('a bootstrapping member shows its cluster view only to callers with the join token', async (t) => {
   const [port = 0] = await freePorts(1);
   const listener = new QueryListener(platform, () => VIEW, undefined, having(TOKEN));
   await listener.listen({ host: '127.0.0.1', port });
@@ -114,7 +114,7 @@ test('a member that is bootstrapping shows its view only for the token', async (
   await assert.rejects(viewAt(`127.0.0.1:${port}`, plainTransport), /the peer requires a join token/);
 });
 
-test('a recorded handshake is good in neither direction, and does not hold the token', async (t) => {
+test('a recorded handshake cannot be replayed in either direction and does not contain the token', async (t) => {
   const a = await start(t, 1, { transport: having(TOKEN) });
   const [sent, received]: [Buffer[], Buffer[]] = [[], []];
   const relay = await serving(t, (socket) => {
@@ -130,7 +130,7 @@ test('a recorded handshake is good in neither direction, and does not hold the t
   await assert.rejects(viewAt(recording, having(TOKEN)), /a different join token/);
 });
 
-test('frames in place of a proof, and a proof that is cut short, are refused', async (t) => {
+test('a truncated token proof, or frames sent instead of one, are rejected', async (t) => {
   const a = await start(t, 1, { transport: having(TOKEN) });
   for (const after of [frameOf('forged'), envelope(platform, 'proof', new Uint8Array(3))]) {
     await refusalOf(a, Buffer.concat([helloBytes({ to: 1 }), after]));
@@ -159,7 +159,7 @@ test('an old release is served during an upgrade, and cut off once the cluster i
   assert.equal(decodeHandshakeResponse(answer?.body ?? VIEW).refusal, 'version');
 });
 
-test('a member that is catching up admits no caller who claims to be old, since none of its peers is', async (t) => {
+test('a member that is catching up rejects callers that claim an old release if none of its peers runs one', async (t) => {
   const joining = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => 1 });
   const claim = Buffer.concat([helloBytes({ to: 1, speaks: OLD }), frameOf('forged')]);
   await refusalOf(joining, claim);
@@ -170,7 +170,7 @@ test('a member that is catching up admits no caller who claims to be old, since 
   assert.deepEqual(joining.log.received, []);
 });
 
-test('a refusal without a proof does not tell a member that it was removed', async (t) => {
+test('an unauthenticated refusal does not convince a member that it was removed', async (t) => {
   const a = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => 4 });
   const removed = encodeHandshakeResponse(platform, { speaks: OLD, from: 2, refusal: 'removed' });
   a.network.setPeers([{ id: 2, address: await serving(t, (socket) => socket.resume().write(removed)) }]);
@@ -178,7 +178,7 @@ test('a refusal without a proof does not tell a member that it was removed', asy
   assert.deepEqual(a.log.refused, []);
 });
 
-test('while the proof is optional, a member talks to those with no token, another one and the same', async (t) => {
+test('while the token proof is optional, a member talks to peers with any token or none', async (t) => {
   for (const transport of [plainTransport, having(OTHER, true), having(TOKEN)]) {
     const [a, b] = [await start(t, 1, { transport: having(TOKEN, true) }), await start(t, 2, { transport })];
     acquaint(a, b);
@@ -219,7 +219,7 @@ test('an old release is served where only the dialling side verifies a certifica
   await Promise.all([reaches(upgraded, old), reaches(old, upgraded)]);
 });
 
-test('while the proof is optional, a stranger still gets nothing from which to guess the token', async (t) => {
+test('while the token proof is optional, an unauthenticated caller still learns nothing about the token', async (t) => {
   const transport = having(TOKEN, true);
   const a = await start(t, 1, { transport });
   const [query, nonce] = [encodeQuery(platform, 0), new Uint8Array(16)];

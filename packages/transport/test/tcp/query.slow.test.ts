@@ -44,13 +44,13 @@ async function parrot(bytes: Uint8Array): Promise<number> {
   return typeof bound === 'object' && bound !== null ? bound.port : 0;
 }
 
-it('a hello carries an international host name in its ASCII form, and no address that is too long', () => {
+it('a handshake encodes an international host name as ASCII and never carries an overlong address', () => {
   const given = ['例え.jp:1', 'Plain_Name:1', '[::1]:1', '\ud800:1', `${'x'.repeat(279)}:1`];
   assert.deepEqual(given.map(helloAddress), ['xn--r8jz45g.jp:1', 'Plain_Name:1', '[::1]:1', '', '']);
 });
 
 describe('a query', () => {
-  it('is answered by a member, for the id in the query, without a hello', async () => {
+  it("gets a member's response for the requested id, without a hello message", async () => {
     const member = await TestMember.start(1, { view: (about) => Buffer.from(`about ${about}`) });
     ends.push(() => member.network.close());
     assert.equal(await ask(member.port), 'about 7');
@@ -58,7 +58,7 @@ describe('a query', () => {
     assert.equal(member.network.stats().badConnections, 0);
   });
 
-  it('is answered on each address that a member listens on', async () => {
+  it('works on every address that a member listens on', async () => {
     const [also = 0] = await freePorts(1);
     const member = await TestMember.start(1, {
       view: () => Buffer.from('x'),
@@ -68,7 +68,7 @@ describe('a query', () => {
     assert.deepEqual([await ask(member.port), await ask(also)], ['x', 'x']);
   });
 
-  it('is answered by a process that is no member yet, which does not answer hellos', async () => {
+  it('gets a response from a process that is not yet a member and ignores hello messages', async () => {
     const port = await listener('fresh');
     assert.equal(await ask(port), 'fresh');
     const visitor = await knock(port);
@@ -77,7 +77,7 @@ describe('a query', () => {
     assert.equal(visitor.bytes().length, 0);
   });
 
-  it('is answered by views up to the longest one', async () => {
+  it('can return a view of the maximum size', async () => {
     const longest = 'x'.repeat(MEMBER_LIST_BYTES_MAX - 1);
     assert.equal(await ask(await listener(longest)), longest);
     assert.throws(() => encodeView(platform, Buffer.alloc(MEMBER_LIST_BYTES_MAX)), RangeError);
@@ -90,7 +90,7 @@ describe('a query', () => {
     assert.equal((await ask(member.port, 70_000)).length, 70_000);
   });
 
-  it('fails if no process listens, none answers, or another program does', async () => {
+  it('fails if nothing is listening, nothing responds or a different program responds', async () => {
     const [nobody = 0] = await freePorts(1);
     await assert.rejects(ask(nobody), /ECONNREFUSED/);
     await assert.rejects(ask(await parrot(Buffer.alloc(0))), /closed without a response/);
@@ -112,7 +112,7 @@ describe('a query', () => {
     );
   });
 
-  it('another version is refused with the version, in both directions', async () => {
+  it('is rejected with a version error, in both directions, if the protocol versions differ', async () => {
     const view = Buffer.from(encodeView(platform, Buffer.from('view')));
     view[12] = 99;
     view.writeUInt32LE(platform.crc32(view.subarray(12), 0), 8);

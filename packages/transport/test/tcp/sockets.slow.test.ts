@@ -37,7 +37,7 @@ function inOwnNetwork(...command: readonly string[]): ReturnType<typeof spawnSyn
 const noNetwork = inOwnNetwork('true').status === 0 ? false : 'this system allows no network of its own';
 
 describe('a socket between members', () => {
-  it('is not connected to itself, and leaves the port free for a server', { skip: noNetwork }, () => {
+  it('does not stay connected to itself, and leaves the port free for a server', { skip: noNetwork }, () => {
     const { stdout } = inOwnNetwork(process.execPath, '--input-type=module', '--eval', PROGRAM);
     assert.equal(stdout, 'no process is listening on 127.0.0.1:45000: the socket connected to itself\nlistens\n');
   });

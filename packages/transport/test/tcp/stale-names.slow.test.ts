@@ -71,17 +71,17 @@ async function withTls(t: TestContext, ca: TestCa, host: string, failures: strin
 
 const unknown: LookupFunction = (_name, _options, done) => void setImmediate(() => done(new Error('ENOTFOUND'), ''));
 
-describe('a peer with a stale name', { skip }, () => {
+describe('a peer with a stale DNS name', { skip }, () => {
   const faults: Record<string, { lookup?: LookupFunction; heir?: Options }> = {
     'never connects': { lookup: () => {} },
-    'has no address': { lookup: unknown },
-    refuses: {},
-    'leads to another member': { heir: {} },
-    'leads to another cluster': { heir: { clusterId: 78, memberId: 2 } },
+    'does not resolve': { lookup: unknown },
+    'points to a closed port': {},
+    'points to another member': { heir: {} },
+    'points to another cluster': { heir: { clusterId: 78, memberId: 2 } },
   };
   for (const [fault, { lookup = lookupOf(OLD_IP), heir }] of Object.entries(faults)) {
     for (const proof of ['nothing', 'a token', 'TLS']) {
-      it(`is reached with ${proof} as proof, if the name ${fault}`, async (t) => {
+      it(`is reached if the name ${fault} (authenticated by ${proof})`, async (t) => {
         const name = nameWith(t, lookup);
         const ca = new TestCa(t, 'ca');
         const as = async (host: string): Promise<Options> => {
@@ -97,7 +97,7 @@ describe('a peer with a stale name', { skip }, () => {
     }
   }
 
-  it('is reached although the connections to its old address never closed', async (t) => {
+  it('is reached even if the connections to its old address never closed', async (t) => {
     let isGone = false;
     const name = nameWith(t, (...call) => (isGone ? unknown : lookupOf(OLD_IP))(...call));
     const limits = { keepaliveMs: 20 };
@@ -127,7 +127,7 @@ describe('a peer with a stale name', { skip }, () => {
     'a process without the token': () => ({ memberId: 2 }),
   };
   for (const [who, options] of Object.entries(strangers)) {
-    it(`is reached by a slow name if it dials through a NAT whose address leads to ${who}`, async (t) => {
+    it(`is reached despite slow DNS when it dials through a NAT whose address belongs to ${who}`, async (t) => {
       const name = nameWith(t, (...call) => void setTimeout(() => lookupOf(OLD_IP)(...call), isSlow ? 600 : 0));
       let isSlow = true;
       const one = await start(t, 1, { transport: withToken('secret') });

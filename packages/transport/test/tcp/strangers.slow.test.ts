@@ -101,7 +101,7 @@ describe('a member’s port', () => {
     await stillServes();
   });
 
-  test('closes a connection without a hello in time, though it goes on sending', async () => {
+  test('closes a connection that does not finish its handshake in time, even if it keeps sending', async () => {
     await member.network.close();
     member = await TestMember.start(1, { limits: { ...QUICK, handshakeTimeoutMs: 150 } });
     const silent = await knock(member.port);
@@ -120,7 +120,7 @@ describe('a member’s port', () => {
     await waitUntil(() => member.log.introduced.length > 0, 'the member serves');
   });
 
-  test('[N4] refuses other clusters, wrong addressees and removed members, each with its reason', async () => {
+  test('[N4] rejects other clusters, wrong recipients and removed members, each with its own reason', async () => {
     const refusals = [
       [{ to: 1, clusterId: CLUSTER_ID + 1 }, 'other-cluster'],
       [{ to: 2 }, 'other-member'],
@@ -158,7 +158,7 @@ describe('a member’s port', () => {
     await countsBad(1);
   });
 
-  test('closes a connection whose frame is too long before it has arrived', async () => {
+  test('closes a connection that announces an oversized frame, without waiting for the frame', async () => {
     const visitor = await joinsAndSends(Buffer.from('ffffffff00000000', 'hex'));
     await waitUntil(visitor.closed, 'the connection is closed');
     await closesBecause(/4294967295 bytes, maximum/u);
@@ -232,7 +232,7 @@ describe('a member that is refused', () => {
     assert.deepEqual(stranger.log.refused[0], { peer: 1, reason: 'other-cluster' });
   });
 
-  test('because another member has the address finds its peer unreachable', async () => {
+  test('reports its peer as unreachable if a different member has taken the address', async () => {
     const misled = await other(2);
     misled.network.setPeers([{ id: 3, address: member.address }]);
     await waitUntil(() => misled.log.unreachable.length > 0, 'it finds out');

@@ -76,14 +76,14 @@ describe('members of different releases', () => {
     for (const close of closing.splice(0)) close();
   });
 
-  test('use the highest version that both know', () => {
+  test('use the highest protocol version that both support', () => {
     assert.equal(commonVersion({ lowest: 1, highest: 2 }, { lowest: 2, highest: 3 }), 2);
     assert.equal(commonVersion({ lowest: 1, highest: 3 }, { lowest: 1, highest: 2 }), 2);
     assert.equal(commonVersion({ lowest: 1, highest: 1 }, { lowest: 2, highest: 3 }), undefined);
     assert.equal(commonVersion({ lowest: 3, highest: 4 }, { lowest: 1, highest: 2 }), undefined);
   });
 
-  test('connect to the first release at once', async () => {
+  test('connect to a member of the first release without delay', async () => {
     const old = await firstRelease(2);
     const newer = await member(1);
     newer.network.setPeers([{ id: 2, address: old.address }]);
@@ -103,7 +103,7 @@ describe('members of different releases', () => {
     assert.equal(upgraded.log.versions[0], VERSIONS.highest);
   });
 
-  test('answer the first release in its own version', async () => {
+  test('respond to the first release in its own protocol version', async () => {
     const newer = await member(1);
     const visitor = await knock(newer.port);
     visitor.socket.write(helloBytes({ to: 1, speaks: { lowest: 1, highest: 1 } }));
@@ -113,7 +113,7 @@ describe('members of different releases', () => {
     visitor.socket.destroy();
   });
 
-  test('read a hello with fields of a later version', async () => {
+  test('accept a hello message with fields from a newer version', async () => {
     const present = await member(1);
     const hello = Buffer.from(helloBytes({ to: 1, speaks: later }));
     const body = Buffer.concat([hello.subarray(12), Buffer.from('more')]);
@@ -125,7 +125,7 @@ describe('members of different releases', () => {
     visitor.socket.destroy();
   });
 
-  test('consecutive releases connect to each other', async () => {
+  test('connect to each other if their releases are consecutive', async () => {
     const present = await member(1);
     const next = await member(2, { versions: later });
     next.network.setPeers([present]);
@@ -135,7 +135,7 @@ describe('members of different releases', () => {
     assert.deepEqual([present.log.refused, next.log.refused], [[], []]);
   });
 
-  test('without a common version report their versions and what to do', async () => {
+  test('report both version ranges and a remedy if they have no version in common', async () => {
     const present = await member(1);
     const distant = await member(2, { versions: { lowest: 98, highest: 99 } });
     distant.network.setPeers([present]);

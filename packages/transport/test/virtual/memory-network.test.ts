@@ -143,7 +143,7 @@ networkContract('MemoryNetwork', () => {
 });
 
 describe('MemoryNetwork', () => {
-  test('repeats a run with the same seed, and not with another one', () => {
+  test('produces the same run for the same seed, and a different run for another seed', () => {
     assert.deepEqual(runOf(5), runOf(5));
     assert.notDeepEqual(runOf(5), runOf(6));
   });
@@ -198,7 +198,7 @@ describe('MemoryNetwork', () => {
     assert.deepEqual(two.events, ['1 control healed']);
   });
 
-  test('separates groups, and members in no group from all others', () => {
+  test('partitions groups from each other, and isolates members that are in no group', () => {
     const world = new World();
     const members = world.members(4);
     world.network.partition([[1, 2], [3]]);

@@ -17,7 +17,7 @@ const safeInteger = fc.oneof(
 const read = (bytes: readonly number[]): number => frameReader(Uint8Array.from(bytes)).varint();
 
 describe('fields', () => {
-  test('a safe integer reads back, and takes the bytes that seven bits a byte need', () => {
+  test('a safe integer round-trips, using one byte per seven bits', () => {
     fc.assert(
       fc.property(safeInteger, (value) => {
         const writer = new WireWriter(platform);
@@ -31,7 +31,7 @@ describe('fields', () => {
     );
   });
 
-  test('consecutive fields read back, across slabs', () => {
+  test('consecutive fields round-trip across slabs', () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -67,7 +67,7 @@ describe('fields', () => {
     );
   });
 
-  test('an integer has one encoding: longer ones and unsafe ones are refused', () => {
+  test('overlong encodings and unsafe integers are rejected', () => {
     assert.equal(read([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f]), Number.MAX_SAFE_INTEGER);
     for (const bytes of [
       [0x80, 0x00],
@@ -87,7 +87,7 @@ describe('fields', () => {
     assert.throws(() => frameReader(writer.take()).count(1, 'things'), WireError);
   });
 
-  test('a value without an encoding is the programmer’s error and leaves no trace in the next frame', () => {
+  test('a value that cannot be encoded throws and does not affect the next frame', () => {
     const writer = new WireWriter(platform);
     writer.u8(7);
     for (const value of [-1, 0.5, Number.NaN, 2 ** 53]) assert.throws(() => writer.varint(value), RangeError);

@@ -174,7 +174,7 @@ const appendOf = (entries: readonly Entry[], fields: { to?: number; commit?: num
 
 describe('peer messages', () => {
   for (const [name, arbitrary] of [...Object.entries(RAFT_MESSAGES), ...Object.entries(PEER_MESSAGES)]) {
-    test(`${name} reads back as it was`, () => {
+    test(`${name} round-trips unchanged`, () => {
       fc.assert(
         fc.property(arbitrary as fc.Arbitrary<WireMessage | PeerMessage>, (value) => {
           const message: PeerMessage = 'kind' in value ? value : { kind: 'raft', message: value };
@@ -185,7 +185,7 @@ describe('peer messages', () => {
     });
   }
 
-  test('any value in any field of a message reads back unchanged or is refused', () => {
+  test('any value in any field of a message round-trips or is rejected', () => {
     fc.assert(
       fc.property(anyMessage, fc.nat(), fc.nat(), (message, where, what) => {
         let frame: Uint8Array;
@@ -200,7 +200,7 @@ describe('peer messages', () => {
     );
   });
 
-  test('one encoder writes any sequence of messages as one-shot encoders do', () => {
+  test('a reused encoder produces the same bytes as a fresh one for any sequence of messages', () => {
     fc.assert(
       fc.property(fc.array(anyMessage, { maxLength: 20 }), (messages) => {
         const encoder = new PeerEncoder(platform);
@@ -214,7 +214,7 @@ describe('peer messages', () => {
     );
   });
 
-  test('a mutated or shortened frame decodes to something or throws a WireError, nothing else', () => {
+  test('a mutated or truncated frame either decodes or throws a WireError', () => {
     const mutation = fc.record({ at: fc.nat(), byte: fc.nat(255) });
     fc.assert(
       fc.property(anyMessage, fc.array(mutation, { minLength: 1, maxLength: 4 }), fc.nat(), (message, changes, cut) => {
@@ -234,7 +234,7 @@ describe('peer messages', () => {
     );
   });
 
-  test('random bytes decode to something or throw a WireError, nothing else', () => {
+  test('random bytes either decode or throw a WireError', () => {
     fc.assert(
       fc.property(fc.nat(40), fc.uint8Array({ maxLength: 60 }), (code, rest) => {
         try {
@@ -247,7 +247,7 @@ describe('peer messages', () => {
     );
   });
 
-  test('an install-snapshot message cannot be sent: only the receiver itself makes one', () => {
+  test('an install-snapshot message is local to the receiver and cannot be sent', () => {
     const formerCode = 9;
     const frame = Uint8Array.from([formerCode, 1, 5, 1, 0, 0, 0, 0, 0]);
     assert.throws(() => decodePeerMessage(platform, frame, parties), /unknown message code 9/);
@@ -263,7 +263,7 @@ describe('peer messages', () => {
     }
   });
 
-  test('an append that claims more entries than its frame can hold costs no memory', () => {
+  test('an append that claims more entries than its frame can hold is rejected', () => {
     const frame = frameOf(appendOf([]));
     const lie = Uint8Array.from([...frame.subarray(0, -1), 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f]);
     assert.throws(() => decodePeerMessage(platform, lie, parties), WireError);
@@ -271,7 +271,7 @@ describe('peer messages', () => {
 });
 
 describe('append messages', () => {
-  test('the same entries are encoded once for all followers, though the arrays differ', () => {
+  test('the same entries are encoded once for all followers, even if passed in different arrays', () => {
     const encoder = new PeerEncoder(platform);
     const entries = [entry(5, 2, 'a'), entry(6, 2, 'b'.repeat(3000)), entry(7, 3, 'c')];
     const first = encoder.encode(appendOf(entries, { to: 2, commit: 4 }));
@@ -281,7 +281,7 @@ describe('append messages', () => {
     for (const [position, chunk] of first.entries()) if (position > 0) assert.equal(second[position], chunk);
   });
 
-  test('entries with equal indexes from another log are encoded anew', () => {
+  test('entries with the same indexes from a different log are re-encoded', () => {
     const encoder = new PeerEncoder(platform);
     frameOf(appendOf([entry(5, 2, 'old'), entry(6, 2, 'old')]), encoder);
     const message = appendOf([entry(5, 2, 'new'), entry(6, 2, 'new')]);
@@ -289,7 +289,7 @@ describe('append messages', () => {
     assert.deepEqual(plain(decoded), plain(message));
   });
 
-  test('the example in docs/internals/wire-format.md is right', () => {
+  test('the example in docs/internals/wire-format.md is correct', () => {
     const message: PeerMessage = {
       kind: 'raft',
       message: {
@@ -306,13 +306,13 @@ describe('append messages', () => {
     assert.equal(Buffer.from(frameOf(message)).toString('hex'), '0107290628020206020207006162');
   });
 
-  test('large data is not copied on the way out', () => {
+  test('large data is sent without being copied', () => {
     const large = entry(1, 1, 'x'.repeat(100_000));
     const chunks = encodePeerMessage(platform, appendOf([large]));
     assert.ok(chunks.includes(large.data));
   });
 
-  test('entries outlive the frame: they share one copy of their data', () => {
+  test('decoded entries share one copy of their data, which outlives the frame', () => {
     const frame = frameOf(appendOf([entry(1, 1, 'one'), entry(2, 1, 'two')]));
     const decoded = decodePeerMessage(platform, frame, { from: 1, to: 2 });
     frame.fill(0);
@@ -323,7 +323,7 @@ describe('append messages', () => {
     assert.equal(one.buffer, two.buffer);
   });
 
-  test('entries that do not follow each other are the programmer’s error', () => {
+  test('encoding non-consecutive entries throws', () => {
     const encoder = new PeerEncoder(platform);
     assert.throws(() => encoder.encode(appendOf([entry(5, 2, ''), entry(7, 2, '')])), RangeError);
     assert.throws(() => encoder.encode(appendOf([entry(5, 2, ''), entry(6, 1, '')])), RangeError);
