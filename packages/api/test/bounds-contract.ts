@@ -37,7 +37,7 @@ export function testBounds(opened: () => Opened): void {
     assert.equal(await kv.increment(key, { by: 0, min: 0 }), -2);
   });
 
-  test('wrong bounds are refused before anything is sent', async () => {
+  test('invalid bounds are rejected before anything is sent', async () => {
     const { kv } = opened().store;
     for (const min of [0.5, Number.NaN, -Infinity, '0', null, 1n]) {
       await assert.rejects(kv.increment('app/bounds/wrong', { min: min as never }), {
@@ -53,7 +53,7 @@ export function testBounds(opened: () => Opened): void {
     assert.equal(await text('app/bounds/wrong'), undefined);
   });
 
-  test('a refused increment takes its transaction along, and counts only in a branch that runs', async () => {
+  test('an out-of-bounds increment fails its whole transaction, but only if its branch runs', async () => {
     const { store } = opened();
     const [full, empty, order] = ['app/cart/full', 'app/cart/empty', 'app/cart/order'];
     const { revision } = await store.kv.put(full, '1');
@@ -67,7 +67,7 @@ export function testBounds(opened: () => Opened): void {
     assert.deepEqual([await text(full), await text(empty), await text(order)], ['0', undefined, '']);
   });
 
-  test('a refusal does not use up its once id, and a repeated success is no refusal', async () => {
+  test('a rejected increment does not consume its once id, and retrying a successful one succeeds', async () => {
     const { store } = opened();
     const key = 'app/bounds/once';
     const take = (once: string) => store.kv.increment(key, { by: -1, min: 0, once });
@@ -83,7 +83,7 @@ export function testBounds(opened: () => Opened): void {
     assert.deepEqual([await take('a'), (await buy('b')).repeated, await text(key)], [1, true, '0']);
   });
 
-  test('a lost lock is reported before a bound', async () => {
+  test('a lost lock takes precedence over an out-of-bounds error', async () => {
     const { store } = opened();
     const lock = await store.lock('app/bounds/lock');
     const take = () => store.kv.increment('app/bounds/fenced', { by: -1, min: 0, fence: lock });
@@ -92,7 +92,7 @@ export function testBounds(opened: () => Opened): void {
     await assert.rejects(take(), { kind: 'lock-lost' });
   });
 
-  test('transact() repeats a conflict, but not a refusal', async () => {
+  test('transact() retries after a conflict, but not after an out-of-bounds error', async () => {
     const { store } = opened();
     const [stock, sale] = ['app/bounds/seats', 'app/bounds/sale'];
     let runs = 0;
@@ -111,7 +111,7 @@ export function testBounds(opened: () => Opened): void {
     assert.equal(stale.succeeded, false);
   });
 
-  test('increments of one key in transact() are checked as if they ran in turn', async () => {
+  test('transact() checks the bounds of several increments of one key in sequence', async () => {
     const { store } = opened();
     const key = 'app/bounds/sum';
     const [min, max] = [{ min: 0 }, { max: 2 }];
@@ -151,7 +151,7 @@ export function testBounds(opened: () => Opened): void {
     }
   });
 
-  test('concurrent buyers get exactly the stock', async () => {
+  test('concurrent buyers purchase exactly the available stock', async () => {
     const { store, other } = opened();
     await store.kv.put('app/shop/stock', '10');
     const endings = await Promise.all(
@@ -171,7 +171,7 @@ export function testBounds(opened: () => Opened): void {
     assert.equal(await text('app/shop/stock'), '0');
   });
 
-  test('a limit with resetAt allows its count, in one key that expires, and its refusals write nothing', async () => {
+  test('a rate limit with resetAt counts in one expiring key, and rejected calls write nothing', async () => {
     const { store, other, root } = opened();
     const resetAt = new Date(store.clock.dateMs() + HOUR_MS);
     const names = ['app/daily/a', 'app/daily/b'];

@@ -36,7 +36,7 @@ export function testChannels(kind: StoreKind, opened: () => Opened): void {
     assert.equal((await root.kv.range({ prefix: 'app/news' })).count, 0);
   });
 
-  test('a prepared message is published only if its transaction commits, and once', async (t) => {
+  test('a prepared message is published exactly once, and only if its transaction commits', async (t) => {
     const { store } = opened();
     const heard = await listen(t, 'app/paid');
     const paid = store.channel('app/paid');
@@ -72,7 +72,7 @@ export function testChannels(kind: StoreKind, opened: () => Opened): void {
     await working;
   });
 
-  test('an invalid, oversized or denied message fails alone', async (t) => {
+  test('an invalid, oversized or denied message does not fail other messages', async (t) => {
     const { store } = opened();
     const heard = await listen(t, 'app/mixed');
     const numbers = store.channel('app/mixed', { schema: z.number().refine(async (n) => n > 0) });

@@ -51,7 +51,7 @@ export function testContract(kind: StoreKind): void {
     });
     after(() => opened.close());
 
-    test('puts and reads', async () => {
+    test('a value written with put() can be read back', async () => {
       const first = await store.kv.put('app/a', 'one');
       const second = await store.kv.put('app/a', new Uint8Array([255, 0]), { previous: true });
       assert.deepEqual([first.created, second.created], [true, false]);
@@ -85,7 +85,7 @@ export function testContract(kind: StoreKind): void {
       }
     });
 
-    test('short work that reads the key of its lock keeps the lock', async () => {
+    test("a short lock callback can read the lock's key without losing the lock", async () => {
       for (let round = 0; round < 5; round += 1) {
         assert.match(await store.lock('app/short', ({ key }) => key), /^app\/short\//);
       }
@@ -95,7 +95,7 @@ export function testContract(kind: StoreKind): void {
     testChannels(kind, () => opened);
     testBounds(() => opened);
 
-    test('ranges and scans', async () => {
+    test('range() and scan() return the selected keys', async () => {
       for (const digit of '31542') await store.kv.put(`app/r/${digit}`, digit);
       const some = await store.kv.range({ prefix: 'app/r/', limit: 2 });
       assert.deepEqual([names(some.keyValues), some.more, some.count], ['12', true, 5]);
@@ -108,7 +108,7 @@ export function testContract(kind: StoreKind): void {
       assert.equal(names(scanned), '12345');
     });
 
-    test('create, compareAndSet, delete and deleteRange', async () => {
+    test('create(), compareAndSet(), delete() and deleteRange() report what they changed', async () => {
       const { revision, created } = await store.kv.create('app/c/1', 'a');
       assert.ok(created);
       assert.equal((await store.kv.create('app/c/1', 'b')).created, false);
@@ -120,7 +120,7 @@ export function testContract(kind: StoreKind): void {
       assert.equal((await store.kv.deleteRange({ prefix: 'app/c/' })).deleted, 1);
     });
 
-    test('results have the same fields', async () => {
+    test('results have the same fields on every kind of store', async () => {
       const { revision } = await store.kv.put('app/f', 'a');
       await store.kv.put('app/f', 'b');
       assert.deepEqual(await store.kv.create('app/f', 'c'), { revision: revision + 1, created: false });
@@ -164,7 +164,7 @@ export function testContract(kind: StoreKind): void {
       }
     });
 
-    test('a write has at most 1.5 MiB, and a transaction at a server at most 128 operations', async () => {
+    test('a write is limited to 1.5 MiB, and a transaction on a server to 128 operations', async () => {
       await assert.rejects(store.kv.put('app/large', 'x'.repeat(1_700_000)), { code: 'request-too-large' });
       const puts = Array.from({ length: 200 }, (_, index) => op.put(`app/many/${index}`, ''));
       const commit = (count: number): Promise<TxnResult> =>
@@ -177,7 +177,7 @@ export function testContract(kind: StoreKind): void {
       else assert.equal((await commit(200)).results.length, 200);
     });
 
-    test('transactions', async () => {
+    test('a transaction runs the branch that its conditions select', async () => {
       const first = await replace(store, 'old');
       assert.equal(first.succeeded, false);
       assert.deepEqual(
@@ -191,7 +191,7 @@ export function testContract(kind: StoreKind): void {
       assert.equal(results[1].keyValues[0]?.value.toString(), 'new');
     });
 
-    test('counts, also when many count at once', async () => {
+    test('increment() counts correctly under concurrent calls', async () => {
       const totals = await Promise.all(
         Array.from({ length: 50 }, (_, index) => (index % 2 === 0 ? store : opened.other).kv.increment('app/n')),
       );
@@ -212,7 +212,7 @@ export function testContract(kind: StoreKind): void {
       assert.deepEqual(await errorOf(store.kv.increment('app/n', { once: 'visit-2' })), ['invalid', 'invalid']);
     });
 
-    test('appends and merges return the new value, and refuse what they cannot change', async () => {
+    test('append() and merge() return the new value, and reject values that they cannot change', async () => {
       assert.equal(String(await store.kv.append('app/u/log', 'a')), 'a');
       assert.equal(String(await store.kv.append('app/u/log', 'b', { once: 'line-2' })), 'ab');
       assert.equal(String(await store.kv.append('app/u/log', new Uint8Array([99]))), 'abc');
@@ -233,7 +233,7 @@ export function testContract(kind: StoreKind): void {
       assert.equal((await store.kv.get('app/u/log'))?.value.toString(), 'abc');
     });
 
-    test('computed values are operations of transactions, which have no effect if one is refused', async () => {
+    test('a transaction can compute values, and has no effect if one computation is rejected', async () => {
       const lease = await store.leases.grant({ ttlMs: 60_000 });
       await store.kv.put('app/v/n', '5', { lease: lease.id });
       const operations = [op.increment('app/v/n', 2), op.append('app/v/log', 'x'), op.put('app/v/plain', '1')];
@@ -260,7 +260,7 @@ export function testContract(kind: StoreKind): void {
       await lease.revoke();
     });
 
-    test('a key with a time to live is deleted, and leaves no lease if it is not written', async () => {
+    test('a key with a TTL expires, and a failed create() leaks no lease', async () => {
       await store.kv.put('app/ttl/long', 'x', { ttlMs: 600_000 });
       const before = new Set(await store.leases.list());
       const { revision } = await store.kv.put('app/ttl/short', 'x', { ttlMs: 1_500 });
@@ -274,7 +274,7 @@ export function testContract(kind: StoreKind): void {
       await waitUntil(async () => (await left()).length === 0, 'no other lease is left');
     });
 
-    test('a write with an id is carried out once', async () => {
+    test('a write with a once id is applied only once', async () => {
       const first = await store.kv.put('app/once', 'a', { once: 'request-1' });
       await store.kv.put('app/once', 'b');
       assert.deepEqual(await store.kv.put('app/once', 'a', { once: 'request-1' }), first);
@@ -284,7 +284,7 @@ export function testContract(kind: StoreKind): void {
       assert.equal((await store.kv.get('app/once'))?.version, 3);
     });
 
-    test('leases end with their keys', async () => {
+    test('keys are deleted when their lease ends', async () => {
       const lease = await store.leases.grant({ ttlMs: 60_000 });
       await store.kv.put('app/l/1', 'x', { lease: lease.id });
       const { remainingSeconds, grantedSeconds, keys } = await lease.timeToLive({ keys: true });
@@ -312,7 +312,7 @@ export function testContract(kind: StoreKind): void {
       assert.equal(lease.signal.aborted, opened.other !== store);
     });
 
-    test('a watch is iterated once, and knows where it is', async () => {
+    test('a watch can be iterated only once, and tracks its next revision', async () => {
       const { revision } = await store.kv.put('app/i', 'a');
       const watch = store.watch({ key: 'app/i' });
       const batches = watch.batches();
@@ -323,7 +323,7 @@ export function testContract(kind: StoreKind): void {
       await watch.close();
     });
 
-    test('watches report each change, from a revision on', async () => {
+    test('a watch reports every change from its start revision', async () => {
       const { revision } = await store.kv.put('app/w/1', 'a');
       await store.txn().do(op.put('app/w/1', 'b'), op.put('app/w/2', 'c')).commit();
       await store.kv.delete('app/w/1');
@@ -339,7 +339,7 @@ export function testContract(kind: StoreKind): void {
       assert.deepEqual(seen, ['put app/w/1 a ', 'put app/w/1 b a', 'put app/w/2 c ', 'delete app/w/1  b']);
     });
 
-    test('a watch ends with its signal, and reports compacted changes', async () => {
+    test('a watch stops when its signal is aborted, and reports compacted revisions', async () => {
       const stop = new AbortController();
       const watch = store.watch({ key: 'app/x', signal: stop.signal }).batches();
       const begun = await watch.next();
@@ -363,7 +363,7 @@ export function testContract(kind: StoreKind): void {
       assert.deepEqual(await errorOf(store.kv.get('app/x', { revision: 1 })), ['invalid', 'invalid']);
     });
 
-    test('wrong arguments are refused before anything is sent', async () => {
+    test('invalid arguments are rejected before anything is sent', async () => {
       const wrong: readonly (readonly [() => Promise<unknown>, RegExp])[] = [
         [() => store.kv.put('', 'x'), /key/],
         [() => store.kv.put('app/a', { b: 1 } as never, { previous: true }), /value.*JSON\.stringify/],
@@ -378,7 +378,7 @@ export function testContract(kind: StoreKind): void {
       for (const [call, message] of wrong) await assert.rejects(call, { kind: 'invalid', message });
     });
 
-    test('signals and deadlines end calls', async () => {
+    test('abort signals and deadlines cancel calls', async () => {
       const stopped = AbortSignal.abort();
       assert.deepEqual(await errorOf(store.kv.get('app/a', { signal: stopped })), ['cancelled', 'rejected']);
       assert.deepEqual(await errorOf(store.kv.put('app/a', 'b', { signal: stopped })), ['cancelled', 'rejected']);

@@ -15,7 +15,7 @@ function wait({ signal }: { readonly signal: AbortSignal }): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
 }
 
-test('a cluster that is being upgraded computes values in its clients, and the store when all members can', async () => {
+test('increment(), merge() and TTLs work before and after a cluster version upgrade', async () => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-upgraded-'));
   for (const clusterVersionMax of [2, 3]) {
     const store = await open({ dir, clusterVersionMax });
@@ -32,14 +32,14 @@ test('a cluster that is being upgraded computes values in its clients, and the s
 
 for (const mode of MODES) {
   describe(`corner cases, ${mode}`, () => {
-    test('an id belongs to the keys that are written with it', async () => {
+    test('a once id is scoped to the keys that it writes', async () => {
       const { kv } = testStoreIn(mode);
       await kv.put('orders/7', 'o', { once: 'request' });
       await kv.put('invoices/7', 'i', { once: 'request' });
       assert.equal((await kv.get('invoices/7'))?.value.toString(), 'i');
     });
 
-    test('a repeated write has the response of the first one, also after a compaction', async () => {
+    test('a retried write returns the original response, even after a compaction', async () => {
       const store = testStoreIn(mode);
       const { kv } = store;
       const write = async (): Promise<unknown> => [
@@ -67,7 +67,7 @@ for (const mode of MODES) {
       assert.equal((await kv.get('log'))?.version, 1);
     });
 
-    test('locks, elections and barriers ignore other keys below their names', async () => {
+    test('locks, elections and barriers ignore unrelated keys under their prefix', async () => {
       const store = testStoreIn(mode);
       await store.kv.put('users/1', 'data');
       await store.kv.put('users/abc', 'data');
@@ -96,7 +96,7 @@ for (const mode of MODES) {
       ]);
     });
 
-    test('a worker goes on after its lease was revoked', async () => {
+    test('a worker continues after its lease is revoked', async () => {
       const store = testStoreIn(mode);
       const stopping = new AbortController();
       const queue = store.queue<number>('work');
@@ -112,7 +112,7 @@ for (const mode of MODES) {
       await working;
     });
 
-    test('a slow process gets no more calls than the rate allows, and waiting as told helps', async () => {
+    test('a paused process cannot exceed a rate limit, and retryAfterMs stays accurate', async () => {
       const store = testStoreIn(mode);
       const slow = store.another({ delayMs: 0 });
       const limit = { count: 1, perMs: 10_000 };
@@ -129,7 +129,7 @@ for (const mode of MODES) {
       assert.equal((await store.rateLimit('calls', limit)).allowed, true);
     });
 
-    test('a process with a wrong clock does not silence a schedule', async () => {
+    test('a process with a wrong clock does not stop a schedule from running', async () => {
       const store = testStoreIn(mode);
       await store.kv.put('quorate/schedules/x/last', new Date(store.clock.dateMs() + 31_536_000_000).toISOString());
       const stopping = new AbortController();
@@ -141,7 +141,7 @@ for (const mode of MODES) {
       await scheduled;
     });
 
-    test('names of half a character and missing callbacks are refused', async () => {
+    test('names with lone surrogates and missing callbacks are rejected', async () => {
       const store = testStoreIn(mode);
       await assert.rejects(store.lock(`room/${'😀'.slice(0, 1)}`), { kind: 'invalid' });
       await assert.rejects(store.lock('a', {}, undefined as never), { kind: 'invalid', message: /work is missing/ });
@@ -149,7 +149,7 @@ for (const mode of MODES) {
       await store.lock('a', { waitMs: 0 }, () => {});
     });
 
-    test('the signal of a lock ends with the lock', async () => {
+    test("a lock's signal is aborted when the lock ends", async () => {
       const store = testStoreIn(mode);
       const released = await store.lock('a');
       await released.release();
@@ -161,7 +161,7 @@ for (const mode of MODES) {
       assert.equal(deleted.signal.aborted, true);
     });
 
-    test('a job that kills its process is given up', async () => {
+    test('a job that keeps crashing its process is eventually marked as failed', async () => {
       const judge = testStoreIn(mode);
       const queue = judge.queue('work', { attempts: 3 });
       await queue.add('bad');
@@ -185,7 +185,7 @@ for (const mode of MODES) {
       ]);
     });
 
-    test('others need not wait for a process that closes its store', async () => {
+    test('a process that closes its store does not keep other processes waiting', async () => {
       const store = testStoreIn(mode);
       const other = store.another();
       const ended: string[] = [];
@@ -203,7 +203,7 @@ for (const mode of MODES) {
       await assert.rejects(store.lock('late'), { code: 'stopped' });
     });
 
-    test('the parts of a call share its deadline and its signal', async () => {
+    test('all steps of a call share its deadline and signal', async () => {
       const store = testStoreIn(mode);
       const slow = store.another({ delayMs: 1e7 });
       const lost = { kind: 'unavailable', outcome: 'rejected' };
@@ -224,7 +224,7 @@ for (const mode of MODES) {
       await assert.rejects(cache, { kind: 'cancelled' });
     });
 
-    test('an error in the background does not end what goes on', async () => {
+    test('a schedule and follow() continue after a background error', async () => {
       const store = testStoreIn(mode);
       const stopping = new AbortController();
       const { signal } = stopping;
@@ -258,7 +258,7 @@ for (const mode of MODES) {
       );
     });
 
-    test('numbers and times that the store cannot hold are refused, and spoil nothing', async () => {
+    test('out-of-range numbers and TTLs are rejected without affecting other calls', async () => {
       const store = testStoreIn(mode);
       const counted = await Promise.allSettled([
         store.kv.increment('n'),
@@ -275,7 +275,7 @@ for (const mode of MODES) {
       await assert.rejects(store.kv.put('a', '', { fence: { key: 'none', revision: 0 } }), { kind: 'invalid' });
     });
 
-    test('leases end with what they are for', async () => {
+    test('update() keeps the TTL, and duplicate writes leak no leases', async () => {
       const store = testStoreIn(mode);
       const session = store.value('session').json<number>();
       await session.put(1, { ttlMs: 5_000 });
@@ -293,7 +293,7 @@ for (const mode of MODES) {
       assert.equal(await session.get(), undefined);
     });
 
-    test('a long error does not end a worker, and a full store only holds it up', async () => {
+    test('a worker survives a long error message, and waits while the store is full', async () => {
       const opened = await openMember(mode, { quotaBytes: 6_000_000 });
       const { store } = opened;
       const stopping = new AbortController();
@@ -330,7 +330,7 @@ for (const mode of MODES) {
       }
     });
 
-    test('a refused lock leaves no lease, and too large requests are not repeated', async () => {
+    test('a rejected lock request leaks no lease, and oversized requests are not retried', async () => {
       const opened = await openClients(QUORATE_ETCD, mode);
       const { store } = opened;
       try {
@@ -345,7 +345,7 @@ for (const mode of MODES) {
       }
     });
 
-    test('a job that kept its process from renewing its claim is done', async () => {
+    test('a job completes once even if it stalls its process until the claim expires', async () => {
       const store = testStoreIn(mode);
       const stopping = new AbortController();
       const queue = store.queue('work');
@@ -368,7 +368,7 @@ for (const mode of MODES) {
       assert.equal((await store.kv.range({ prefix: 'work/jobs/' })).count, 0);
     });
 
-    test('readers can leave while they wait', async () => {
+    test('follow() and leader() iterators can be closed while next() is pending', async () => {
       const store = testStoreIn(mode);
       await store.value('a').put('1');
       for (const reader of [store.value('a').follow(), store.leader('nobody')]) {
@@ -379,7 +379,7 @@ for (const mode of MODES) {
       }
     });
 
-    test('locks and rate limits work where results without values have no leases either, as in etcd 3.7', async () => {
+    test('locks and rate limits work if keys-only reads omit leases, as in etcd 3.7', async () => {
       const store = testStoreIn(mode);
       const { kv } = store;
       const range = kv.range.bind(kv);
@@ -396,7 +396,7 @@ for (const mode of MODES) {
   });
 }
 
-test('a write to the empty key is invalid at every store, with the released codes', async (t) => {
+test('every store rejects a write to the empty key with the same code as earlier releases', async (t) => {
   const opened = await openClients(QUORATE_ETCD, MODES[0] ?? assert.fail());
   t.after(() => opened.close());
   await assert.rejects(opened.store.kv.put('', 'x'), { kind: 'invalid', code: 'invalid-argument' });

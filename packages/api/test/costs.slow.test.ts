@@ -168,7 +168,7 @@ function section(title: string, rows: Rows): string {
   return `\n## ${title}\n\n| | requests | entries | copies logged | copies returned |\n|---|--:|--:|--:|--:|\n${lines.join('')}`;
 }
 
-test('calls, jobs and idle programs cost what the manual says', { timeout: 600_000 }, async (t) => {
+test('the costs of calls, jobs and idle programs match the manual', { timeout: 600_000 }, async (t) => {
   const [calls, jobs, ...lasting] = await Promise.all([
     callRows(t),
     jobRows(t),

@@ -14,7 +14,7 @@ async function lineOf(child: ChildProcess): Promise<string> {
   return '';
 }
 
-test('etcdctl and this package wait for each other', { skip }, async () => {
+test("etcdctl and this package respect each other's locks", { skip }, async () => {
   const opened = await openClients(QUORATE_ETCD);
   const { store, endpoints } = opened;
   const etcdctl = (...words: readonly string[]): ChildProcess => {

@@ -94,14 +94,14 @@ async function survivesItsLeader(together: Together, numbers: readonly number[])
 const running: Together[] = [];
 after(() => Promise.all(running.map((together) => together.stop())));
 
-test('three processes with a member each', async () => {
+test('the example runs in three processes, each with an embedded member', async () => {
   const ports = await freePorts(3);
   const together = new Together({ CLUSTER: ports.map((port) => `127.0.0.1:${port}`).join(',') });
   running.push(together);
   await survivesItsLeader(together, [1, 2, 3]);
 });
 
-test('two processes over the network, which see a change of the settings', async () => {
+test('the example runs in two client processes, which see a settings change', async () => {
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   const together = new Together({ STORE: servers.endpoints.join(',') });
   running.push(together);
@@ -116,7 +116,7 @@ test('two processes over the network, which see a change of the settings', async
   }
 });
 
-test('failover.mjs counts on without a gap or a repeat when the leader is killed', async (t) => {
+test('failover.mjs keeps counting without gaps or duplicates when the leader is killed', async (t) => {
   const cluster = await ProcessCluster.start({ size: 3, command: () => [process.execPath, QUORATE, 'serve'] });
   t.after(() => cluster.stop());
   const leader = await cluster.leader();

@@ -27,7 +27,7 @@ test("a new leader continues its predecessor's import", async () => {
   assert.deepEqual([String(page?.value), page?.version], ['3', 2]);
 });
 
-test('a compacted watch goes on, also if all its keys were deleted meanwhile', async () => {
+test('a watch resumes after a compaction, even if all its keys were deleted meanwhile', async () => {
   await using store = testStore();
   type Follow = (prefix: string, seen: number) => AsyncGenerator<{ all?: unknown[]; change?: { type: string } }, void>;
   const follow = await variableOf<Follow>('basics/watch-compacted', 'follow', store);
@@ -39,7 +39,7 @@ test('a compacted watch goes on, also if all its keys were deleted meanwhile', a
   await steps.return();
 });
 
-test('a mail survives half an hour without its server', async () => {
+test('a queued email survives a 30-minute mail server outage', async () => {
   await using store = testStore();
   const running = variableOf<ReturnType<Store['queue']>>('recipes/queues', 'mails', store);
   await store.clock.advance(1_000);
@@ -54,14 +54,14 @@ test('a mail survives half an hour without its server', async () => {
   assert.ok(await store.kv.get('delivered'));
 });
 
-test("an application's metrics are served while the store is away", async () => {
+test("an application's metrics are served while the store is unavailable", async () => {
   const store = testStore();
   const metrics = await variableOf<() => Promise<string>>('embedding/queue-metrics', 'metrics', store);
   await store.close();
   assert.match(await metrics(), /^app_queue_ready_jobs\{queue="mail"\} nan$/im);
 });
 
-test('long and odd names work, and a charge without a request id is refused', async () => {
+test('the examples accept long and unusual names, and reject a charge without a request id', async () => {
   await using store = testStore();
   type Example = (...given: unknown[]) => Promise<{ succeeded?: boolean; allowed?: boolean }>;
   const charge = await variableOf<Example>('basics/retries', 'charge', store);

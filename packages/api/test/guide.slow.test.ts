@@ -153,7 +153,7 @@ async function checkWebServers(adapt: (program: string) => string): Promise<void
   }
 }
 
-test('every program on a page equals its file in examples/, and every file is on a page', () => {
+test('every program in the guide matches its file in examples/, and every file is in the guide', () => {
   for (const page of PAGES) {
     const wanted = read(page).replace(BLOCK, (block, link?: string, file?: string) => {
       // A fragment of TypeScript needs no file.
@@ -168,14 +168,14 @@ test('every program on a page equals its file in examples/, and every file is on
   for (const file of EXAMPLES) assert.ok(manual.includes(`${file})`), `no page links to ${file}`);
 });
 
-test('the examples print what their comments say with an embedded member', async () => {
+test('the examples print their documented output with an embedded member', async () => {
   const ports = await freePorts(3);
   const files = SCRIPTS.filter((file) => !read(file).includes('quorate/client'));
   await checkOutput(files, (program) => program.replace(/:2100([123])\b/g, (_, n) => `:${ports[Number(n) - 1]}`));
   await checkWebServers((program) => program);
 });
 
-test('the examples print the same through the client', async () => {
+test('the examples print their documented output with the network client', async () => {
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   try {
     const [endpoint = ''] = servers.endpoints;

@@ -57,7 +57,7 @@ async function check(t: TestContext, cwd: string, program: string, bringStore: (
   assert.equal(child.exitCode, 0, output);
 }
 
-test('getStore() and the adapters work once the previous process has left the directory', async (t) => {
+test('getStore() and the adapters work once the previous process releases the data directory', async (t) => {
   const cwd = userFolder();
   const previous = await open({ dir: path.join(cwd, 'data') });
   const program = `${snippetOf('bundlers')}

@@ -56,7 +56,7 @@ async function inLanes(count: number, round: (lane: number) => Promise<unknown>)
 }
 
 for (const kind of ['an embedded store', 'a client']) {
-  describe(`the memory of ${kind}`, () => {
+  describe(`memory usage of ${kind}`, () => {
     let root: string;
     let servers: EtcdServers | undefined;
     let store: Store;
@@ -99,7 +99,7 @@ for (const kind of ['an embedded store', 'a client']) {
     }
 
     // The lease of `once` outlives its store, and keeps a signal and two timers.
-    test('is freed by close(), also after a write with once', () =>
+    test('is released by close(), even after a write with a once id', () =>
       assertNoGrowth(3, 15_000, async (count) => {
         for (let done = 0; done < count; done++) {
           const brief = await another('brief');
@@ -108,7 +108,7 @@ for (const kind of ['an embedded store', 'a client']) {
         }
       }));
 
-    test('for an aged cache stays within twice that for a new one', async () => {
+    test('is at most twice as high for a long-lived cache as for a new one', async () => {
       const caches = [await store.cache({ prefix: 'users/' })];
       let id = 0;
       await inLanes(3_000, async () => {

@@ -31,7 +31,7 @@ describe('users who share a cluster', () => {
     await opened.close();
   });
 
-  test("a user neither reads nor forges nor removes the markers of another user's keys", async () => {
+  test("a user cannot read, forge or delete the once markers of another user's keys", async () => {
     const write = (once: string): Promise<unknown> =>
       Promise.all([
         bob.kv.increment('pay/salary', { by: 512, once }),
@@ -62,7 +62,7 @@ describe('users who share a cluster', () => {
     assert.deepEqual(await keysBelow(bob, 'pay/'), ['pay/log', 'pay/salary']);
   });
 
-  test('an id counts for all callers who write the same keys, whatever characters the keys and the id have', async () => {
+  test('a once id is shared by all writers of the same keys, even with special characters', async () => {
     const key = Buffer.from('app/a,b|c#d%2c/\xff', 'latin1');
     for (const [index, callers] of [
       [root, anna, bob],
@@ -76,7 +76,7 @@ describe('users who share a cluster', () => {
     assert.equal((await anna.txn().do(op.get('app/value')).commit({ once: 'r' })).results.length, 1);
   });
 
-  test("a user cannot block another user's writes by attaching a key to the lease of a marker that both may use", async (t) => {
+  test("a user cannot block another user's writes by attaching a key to a shared marker's lease", async (t) => {
     const eve = await connect({ ...opened.reach, ...(await addUser(root, 'eve', ['app/', 'eve/'])) });
     const payer = await connect({ ...opened.reach, ...(await addUser(root, 'payer', ['app/', 'bonus/'])) });
     t.after(() => Promise.all([eve.close(), payer.close()]));
@@ -86,7 +86,7 @@ describe('users who share a cluster', () => {
     assert.equal(await payer.kv.increment('bonus/n', { once: 'r' }), 1);
   });
 
-  test('rate limits and schedules belong to the users of their names', async () => {
+  test('access to a rate limit or schedule requires permission on its name', async () => {
     assert.equal((await bob.rateLimit('pay/calls', { count: 1, perMs: 60_000 })).allowed, true);
     assert.equal((await root.rateLimit('pay/calls', { count: 1, perMs: 60_000 })).allowed, false);
     await assert.rejects(anna.rateLimit('pay/calls', { count: 1, perMs: 60_000 }), DENIED);
@@ -120,7 +120,7 @@ const RELEASED = Object.entries(
   >,
 );
 
-test('the markers and the rate limits of release 0.3.0 keep their effect', async () => {
+test('once markers and rate limits written by release 0.3.0 still apply', async () => {
   const store = testStore();
   for (const [key, value] of RELEASED) await store.kv.put(key, value, { ttlMs: 60_000 });
   const { revision } = await store.kv.put('app/gone/later', '');
@@ -129,7 +129,7 @@ test('the markers and the rate limits of release 0.3.0 keep their effect', async
   assert.equal((await store.kv.range({ countOnly: true })).revision, revision);
 });
 
-test('a process of release 0.3.0 finds the markers that it would have written itself', async () => {
+test('once markers are also written where release 0.3.0 looks for them', async () => {
   const store = testStore();
   await writeOnce(store);
   for (const [key, value] of RELEASED.filter(([name]) => name.startsWith('quorate/once/'))) {

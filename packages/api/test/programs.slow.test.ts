@@ -30,7 +30,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
     });
     after(() => opened.close());
 
-    test('configuration is checked, shared and live', async () => {
+    test('configuration is validated, shared between processes and updated live', async () => {
       const settings = store.value('app/config/app', Settings);
       assert.equal(await settings.get(), undefined);
       await assert.rejects(
@@ -72,7 +72,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       assert.deepEqual(await store.value('app/v').get(), Buffer.from('{"a":2}'));
     });
 
-    test('one of many does the job, and a lost lock writes nothing', async () => {
+    test('a lock has one holder at a time, and writes fenced by a lost lock fail', async () => {
       const order: string[] = [];
       const job = (from: Store, name: string): Promise<string> =>
         from.lock('app/nightly-report', { ttlMs: 30_000 }, async (lock) => {
@@ -90,7 +90,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       await assert.rejects(store.kv.delete('app/report/last', { fence: lost }), { kind: 'lock-lost' });
     });
 
-    test('one process leads, and all see who', async () => {
+    test('one process becomes leader, and all processes see which one', async () => {
       const [stopping, watching] = [new AbortController(), new AbortController()];
       const led: string[] = [];
       const leading = (from: Store, as: string): Promise<void> =>
@@ -115,7 +115,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       assert.deepEqual(led, ['one']);
     });
 
-    test('each job is done once, and a failing one is tried again and then given up', async () => {
+    test('each job runs once, and a failing job is retried until it runs out of attempts', async () => {
       const mails = store.queue<Mail>('app/mail', { retryAfterMs: 0, attempts: 2 });
       assert.deepEqual(await mails.add({ to: 'a' }, { id: 'order-1' }), { id: 'order-1', added: true });
       assert.equal((await mails.add({ to: 'a' }, { id: 'order-1' })).added, false);
@@ -148,14 +148,14 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       assert.deepEqual([await mails.retry('bad'), await mails.retry('bad')], [true, false]);
     });
 
-    test('limits of rates hold for all processes together', async () => {
+    test('a rate limit is shared by all processes', async () => {
       const results = await Promise.all([store, other, store, other, store, other, store].map(logIn));
       assert.equal(results.filter(({ allowed }) => allowed).length, 5);
       const { allowed, retryAfterMs } = await logIn(store);
       assert.ok(!allowed && retryAfterMs > 50_000 && retryAfterMs <= 61_000, String(retryAfterMs));
     });
 
-    test('a cache is a map that is at least as new as a call of current()', async () => {
+    test('after current(), a cache reflects all earlier writes', async () => {
       await store.kv.put('app/users/1', '{"name":"Ada"}');
       await store.kv.put('app/users/2', '{"nam":"Bob"}');
       await using users = await other.cache({ prefix: 'app/users/' }, z.object({ name: z.string() }));
@@ -169,7 +169,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       assert.deepEqual([...users.keys()], ['2']);
     });
 
-    test('semaphores and barriers', async () => {
+    test('a semaphore limits its holders, and a barrier waits for all participants', async () => {
       let inside = 0;
       let most = 0;
       const work = async (): Promise<void> => {

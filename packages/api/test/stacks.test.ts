@@ -48,7 +48,7 @@ const afterClose = (store: Store): Record<string, () => Promise<unknown>> => ({
 });
 
 for (const kind of STORES.filter(({ name }) => ['a member in this process', 'a shared directory'].includes(name))) {
-  test(`every rejection shows its caller: ${kind.name}`, async (t) => {
+  test(`every rejection includes the caller in its stack trace: ${kind.name}`, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());
     const { store } = opened;

@@ -21,7 +21,7 @@ function listen(t: TestContext, topic: string): Event[] {
 }
 
 for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' && !name.includes('etcd'))) {
-  test(`each call of ${kind.name} is published once, without its values`, async (t) => {
+  test(`each call on ${kind.name} is traced once, without its values`, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());
     const { store } = opened;
@@ -40,7 +40,7 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' && !name.i
   });
 }
 
-test('a conditional put keeps its fast path, and is published', async (t) => {
+test('a conditional put is traced and still uses the fast path', async (t) => {
   const result = { revision: 2, succeeded: true, results: [] };
   const backend: Partial<Backend> = { putIf: () => Promise.resolve(result) };
   const calls = listen(t, 'call');
@@ -48,7 +48,7 @@ test('a conditional put keeps its fast path, and is published', async (t) => {
   assert.deepEqual(calls, [{ operation: 'put', key: 'a', result: undefined }]);
 });
 
-test("a lock's trace ends when its wait does, and a job's trace has its attempt and error", async (t) => {
+test("a lock's trace covers only the wait, and a job's trace includes its attempt and error", async (t) => {
   const store = testStore();
   t.after(() => store.close());
   const [waits, jobs] = [listen(t, 'lock'), listen(t, 'job')];
@@ -78,7 +78,7 @@ test("a lock's trace ends when its wait does, and a job's trace has its attempt 
   assert.doesNotMatch(inspect(jobs, { depth: 20 }), /secret/);
 });
 
-test('each scheduled run is published', async (t) => {
+test('each scheduled run is traced', async (t) => {
   const store = testStore();
   const runs = listen(t, 'schedule');
   const scheduling = store.schedule('clean-up', '* * * * *', () => 'secret');

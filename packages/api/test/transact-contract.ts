@@ -21,7 +21,7 @@ export function testTransactions(opened: () => Opened): void {
     ).revision;
   };
 
-  test('getMany() reads any number of keys, in their order', async () => {
+  test('getMany() returns any number of keys in the requested order', async () => {
     const { kv } = opened().store;
     const revision = await fill('app/many/', 'ab');
     await kv.delete('app/many/a');
@@ -32,7 +32,7 @@ export function testTransactions(opened: () => Opened): void {
     await assert.rejects(kv.getMany('a' as never), { kind: 'invalid', message: /a list of keys/ });
   });
 
-  test('pages go in both directions, and never leave their prefix', async () => {
+  test('pagination works in both directions and stays within the prefix', async () => {
     const { kv } = opened().store;
     const prefix = 'app/page/';
     await fill(prefix, 'abcde');
@@ -59,7 +59,7 @@ export function testTransactions(opened: () => Opened): void {
     await assert.rejects(kv.range({ prefix, after: 'a', sort: { by: 'mod' } }), { kind: 'invalid' });
   });
 
-  test('concurrent transactions sell each seat once, with its job', async () => {
+  test('concurrent transactions sell each seat once and add its job atomically', async () => {
     const { store, other } = opened();
     const sales = await Promise.allSettled(
       Array.from({ length: 12 }, (_, user) =>
@@ -77,7 +77,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal((await store.queue('app/seat-mails').counts()).waiting, 5);
   });
 
-  test('a function runs again only after a change in the part that it has read', async () => {
+  test('a transaction is retried only if data that it read has changed', async () => {
     const { store, other } = opened();
     const prefix = 'app/part/';
     await fill(prefix, 'bdfh');
@@ -98,7 +98,7 @@ export function testTransactions(opened: () => Opened): void {
     }
   });
 
-  test('a function sees its own writes, also of typed values', async () => {
+  test('a transaction reads its own writes, including typed values', async () => {
     const { store } = opened();
     await fill('app/own/', 'abc');
     const total = store.value('app/sum', z.number().max(5), { initial: 1 });
@@ -119,7 +119,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.ok((await store.kv.get('app/own/a'))?.lease);
   });
 
-  test('once returns the first result without a second run, and a lost lock writes nothing', async () => {
+  test('a repeated once id returns the first result, and a lost lock prevents all writes', async () => {
     const { store, other } = opened();
     const work = (tx: Tx): string => {
       const key = `app/orders/${store.random()}`;
@@ -136,7 +136,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal((await store.kv.range({ prefix: 'app/orders/' })).count, 2);
   });
 
-  test('a transaction stops after its own outside writes have defeated three commits, and those writes stay', async () => {
+  test('a transaction stops after three conflicts with its own outside writes, which are kept', async () => {
     const { store } = opened();
     const [key, copy] = ['app/again/a', 'app/again-copy'];
     const count = store.value(key).json<number>();
@@ -158,7 +158,7 @@ export function testTransactions(opened: () => Opened): void {
     }
   });
 
-  test('a function may write outside tx what it has read, if it then throws, commits nothing or writes only once', async () => {
+  test('writing a read key outside tx is allowed if the function throws, commits nothing or does it once', async () => {
     const { store } = opened();
     const [failures, seed, copy] = ['app/meant/failures', 'app/meant/seed', 'app/meant/copy'];
     for (const expected of [/wrong/, /wrong/, /locked/]) {
@@ -178,7 +178,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal(texts(await store.kv.getMany([failures, seed, copy])), '2-s');
   });
 
-  test('a write outside tx that cannot repeat without end commits alone', async () => {
+  test('a write outside tx commits independently if it cannot cause endless retries', async () => {
     const { store, other } = opened();
     const keys = ['app/alone/early', 'app/alone/created', 'app/alone/once'] as const;
     let runs = 0;
@@ -208,7 +208,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.deepEqual([sums, texts(after), after[0]?.lease], [[1, 3, 6], '66', before?.lease]);
   });
 
-  test('a read without a guard sees the snapshot, and never repeats the function', async () => {
+  test('a read with guard: false sees the snapshot and never causes a retry', async () => {
     const { store, other } = opened();
     const prefix = 'app/loose/';
     await fill(prefix, 'ab');
@@ -221,7 +221,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal(seen, 'aab');
   });
 
-  test('keys that a transaction creates with one ttlMs share their lease', async () => {
+  test('keys created in a transaction with the same ttlMs share a lease', async () => {
     const { store } = opened();
     await store.transact((tx) => {
       tx.put('app/ends/a', '', { ttlMs: 600_000 });
@@ -235,7 +235,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal(await store.leases.keepAliveOnce(b ?? 0n), 600);
   });
 
-  test('keys that a transaction puts again with one ttlMs share a new lease', async () => {
+  test('keys overwritten in a transaction with the same ttlMs share a new lease', async () => {
     const { store } = opened();
     const keys = ['app/later/a', 'app/later/b', 'app/later/c'];
     await store.kv.put('app/later/b', '', { ttlMs: 500_000 });
@@ -249,7 +249,7 @@ export function testTransactions(opened: () => Opened): void {
     }
   });
 
-  test('misuse of a transaction is named, and writes nothing', async () => {
+  test('misusing a transaction causes a descriptive error and writes nothing', async () => {
     const { store } = opened();
     const stop = new AbortController();
     const misused = store.value('app/misused').text();

@@ -7,7 +7,7 @@ import { STORES } from '../stores.js';
 
 for (const kind of STORES.filter(({ mode }) => mode === 'plain')) {
   const { name, skip } = kind;
-  test(`${name}: counters expire, repeats are marked, and watches and the store close`, { skip }, async () => {
+  test(`${name}: supports TTLs on computed values, flags repeated commits, and closes cleanly`, { skip }, async () => {
     const opened = await kind.open();
     const { store } = opened;
     try {

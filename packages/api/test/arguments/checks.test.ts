@@ -6,7 +6,7 @@ import { checks } from '../../src/arguments/store-checks.js';
 
 const BYTE_CHECKS = [checks.textOrBytes, checks.uint8Array, checks.sharedBytes, checks.bytes];
 
-test('the error for a value of the wrong type gives the type, and not the value', () => {
+test('a type error reports the type without revealing the value', () => {
   const rows = [
     [4711, 'a number'],
     [4711n, 'a bigint'],
@@ -22,7 +22,7 @@ test('the error for a value of the wrong type gives the type, and not the value'
   }
 });
 
-test('a Uint8Array of any realm is taken as bytes, and no other view or lookalike is', () => {
+test('a Uint8Array from any realm is accepted as bytes, but other views and lookalikes are not', () => {
   const lookalike = { length: 1, [Symbol.toStringTag]: 'Uint8Array' };
   for (const check of BYTE_CHECKS) {
     for (const value of [Buffer.of(7), runInNewContext('Uint8Array.of(7)')]) assert.equal(check('value', value)[0], 7);

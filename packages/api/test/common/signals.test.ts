@@ -4,7 +4,7 @@ import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
 import { checkOnRead, linkSignals, onAbort } from '../../src/common/signals.js';
 
-test('a check may abort its signal, although abort() reads `aborted`, as it does on Deno', () => {
+test('an on-read check can abort its signal even if abort() reads `aborted`, as on Deno', () => {
   const controller = new AbortController();
   let isDue = false;
   checkOnRead(controller.signal, () => {
@@ -20,7 +20,7 @@ test('a check may abort its signal, although abort() reads `aborted`, as it does
   assert.ok(signal instanceof AbortSignal);
 });
 
-test('any number of listeners share one event listener, which goes with the last of them', () => {
+test('abort callbacks share one event listener, which is removed with the last callback', () => {
   const controller = new AbortController();
   const { signal } = controller;
   const called: number[] = [];
@@ -36,7 +36,7 @@ test('any number of listeners share one event listener, which goes with the last
   assert.equal(getEventListeners(signal, 'abort').length, 0);
 });
 
-test('a linked signal takes the reason of the first source that aborts, until it has ended', () => {
+test('a linked signal adopts the reason of the first source that aborts, until end() is called', () => {
   const [one, other] = [new AbortController(), new AbortController()];
   const [kept, ended] = [linkSignals(one.signal, undefined, other.signal), linkSignals(other.signal)];
   ended.end();
@@ -46,7 +46,7 @@ test('a linked signal takes the reason of the first source that aborts, until it
   assert.equal(linkSignals(one.signal).signal.reason, 'second');
 });
 
-test('a signal may be a proxy, whose events come from another object', () => {
+test('a signal wrapped in a proxy still delivers its abort event', () => {
   const controller = new AbortController();
   const proxy = new Proxy(controller.signal, {
     get: (target, name): unknown => {

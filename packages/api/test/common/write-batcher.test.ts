@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { WriteBatcher } from '../../src/common/write-batcher.js';
 
-test('writes wait for each other until a key repeats, the transaction is full, or the store begins to close', () => {
+test('a write batch is flushed when a key repeats, the batch is full, or the store starts closing', () => {
   const sent: string[] = [];
   const draining = new AbortController();
   const send = (items: readonly string[]): Promise<never> => new Promise(() => sent.push(items.join('')));

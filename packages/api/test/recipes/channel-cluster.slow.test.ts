@@ -29,7 +29,7 @@ async function startCluster(t: TestContext) {
 
 const statusAt = ({ client }: ClientStore) => client.call(SERVICES['etcdserverpb.Maintenance'].Status, {});
 
-test('subscribers get each message once and in one order, through a kill, a freeze and a rolling restart', async (t) => {
+test('subscribers get each message once, in the same order, despite crashes, freezes and restarts', async (t) => {
   const { servers, storeAt } = await startCluster(t);
   const { endpoints, members } = servers;
   // Each member has a subscriber that can fail over, and one that must wait for it.
@@ -92,7 +92,7 @@ test('subscribers get each message once and in one order, through a kill, a free
   }
 });
 
-test('a restore is reported as a gap, also if the cluster id stays and the revision has caught up', async (t) => {
+test('a restore is reported as a gap, even if the cluster id is unchanged and the revision caught up', async (t) => {
   const { servers, storeAt } = await startCluster(t);
   const [endpoint = ''] = servers.endpoints;
   const link = await Link.to(endpoint);

@@ -17,7 +17,7 @@ async function listen(store: Store) {
   return heard;
 }
 
-test('a throwing listener and a message that fails the schema disturb no other message', async () => {
+test('a listener error or a schema violation does not affect other messages', async () => {
   const store = testStore();
   const heard: unknown[] = [];
   await store
@@ -31,7 +31,7 @@ test('a throwing listener and a message that fails the schema disturb no other m
   assert.deepEqual(heard, [1, 'AssertionError', 'StoreError', 'StoreError', 5]);
 });
 
-test('other programs can write the stored form, and a plain put is no message', async () => {
+test('other programs can publish using the storage format, but a plain put is not delivered', async () => {
   const store = testStore();
   const heard = await listen(store);
   const key = 'news#message/0';
@@ -47,7 +47,7 @@ test('other programs can write the stored form, and a plain put is no message', 
   assert.match(heard.join(), /^StoreError: a message must be written as .*5:hello,hello,ü$/);
 });
 
-test('a subscriber that falls behind is told of the gap, wherever the compaction lands', async () => {
+test('a lagging subscriber is notified of the gap, whichever revision is compacted', async () => {
   for (let cut = 1; cut <= 30; cut++) {
     const store = testStore();
     const slow = store.another();
@@ -95,7 +95,7 @@ test('a publisher in an outage fills its buffer, gets a clear error, and recover
   await news.publish(megabyte);
 });
 
-test('an aborted message ends its request, and holds up no later one', async () => {
+test('aborting a publish cancels its request and does not block later messages', async () => {
   const store = testStore();
   const heard = await listen(store.another());
   const abandon = new AbortController();
@@ -110,7 +110,7 @@ test('an aborted message ends its request, and holds up no later one', async () 
   assert.equal(heard.at(-1), 'b');
 });
 
-test('a message whose schema hangs holds up later ones only until its deadline', async () => {
+test('a message whose validation hangs blocks later messages only until its deadline', async () => {
   const store = testStore();
   const heard = await listen(store);
   const schema = z.string().refine(() => new Promise(() => {}));
@@ -134,7 +134,7 @@ test('close() sends the messages that were not awaited', async () => {
   await assert.rejects(listen(store), { kind: 'unavailable' });
 });
 
-test('a burst of messages takes one write', async () => {
+test('a burst of messages is sent in one write', async () => {
   const store = testStore();
   const { revision } = await store.kv.put('before', '');
   await Promise.all(['a', 'b', 'c'].map((text) => store.channel('news').publish(text)));
@@ -148,13 +148,13 @@ test('an idle subscription writes nothing', async () => {
   assert.deepEqual([(await store.kv.range()).revision, await store.leases.list()], [1, []]);
 });
 
-test('a misplaced schema and an object on a channel of bytes get advice', async () => {
+test('errors for a misplaced schema or an object on a byte channel explain the fix', async () => {
   const store = testStore();
   assert.throws(() => store.channel('news', z.string() as never), /channel\(name, \{ schema \}\)/);
   await assert.rejects(store.channel('news').publish({} as never), /channel\(name\)\.json\(\)/);
 });
 
-test('every call of a channel refuses arguments of the wrong type', async () => {
+test('every channel method rejects arguments of the wrong type', async () => {
   const store = testStore();
   const [news, listener] = [store.channel('news'), (): void => {}];
   const calls: readonly ((wrong: never) => unknown)[] = [

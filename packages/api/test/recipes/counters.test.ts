@@ -43,7 +43,7 @@ function warningsOf(t: TestContext): () => string[] {
   return () => mock.calls.map(({ arguments: [text] }) => String(text));
 }
 
-test('a process five times as far away sells its share of a stock, and meets no contention', async () => {
+test('bounded decrements give a process with five times the latency a fair share, without conflicts', async () => {
   await using store = testStore();
   await store.kv.put('stock', '300');
   const sales = [10, 10, 10, 50].map((delayMs, process) => {
@@ -62,7 +62,7 @@ test('a process five times as far away sells its share of a stock, and meets no 
   assert.equal((await store.kv.range({ prefix: 'orders/' })).count, 300);
 });
 
-test("a refused bound fails the attempt of a job, and writes nothing of the job's completion", async () => {
+test("an out-of-bounds increment in a job's completion fails the attempt and writes nothing", async () => {
   await using store = testStore();
   const queue = store.queue('tickets', { retryAfterMs: 1_000 });
   const { id } = await queue.add('');
@@ -78,7 +78,7 @@ test("a refused bound fails the attempt of a job, and writes nothing of the job'
   assert.deepEqual([await queue.get(id), String((await store.kv.get('stock'))?.value)], [undefined, '0']);
 });
 
-test('at an older cluster, a bound holds although its branch is chosen only after the read', async () => {
+test('on an older cluster, a bound is enforced even if the branch changes after the read', async () => {
   await using store = testStore();
   const backend = BasicStore.backendOf(store);
   const older: Backend = {
@@ -97,7 +97,7 @@ test('at an older cluster, a bound holds although its branch is chosen only afte
   assert.equal(await store.kv.get('stock'), undefined);
 });
 
-test('a daily quota shares nothing with the other limits of its name, and starts afresh at midnight', async (t) => {
+test('a daily quota is independent of other limits with the same name, and resets at midnight', async (t) => {
   const warnings = warningsOf(t);
   await using store = testStore({ startDate: new Date(MIDNIGHT_MS - DAY_MS) });
   const allowed: number[] = [];
@@ -114,7 +114,7 @@ test('a daily quota shares nothing with the other limits of its name, and starts
   assert.equal((await store.kv.range()).count, 0);
 });
 
-test('a process that is late at midnight gets neither a fresh count nor an error', async () => {
+test('a call that arrives just after its resetAt neither starts a new count nor fails', async () => {
   await using store = testStore({ startDate: new Date(MIDNIGHT_MS - HOUR_MS) });
   const check = (own: Store) => own.rateLimit('shop', { count: 1, resetAt: MIDNIGHT_MS });
   await check(store);
@@ -127,7 +127,7 @@ test('a process that is late at midnight gets neither a fresh count nor an error
   });
 });
 
-test('checks that share a request keep their own counts, and a reset by deletion takes effect at once', async () => {
+test('batched quota checks keep separate counts, and deleting a counter resets it immediately', async () => {
   await using store = testStore();
   const resetAt = store.clock.dateMs() + HOUR_MS;
   const check = (name: string, count: number) => store.rateLimit(name, { count, resetAt });
@@ -138,7 +138,7 @@ test('checks that share a request keep their own counts, and a reset by deletion
   assert.equal((await check('a', 4)).remaining, 3);
 });
 
-test('a wrong resetAt gets an error that says what is allowed', async () => {
+test('the error for an invalid resetAt lists the allowed values', async () => {
   await using store = testStore();
   const nowMs = store.clock.dateMs();
   for (const resetAt of ['2040-01-01', new Date(Number.NaN), Infinity, null, nowMs * 1_000, nowMs / 1_000, HOUR_MS]) {
@@ -175,7 +175,7 @@ test('a period or a reset time that keeps changing causes one warning', async (t
   assert.match(warnings().join('\n'), /"sliding" keeps getting a new resetAt.*\n.*"countdown" .* pass resetAt/);
 });
 
-test('a transaction that reads a hot key among others, one after another, still commits', async () => {
+test('a transaction that reads several keys sequentially commits even if one is a hot key', async () => {
   await using store = testStore();
   const [writer, reader] = [store.another({ delayMs: 10 }), store.another({ delayMs: 10 })];
   const writing = offer(writer, 300, 15_000, () => writer.kv.increment('event'));
@@ -189,7 +189,7 @@ test('a transaction that reads a hot key among others, one after another, still 
   assert.equal(countOf(payments, 'ok'), 10);
 });
 
-test('a repeated run may read other keys than the first, and gets its own copy of each value', async (t) => {
+test('a retried transaction can read different keys, and gets a fresh copy of each value', async (t) => {
   warningsOf(t);
   await using store = testStore();
   await store.txn().do(op.put('a', 'a'), op.put('b', 'b'), op.put('c', 'c')).commit();
@@ -206,7 +206,7 @@ test('a repeated run may read other keys than the first, and gets its own copy o
   assert.deepEqual([runs, seen], [2, 'c!-AA']);
 });
 
-test('updates without a deadline all commit after a rush, and do not shut transactions out', async () => {
+test('a burst of updates without a deadline commits in full, without starving transactions', async () => {
   await using store = testStore({ delayMs: 80 });
   const stock = store.value('stock').json({ initial: 0 });
   const rush = offer(store, 150, 5_000, () => stock.update((old) => old + 1));
@@ -216,7 +216,7 @@ test('updates without a deadline all commit after a rush, and do not shut transa
   assert.deepEqual([countOf(updates, 'ok'), countOf(transactions, 'ok')], [150, 5]);
 });
 
-test('later updates without a deadline make no earlier transaction late', async () => {
+test('updates without a deadline do not make earlier transactions time out', async () => {
   await using store = testStore({ delayMs: 80 });
   const stock = store.value('stock').json({ initial: 0 });
   const burst = offer(store, 45, 1, () => store.transact((tx) => tx.update(stock, (old) => old + 1)));
@@ -226,7 +226,7 @@ test('later updates without a deadline make no earlier transaction late', async 
   assert.equal(countOf((await settled(store, Promise.all([burst, later]))).flat(), 'ok'), 90);
 });
 
-test('op.increment() takes its amount as an argument or as a setting, and never as both', () => {
+test('op.increment() accepts its amount as an argument or an option, but not both', () => {
   assert.deepEqual(op.increment('n', { by: -2, min: 0, ttlMs: 5 }), op.increment('n', -2, { min: 0, ttlMs: 5 }));
   assert.deepEqual(op.increment('n', { max: 3 }), op.increment('n', undefined, { max: 3 }));
   assert.throws(() => op.increment('n', { min: 0 }), /by is missing/);

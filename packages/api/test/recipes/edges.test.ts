@@ -44,7 +44,7 @@ test('a barrier with waitMs 0 rejects while closed, and admits a newcomer while 
   await store.another().barrier('b', { count: 2, waitMs: 0 });
 });
 
-test('a process that loses its lease at a barrier arrives again', async () => {
+test('a process that loses its lease at a barrier rejoins it', async () => {
   const store = testStore();
   const first = store.another().barrier('b', { count: 2 });
   await store.clock.advance(10);
@@ -52,7 +52,7 @@ test('a process that loses its lease at a barrier arrives again', async () => {
   assert.equal(await after(store, 200, Promise.all([first, store.barrier('b', { count: 2 })])), 'resolved');
 });
 
-test('every recipe times out if the store does not answer', async () => {
+test('every recipe times out if the store does not respond', async () => {
   for (const deadlineMs of [0, 500]) {
     const store = testStore();
     const far = cutOff(store);
@@ -73,7 +73,7 @@ test('every recipe times out if the store does not answer', async () => {
   }
 });
 
-test('a deadline ends the wait for a lock, but nothing that has started', async () => {
+test('a deadline limits the wait for a lock, but does not interrupt work that has started', async () => {
   const store = testStore();
   const call = { deadlineMs: 500 };
   const held = await store.lock('a', call);
@@ -102,7 +102,7 @@ test('current() times out if the cache lags behind', async () => {
   assert.equal(await after(store, 600, cache.current({ deadlineMs: 500 })), 'timeout');
 });
 
-test("a leader campaigns again if its own fence is refused, but not another lock's", async () => {
+test("a leader campaigns again when its own fence is rejected, but not when another lock's is", async () => {
   const store = testStore();
   const signals: AbortSignal[] = [];
   await store.lead('a', async (leadership) => {
@@ -153,7 +153,7 @@ test('a rate limit has millisecond resolution', async () => {
   assert.equal((await store.rateLimit('a', limit)).allowed, true);
 });
 
-test('a rate limit counts exactly at any size, including the slots of earlier versions', async () => {
+test('a rate limit is exact for any count, and includes slots written by earlier releases', async () => {
   const store = testStore();
   assert.equal((await store.rateLimit('huge', { count: 1e12, perMs: 100 })).remaining, 1e12 - 1);
   await store.kv.put('quorate/limits/a/7', '', { lease: (await store.leases.grant(60)).id });

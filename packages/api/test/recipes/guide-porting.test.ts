@@ -29,7 +29,7 @@ test("the guide's handler reruns a job after a crash, but not after an error", a
 });
 
 for (const expected of ['timeout', 'lock-lost', 'stopped', 'RangeError', 'AbortError']) {
-  test(`a handler's signal has the reason ${expected} when the guide says so`, async () => {
+  test(`a handler's signal is aborted with the reason ${expected}, as the guide documents`, async () => {
     await using store = testStore();
     const [worker, stopping] = [store.another(), new AbortController()];
     const { id } = await store.queue('q').add(1, { timeoutMs: expected === 'timeout' ? 5_000 : 60_000 });

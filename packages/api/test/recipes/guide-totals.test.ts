@@ -62,7 +62,7 @@ test('transfers keep the total, and overdraw no account', async () => {
   assert.equal(await totalOf(store, 'accounts/'), 300);
 });
 
-test('checkouts take what the sold items cost', async () => {
+test('checkouts charge exactly the price of the items sold', async () => {
   const items = AMOUNTS.map((price) => ({ name: price, price }));
   await using store = await afterCalls('checkout.mjs', 'checkout', (pick) => {
     const [one, other] = [pick(items), pick(items)];
@@ -73,7 +73,7 @@ test('checkouts take what the sold items cost', async () => {
   assert.deepEqual([await totalOf(store, 'revenue'), await totalOf(store, 'accounts/')], [cost, 300 - cost]);
 });
 
-test('each order has a number, both index keys and a mail', async () => {
+test('each order gets a number, both index keys and an email', async () => {
   await using store = await afterCalls('orders.mts', 'place', (pick) => [
     { customer: pick(['ada', 'ada/0', 'bob', '']), payment: pick([...'abcdefghijklmnop'.split(''), '', -1, null]) },
   ]);

@@ -72,7 +72,7 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' || name.st
     });
     after(() => opened.close());
 
-    test('a free lock or permit costs two writes and nothing else', async (t) => {
+    test('an uncontended lock or permit costs exactly two writes', async (t) => {
       const { store } = opened;
       await store.kv.put('app/free/user-1', 'data');
       const permits = await Promise.all([1, 2, 3].map(() => store.semaphore('app/few', { count: 4, ttlMs })));
@@ -94,7 +94,7 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' || name.st
     });
 
     for (const count of [1, 5]) {
-      test(`a hand-over among ${count} holders wakes one waiter and reads no more for more waiters`, async (t) => {
+      test(`with ${count} holders, a release wakes one waiter, at a cost independent of the queue length`, async (t) => {
         const { store, other } = opened;
         const name = `app/busy-${count}`;
         const waiters = 40;
@@ -113,7 +113,7 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' || name.st
       });
     }
 
-    test('a lock that is tried once reads two keys', async (t) => {
+    test('trying a lock without waiting reads two keys', async (t) => {
       const { store, other } = opened;
       const held = await store.lock('app/tried', { ttlMs });
       const waiting = Array.from({ length: 10 }, () => store.lock('app/tried', { ttlMs }, () => {}));
@@ -125,7 +125,7 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' || name.st
       await Promise.all(waiting);
     });
 
-    test('keys without their own lease are no places', async () => {
+    test('keys without a matching lease are not treated as lock waiters', async () => {
       const { store, other } = opened;
       for (const key of ['0', '00', '1', 'abc']) await store.kv.put(`app/data/${key}`, 'data');
       const held = await store.lock('app/data', { waitMs: 0 });

@@ -29,7 +29,7 @@ function delayNextWrite(t: TestContext, store: Store): () => Promise<unknown> {
   return () => send(delayed ?? assert.fail('nothing was written'), {});
 }
 
-test('work that outlives its store rejects if the lock may have passed to another process', async () => {
+test('lock() rejects if its callback outlives the store and another process may hold the lock', async () => {
   for (const [workMs, outcome] of [
     [1_000, 'done'],
     [20_000, 'lock-lost'],
@@ -51,7 +51,7 @@ test('work that outlives its store rejects if the lock may have passed to anothe
   }
 });
 
-test('short work rejects if its key was deleted or its lease was revoked', async () => {
+test('lock() rejects if the key is deleted or the lease revoked during a short callback', async () => {
   const store = testStore();
   await assert.rejects(
     store.lock('a', ({ key }) => store.kv.delete(key)),
@@ -75,7 +75,7 @@ test('a holder notices the deletion of its key after a compaction', async () => 
   assert.equal(held.signal.aborted, true);
 });
 
-test('a lock waits through an outage until its deadline, unless it tries once', async (t) => {
+test('lock() waits through an outage until its deadline, but fails fast with only waitMs: 0', async (t) => {
   const store = testStore();
   const down = t.mock.method(Store.backendOf(store).leases, 'grant', () =>
     Promise.reject(new StoreError('outcome-unknown', 'unknown', 'the connection was lost')),
@@ -96,7 +96,7 @@ test('a lock waits through an outage until its deadline, unless it tries once', 
   await Promise.all(waiting);
 });
 
-test('a lock that tries once does not wait for its idle lease to expire in an outage', async (t) => {
+test('during an outage, lock() with waitMs 0 does not wait for its idle lease to expire', async (t) => {
   const store = testStore();
   const options = { ttlMs: 3_600_000, waitMs: 0 };
   await store.lock('a', options, () => {});
@@ -106,7 +106,7 @@ test('a lock that tries once does not wait for its idle lease to expire in an ou
   await store.close();
 });
 
-test('a delayed release does not end a later hold, and a delayed arrival blocks nobody', async (t) => {
+test('delayed release and acquire requests do not affect later lock holders', async (t) => {
   const store = testStore();
   const first = await store.lock('a');
   const release = delayNextWrite(t, store);
@@ -123,7 +123,7 @@ test('a delayed release does not end a later hold, and a delayed arrival blocks 
   await assert.rejects(arrive(), { code: 'lease-not-found' });
 });
 
-test('a hold with a reused lease has its own fence, signal and release', async () => {
+test('a lock acquired with a reused lease has its own fence, signal and release()', async () => {
   const store = testStore();
   const first = await store.lock('a');
   await first.release();
@@ -139,7 +139,7 @@ test('a hold with a reused lease has its own fence, signal and release', async (
   assert.equal(copy.signal.aborted, true);
 });
 
-test('a key that the application has read does not come back, and its lease ends with the hold', async () => {
+test('a lock key that the application has read is never reused, and its lease ends on release', async () => {
   const store = testStore();
   const first = await store.lock('a');
   const { lease } = (await store.kv.get(first.key)) ?? assert.fail('the lock has no key');
@@ -157,7 +157,7 @@ test('a key that the application has read does not come back, and its lease ends
   });
 });
 
-test('a key that is first read after the release is not the key of the next hold', async () => {
+test("a lock key first read after release differs from the next holder's key", async () => {
   const store = testStore();
   const first = await store.lock('a');
   await first.release();
@@ -166,7 +166,7 @@ test('a key that is first read after the release is not the key of the next hold
   await assert.rejects(store.another().lock('a', { waitMs: 0 }), { kind: 'conflict' });
 });
 
-test('a copy or a proxy of a hold works like the hold', async () => {
+test('a copy or proxy of a lock handle works like the original', async () => {
   const store = testStore();
   const held = await store.lock('a');
   assert.deepEqual(Object.keys(held), ['name', 'key', 'revision', 'signal', 'release']);
@@ -177,7 +177,7 @@ test('a copy or a proxy of a hold works like the hold', async () => {
   await assert.rejects(store.kv.put('b', '', { fence: { ...held, key: 'b' } }), { kind: 'lock-lost' });
 });
 
-test('short work rejects if its key was deleted and written again', async () => {
+test('lock() rejects if the key is deleted and recreated during a short callback', async () => {
   const store = testStore();
   const work = async (): Promise<void> => {
     const { previous } = await store.kv.deleteRange({ prefix: 'a/', previous: true });
@@ -186,7 +186,7 @@ test('short work rejects if its key was deleted and written again', async () => 
   await assert.rejects(store.lock('a', work), { kind: 'lock-lost' });
 });
 
-test('a key that exists already is not taken for a new place', async () => {
+test('a new waiter does not reuse or overwrite an existing lock key', async () => {
   const store = testStore();
   const listed = await store.lock('a', () => store.kv.range({ prefix: 'a/' }));
   const { key } = listed.keyValues[0] ?? assert.fail('the lock has no key');
@@ -196,7 +196,7 @@ test('a key that exists already is not taken for a new place', async () => {
   assert.equal(String((await store.kv.get(key))?.value), 'late');
 });
 
-test('a hold survives a pause of half its TTL, however long its lease was idle', async () => {
+test('a held lock survives a pause of half its TTL, however long its lease was idle', async () => {
   for (const idleMs of [0, 1_900, 2_900, 5_000]) {
     const store = testStore();
     await store.lock('a', { ttlMs: 6_000 }, () => {});
@@ -221,7 +221,7 @@ test('idle leases are replaced if revoked, and revoked if unused', async () => {
   assert.deepEqual(await store.leases.list(), []);
 });
 
-test('idle leases make way at the limit of leases', async (t) => {
+test('idle leases are revoked to make room when the lease limit is reached', async (t) => {
   const store = testStore();
   const { leases } = Store.backendOf(store);
   const grant = leases.grant.bind(leases);

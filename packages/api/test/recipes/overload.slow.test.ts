@@ -95,7 +95,7 @@ async function capacityOf(stores: readonly Store[], call: Call): Promise<number>
 
 for (const [name, call] of Object.entries(CALLS)) {
   for (const processes of [1, 4]) {
-    test(`${name} keeps its rate at three and ten times its capacity, processes: ${processes}`, async (t) => {
+    test(`${name} sustains its throughput at 3x and 10x overload (processes: ${processes})`, async (t) => {
       const [capacity, usualMs] = await measured(processes, (stores) => capacityOf(stores, call));
       for (const times of [3, 10]) {
         const [endings, othersMs] = await measured(processes, (all) => offer(all, times * capacity, LOAD_MS, call));
@@ -123,7 +123,7 @@ for (const [name, call] of Object.entries(CALLS)) {
   }
 }
 
-test('a lasting overload is refused early, and the refused calls write nothing', async () => {
+test('sustained overload is shed early, and the rejected calls write nothing', async () => {
   await using store = testStore(NETWORK);
   const endings = await settled(
     store,
@@ -137,7 +137,7 @@ test('a lasting overload is refused early, and the refused calls write nothing',
   assert.ok(unconfirmed >= 0 && unconfirmed <= ended('outcome-unknown'));
 });
 
-test('a burst that needs nearly all of its deadline is served whole, also beside an impatient caller', async () => {
+test('a burst that barely fits its deadline is fully served, even if one caller has a shorter one', async () => {
   await using store = testStore({ seed: 1, delayMs: 20 });
   const burst = offer([store], 225, 1_000, () => count(store, 'busy'));
   const impatient = pause(store.clock, 300).then(() =>
@@ -148,7 +148,7 @@ test('a burst that needs nearly all of its deadline is served whole, also beside
   assert.ok(endings.some(({ tookMs }) => tookMs > 0.9 * DEADLINE_MS));
 });
 
-test('a caller that waits for a busy key blocks none of its other keys', async () => {
+test('a caller waiting for a hot key does not block its other keys', async () => {
   await using store = testStore({ seed: 1, delayMs: 20 });
   const payments = Promise.all(Array.from({ length: 100 }, (_, at) => count(store, `accounts/${at}`, 'shop')));
   let next = 0;
@@ -157,7 +157,7 @@ test('a caller that waits for a busy key blocks none of its other keys', async (
   assert.ok(endings.every(({ kind, tookMs }) => kind === 'ok' && tookMs < 400));
 });
 
-test('a caller of two busy keys gets its turn', async () => {
+test('a caller that needs two hot keys is not starved', async () => {
   await using store = testStore(NETWORK);
   const loads = ['a', 'b'].map((key) => offer([store], 100, 12_000, () => count(store, key)));
   const both = pause(store.clock, 1_000).then(() => endingOf(store, count(store, 'a', 'b')));
@@ -165,7 +165,7 @@ test('a caller of two busy keys gets its turn', async () => {
   assert.ok(kind === 'ok' && tookMs < 3_000, `${kind} after ${tookMs} ms`);
 });
 
-test('a caller that waits for a second name is overtaken, but only eight times', async () => {
+test('a caller waiting for a second key is overtaken at most eight times', async () => {
   await using store = testStore();
   const turns = new LocalLocks();
   const other = turns.join(turns.queueFor(['b'], DEADLINE_MS), ['b'], DEADLINE_MS);
@@ -180,7 +180,7 @@ test('a caller that waits for a second name is overtaken, but only eight times',
   assert.deepEqual(order, [0, 2, 3, 4, 5, 6, 7, 8, 9, 1, 10, 11]);
 });
 
-test('a long transaction names the key or the range that keeps changing', async () => {
+test("a long transaction's error names the key or range that keeps changing", async () => {
   await using store = testStore();
   const other = store.another();
   const changes = offer([other], 60, 12_000, () => count(other, 'b', `orders/${other.random()}`));
@@ -195,7 +195,7 @@ test('a long transaction names the key or the range that keeps changing', async 
   await settled(store, Promise.all([changes, ...reports]));
 });
 
-test('waiters behind one long hold each wait for all of their time', async () => {
+test('one slow lock holder causes no load shedding', async () => {
   await using store = testStore();
   await store.lock('busy');
   const endings = await settled(
@@ -205,7 +205,7 @@ test('waiters behind one long hold each wait for all of their time', async () =>
   assert.ok(endings.every(({ kind, tookMs }) => kind === 'conflict' && tookMs >= DEADLINE_MS));
 });
 
-test('a waiter that has given up behind a long hold does not cost a later burst its places', async () => {
+test('a timeout behind a slow lock holder does not cause a later burst to be shed', async () => {
   await using store = testStore({ seed: 1 });
   const hold = async (atMs: number, forMs: number): Promise<void> => {
     await pause(store.clock, atMs);
@@ -228,7 +228,7 @@ const TIMED_CALLS: Readonly<Record<string, (store: Store, work: () => Promise<vo
 };
 
 for (const [name, call] of Object.entries(TIMED_CALLS)) {
-  test(`${name} serves a burst that arrives during the last of its slow turns`, async () => {
+  test(`${name} fully serves a burst that arrives just as a slowdown ends`, async () => {
     for (const slowForMs of [20_000, 20_300, 20_600]) {
       await using store = testStore({ seed: 1 });
       const work = (): Promise<void> => pause(store.clock, store.clock.nowMs() < slowForMs ? 900 : 5);
@@ -251,7 +251,7 @@ async function burstMs(seed: number, call: Call): Promise<number> {
   );
 }
 
-test('a burst that ends a millisecond before its deadline is served whole', async () => {
+test('a burst that finishes one millisecond before its deadline is fully served', async () => {
   for (const seed of [1, 2, 3]) {
     const within = (deadlineMs: number): Promise<number> =>
       burstMs(seed, (store) => store.value('busy').text({ initial: '' }).update(String, { deadlineMs }));

@@ -12,7 +12,7 @@ import { openMember, STORES } from '../stores.js';
 
 const BUCKET = { count: 2, perMs: 6_000_000, algorithm: 'token-bucket' } as const;
 
-test('a full store still refuses a call beyond the limit, and fails only a call that needs a slot', async (t) => {
+test('a full store still denies calls over the limit, and fails only calls that need a new slot', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
   t.after(() => opened.close());
   const { store } = opened;
@@ -29,7 +29,7 @@ test('a full store still refuses a call beyond the limit, and fails only a call 
   await assert.rejects(store.rateLimit('half', BUCKET), { kind: 'no-space' });
 });
 
-test('limits are refused with advice while other writes still have room', async (t) => {
+test('rate limits run out of space before other writes do, and the error explains the fix', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
   t.after(() => opened.close());
   const { store } = opened;
@@ -87,7 +87,7 @@ test('a limit with a long name is not refused while most of the quota is free', 
   assert.equal((await opened.store.rateLimit('x'.repeat(900), limit)).allowed, true);
 });
 
-test('a client changes to the bucket as soon as its server is upgraded, and so shares it with new clients', async (t) => {
+test('a client switches to the token bucket once its server is upgraded, and shares it with new clients', async (t) => {
   const store = testStore();
   const backend = Store.backendOf(store);
   const refusal = new ClientError(GRPC_CODES.INVALID_ARGUMENT, 'invalid', 'etcdserver: change is 5; allowed: SET');
@@ -100,7 +100,7 @@ test('a client changes to the bucket as soon as its server is upgraded, and so s
   assert.deepEqual(allowed, [true, true, false]);
 });
 
-test('earlier calls count against a count that was lowered or raised', async () => {
+test('earlier calls still count after a limit is lowered or raised', async () => {
   const store = testStore();
   const call = (count: number): ReturnType<typeof store.rateLimit> => store.rateLimit('a', { count, perMs: 1_000 });
   await call(3);
@@ -112,7 +112,7 @@ test('earlier calls count against a count that was lowered or raised', async () 
 });
 
 for (const kind of STORES) {
-  test(`limits are exact for callers at the same time, and share requests, in ${kind.name}`, {
+  test(`rate limits are exact for concurrent callers and batch their requests, on ${kind.name}`, {
     skip: kind.skip,
   }, async (t) => {
     const opened = await kind.open();
@@ -167,7 +167,7 @@ for (const kind of STORES) {
   });
 }
 
-test('a token bucket refills evenly, leaves no key when it is full, and is apart from a window of its name', async () => {
+test('a token bucket refills evenly, leaves no key when full, and is separate from a sliding window', async () => {
   const store = testStore();
   const call = (count = 3) => store.rateLimit('a', { count, perMs: 1_000, algorithm: 'token-bucket' });
   assert.deepEqual([(await call()).remaining, (await call()).remaining, (await call()).remaining], [2, 1, 0]);
@@ -186,7 +186,7 @@ for (const [algorithm, expected] of [
   ['token-bucket', 116],
   ['sliding-window', 100],
 ] as const) {
-  test(`${algorithm}: a name keeps both a limit for each second and one for each hour`, async () => {
+  test(`${algorithm}: one name can have both a per-second and a per-hour limit`, async () => {
     const store = testStore();
     const allows = async (name: string, count: number, perMs: number): Promise<boolean> =>
       (await store.rateLimit(name, { count, perMs, algorithm })).allowed;
@@ -201,7 +201,9 @@ for (const [algorithm, expected] of [
 }
 
 for (const kind of STORES) {
-  test(`each period of a name counts for itself, in ${kind.name}`, { skip: kind.skip }, async (t) => {
+  test(`limits with the same name and different periods count separately, on ${kind.name}`, {
+    skip: kind.skip,
+  }, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());
     for (const algorithm of ['token-bucket', 'sliding-window'] as const) {
@@ -224,14 +226,14 @@ for (const kind of STORES) {
   });
 }
 
-test('a bucket as release 0.7.0 stored it keeps counting beside another period', async () => {
+test('a bucket stored by release 0.7.0 still applies alongside a limit with another period', async () => {
   const store = testStore();
   await store.kv.put('quorate/limits/a/bucket', '2/6000000/0', { ttlMs: 6_000_000 });
   assert.equal((await store.rateLimit('a', { ...BUCKET, perMs: 1_000 })).allowed, true);
   assert.equal((await store.rateLimit('a', BUCKET)).retryAfterMs, 3_000_000);
 });
 
-test('a period that joins a busy limit keeps its own keys, whatever the plain ones hold later', async () => {
+test('a second period added to a busy limit keeps its own keys, even if the default slots change', async () => {
   const store = testStore();
   const hourly = { count: 1, perMs: 3_600_000 };
   for (let call = 0; call < 20; call++) await store.rateLimit('a', { count: 100, perMs: 86_400_000 });
@@ -240,14 +242,14 @@ test('a period that joins a busy limit keeps its own keys, whatever the plain on
   assert.equal((await store.rateLimit('a', hourly)).retryAfterMs, 3_600_000);
 });
 
-test("a busy limit's plain keys belong to the period that their slots hold now", async () => {
+test("a busy limit's default slots count towards the period currently stored in them", async () => {
   const store = testStore();
   for (let call = 0; call < 20; call++) await store.rateLimit('a', { count: 100, perMs: 86_400_000 });
   for (let slot = 0; slot < 20; slot++) await store.kv.put(`quorate/limits/a/${slot}`, '3600000', { ttlMs: 60_000 });
   assert.equal((await store.rateLimit('a', { count: 30, perMs: 3_600_000 })).remaining, 9);
 });
 
-test('periods stay apart among the keys of many longer names', async () => {
+test('periods are counted separately even if many longer names share the prefix', async () => {
   const store = testStore();
   const daily = { count: 2, perMs: 86_400_000 };
   await Promise.all(Array.from({ length: 200 }, (_, at) => store.rateLimit(`a/0${at}`, daily)));
@@ -257,7 +259,7 @@ test('periods stay apart among the keys of many longer names', async () => {
   assert.deepEqual(await store.rateLimit('a', daily), { allowed: true, remaining: 0, retryAfterMs: 0 });
 });
 
-test('a period that is computed for each call is one limit', async () => {
+test('a period recomputed on every call is treated as a single limit', async () => {
   const store = testStore();
   const allowed: boolean[] = [];
   for (const perMs of [7_201_000, 7_200_000, 7_198_765]) {
@@ -276,7 +278,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     return { clock: store.clock, allows };
   };
 
-  test(`${way}: a countdown in whole units is one limit in each round, also beside a fixed limit`, async (t) => {
+  test(`${way}: a period that counts down in whole units acts as one limit, even alongside a fixed limit`, async (t) => {
     for (const unitMs of [1_000, 60_000]) {
       const { clock, allows } = limited(t);
       for (let round = 0; round < 2; round++) {
@@ -298,7 +300,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     }
   });
 
-  test(`${way}: two fixed limits with one count each allow that count, in either order`, async (t) => {
+  test(`${way}: two fixed limits with the same count each allow that count, in either order`, async (t) => {
     const { allows } = limited(t);
     for (const seconds of [
       [120, 60],
@@ -314,7 +316,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     }
   });
 
-  test(`${way}: two fixed limits with one count allow what they would under two names`, async (t) => {
+  test(`${way}: two fixed limits with the same count behave as if they had different names`, async (t) => {
     for (const periods of [
       [60_000, 120_000],
       [120_000, 60_000],
@@ -332,7 +334,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     }
   });
 
-  test(`${way}: a countdown's round counts its first calls, though they directly follow the last round's`, async (t) => {
+  test(`${way}: calls made right after a countdown restarts count towards the new period`, async (t) => {
     const { clock, allows } = limited(t);
     assert.ok(await allows('daily', 1, 1_000));
     await clock.advance(400);
@@ -341,7 +343,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     assert.equal(await allows('daily', 1, 86_398_000), false);
   });
 
-  test(`${way}: a fixed limit is not taken for the countdown of a longer one`, async (t) => {
+  test(`${way}: a fixed limit is not mistaken for the countdown of a longer one`, async (t) => {
     const { clock, allows } = limited(t);
     assert.ok((await allows('same count', 1, 60_000)) && (await allows('same count', 1, 1_000)));
     assert.ok(await allows('same end', 5, 60_000));
@@ -351,7 +353,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
 }
 
 for (const kind of STORES) {
-  test(`the steps of a countdown share a count, also at the same time, in ${kind.name}`, {
+  test(`calls with a period that counts down share one count, even concurrently, on ${kind.name}`, {
     skip: kind.skip,
   }, async (t) => {
     const opened = await kind.open();

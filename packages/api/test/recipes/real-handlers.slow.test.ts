@@ -16,7 +16,7 @@ function hang(): Promise<void> {
 }
 
 for (const delayMs of [0, 5]) {
-  test(`the clock waits for each attempt at a job, with a network delay of ${delayMs} ms`, async () => {
+  test(`the test clock waits for each job attempt, with a network delay of ${delayMs} ms`, async () => {
     const store = testStore({ awaitHandlers: true, delayMs });
     const queue = store.queue('q', { timeoutMs: 30_000 });
     const errors: string[] = [];
@@ -35,7 +35,7 @@ for (const delayMs of [0, 5]) {
   });
 }
 
-test('advance() waits for every scheduled run, also for one that starts at its end', async () => {
+test('advance() waits for every scheduled run, including one that starts at the last instant', async () => {
   const store = testStore({ awaitHandlers: true });
   void store.schedule('s', '* * * * *', realWork);
   await store.clock.advance(180_000);
@@ -43,7 +43,7 @@ test('advance() waits for every scheduled run, also for one that starts at its e
   await store.close();
 });
 
-test('a handler that hangs still meets its time limit, also under fake timers', async (t) => {
+test('a hung handler still times out, even under fake timers', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const store = testStore({ awaitHandlers: true });
   const queue = store.queue('q', { timeoutMs: 120, attempts: 1 });
@@ -55,7 +55,7 @@ test('a handler that hangs still meets its time limit, also under fake timers', 
 });
 
 for (const end of ['crash', 'pause', 'close'] as const) {
-  test(`the clock does not wait for a handler after ${end}()`, async () => {
+  test(`the test clock does not wait for a handler after ${end}()`, async () => {
     const store = testStore({ awaitHandlers: true });
     const other = store.another();
     void other.schedule('s', '* * * * *', () => {

@@ -41,7 +41,7 @@ const CLIENTS: Readonly<Record<string, (address: string) => Promise<Store>>> = {
 };
 
 for (const [name, open] of Object.entries(CLIENTS)) {
-  test(`a cache and a worker of ${name} go on after a restore, and a plain watch fails`, async (t) => {
+  test(`with ${name}, a cache and a worker continue after a restore, but a plain watch fails`, async (t) => {
     const { address, restored, restore } = await twoClusters(t);
     await using store = await open(address);
     await store.kv.put('flags/lost', 'old');
@@ -69,7 +69,7 @@ for (const [name, open] of Object.entries(CLIENTS)) {
   });
 }
 
-test('a cache warns when its user loses the permission, and goes on when it is back', async (t) => {
+test('a cache warns when its user loses permission, and resumes when access is restored', async (t) => {
   const server = await runEtcd(t);
   await setUpAuth(server);
   const as = (user: string) => connect({ endpoints: [server.address], auth: { user, password: PASSWORD } });

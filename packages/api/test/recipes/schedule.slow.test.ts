@@ -39,7 +39,7 @@ class Deployment {
   }
 }
 
-test('a process that started after the planned time repeats the run of one that dies', async () => {
+test('a process started after the scheduled time retries the run of a crashed process', async () => {
   const all = new Deployment();
   const first = all.start(20_000);
   await all.until(65);
@@ -50,7 +50,7 @@ test('a process that started after the planned time repeats the run of one that 
   assert.deepEqual(all.finished, ['60/2', '120/1']);
 });
 
-test('a run waits for the next process, however late that starts', async () => {
+test('an unfinished run waits for the next process, however late it starts', async () => {
   const all = new Deployment();
   const first = all.start(20_000);
   await all.until(65);
@@ -63,7 +63,7 @@ test('a run waits for the next process, however late that starts', async () => {
   assert.deepEqual(all.finished, ['60/2', '660/1']);
 });
 
-test('the only process repeats a run whose lock it lost in a stall', async () => {
+test('a single process retries a run after losing its lock during a stall', async () => {
   const all = new Deployment();
   const only = all.start(5_000);
   await all.until(61);
@@ -74,7 +74,7 @@ test('the only process repeats a run whose lock it lost in a stall', async () =>
   assert.deepEqual([all.finished, all.errors], [['60/2'], []]);
 });
 
-test('a run that outlasts its lock in a stall is done, unless it may have returned because of its signal', async () => {
+test('a run that loses its lock in a stall counts as complete, unless it used its abort signal', async () => {
   for (const [readsSignal, expected] of [
     [false, [1]],
     [true, [1, 2]],
@@ -95,7 +95,7 @@ test('a run that outlasts its lock in a stall is done, unless it may have return
   }
 });
 
-test('a run that returned before its signal was aborted is done, although the store was away for longer than the lock lasts', async (t) => {
+test('a run that returns before being aborted counts as complete, even if an outage outlasts its lock', async (t) => {
   const store = testStore();
   const attempts: number[] = [];
   void store.schedule('s', '* * * * *', ({ attempt, signal }) => {
@@ -114,7 +114,7 @@ test('a run that returned before its signal was aborted is done, although the st
   await store.close();
 });
 
-test('a run that blocks every process for longer than its lock lasts is done once it has returned', async () => {
+test("a run that blocks every process beyond its lock's TTL counts as complete when it returns", async () => {
   const store = testStore();
   const attempts: number[] = [];
   const errors: unknown[] = [];
@@ -132,7 +132,7 @@ test('a run that blocks every process for longer than its lock lasts is done onc
   assert.deepEqual([attempts, errors, runs.length, interrupted], [[1, 2], [], 1, undefined]);
 });
 
-test('a triggered run does not bring back a run that a process with a faster clock has done', async (t) => {
+test('trigger() does not repeat a run already completed by a process with a faster clock', async (t) => {
   const all = new Deployment();
   const fast = all.store.another();
   t.mock.method(fast.clock, 'dateMs', () => all.store.clock.dateMs() + 20_000);
@@ -145,7 +145,7 @@ test('a triggered run does not bring back a run that a process with a faster clo
   assert.deepEqual(all.started, ['60/1', '45/1', '120/1']);
 });
 
-test('a process that is told to stop while it takes a run uses up no attempt', async () => {
+test('stopping a process while it claims a run consumes no attempt', async () => {
   const all = new Deployment();
   const stopping = new AbortController();
   all.start(0, { attempts: 1, signal: stopping.signal }, all.store.another({ delayMs: 500 }));
@@ -157,7 +157,7 @@ test('a process that is told to stop while it takes a run uses up no attempt', a
   assert.deepEqual([all.finished, all.errors], [['60/2'], []]);
 });
 
-test('a run whose lock is deleted is aborted at once, and repeated', async () => {
+test('a run whose lock is deleted is aborted immediately and retried', async () => {
   const all = new Deployment();
   all.start(30_000);
   await all.until(61);
@@ -166,7 +166,7 @@ test('a run whose lock is deleted is aborted at once, and repeated', async () =>
   assert.deepEqual(all.started, ['60/1', '60/2']);
 });
 
-test('runs that fall due during a run are skipped, also by processes that start meanwhile', async () => {
+test('runs that become due during another run are skipped, even by newly started processes', async () => {
   const all = new Deployment();
   for (const second of [0, 70, 130, 209]) {
     await all.until(second);
@@ -176,7 +176,7 @@ test('runs that fall due during a run are skipped, also by processes that start 
   assert.deepEqual(all.started, ['60/1', '240/1', '420/1']);
 });
 
-test('a run that keeps killing its process is given up, and the schedule goes on', async () => {
+test('a run that keeps crashing its process is abandoned, and the schedule continues', async () => {
   const all = new Deployment();
   for (const second of [61, 75]) {
     const process = all.start(20_000, { attempts: 2 });
@@ -190,7 +190,7 @@ test('a run that keeps killing its process is given up, and the schedule goes on
   assert.equal((await all.schedule.status())?.runs[1]?.error, 'the process ended before the run did');
 });
 
-test('processes that are told to stop hand a run over at once, and use up no attempt', async () => {
+test('a stopping process hands over its run immediately without consuming an attempt', async () => {
   const all = new Deployment();
   for (const second of [61, 62, 63]) {
     const stopping = new AbortController();
@@ -219,7 +219,7 @@ test('close() lets a run finish, and hands it over when the timeout is too short
   }
 });
 
-test('a run that releases its lock is done', async () => {
+test('a run that releases its own lock counts as complete', async () => {
   const store = testStore();
   let runs = 0;
   void store.schedule('s', '* * * * *', async (run) => {
@@ -233,7 +233,7 @@ test('a run that releases its lock is done', async () => {
   await store.close();
 });
 
-test('every run happens once although responses are lost', async () => {
+test('every run happens exactly once despite lost responses', async () => {
   const all = new Deployment();
   for (const _ of [1, 2, 3]) all.start(0, {}, all.store.another({ losses: 0.2 }));
   await all.until(30 * 60 + 59);
@@ -243,7 +243,7 @@ test('every run happens once although responses are lost', async () => {
   );
 });
 
-test('triggers share one run after the run in progress, also in a pause, and wait for a process', async () => {
+test('triggers are merged into one run that starts when a process is free, even while paused', async () => {
   const all = new Deployment();
   assert.deepEqual([await all.schedule.trigger(), await all.schedule.pause()], [false, false]);
   const stopping = new AbortController();
@@ -266,7 +266,7 @@ test('triggers share one run after the run in progress, also in a pause, and wai
   assert.deepEqual(all.finished, ['60/1', '62/1', '130/1', '240/1', '260/1']);
 });
 
-test('the status has the settings, the processes, the next run and the last ten runs', async () => {
+test('status() reports the settings, the processes, the next run and the last ten runs', async () => {
   const store = testStore();
   const work = async ({ plannedAt }: Run): Promise<void> => {
     await pause(store.clock, 1_500);
@@ -300,7 +300,7 @@ test('the status has the settings, the processes, the next run and the last ten 
   });
 });
 
-test('a schedule without processes reports the first time that it has missed', async () => {
+test('a schedule without processes reports its first missed run', async () => {
   const all = new Deployment();
   const stopping = new AbortController();
   all.start(0, { signal: stopping.signal });
@@ -315,7 +315,7 @@ test('a schedule without processes reports the first time that it has missed', a
   assert.equal(await missedAt(401), undefined);
 });
 
-test('nested names and values that are not understood disturb no schedule', async () => {
+test('nested names and malformed values do not affect a schedule', async () => {
   const store = testStore();
   for (const key of [
     'last',
@@ -333,7 +333,7 @@ test('nested names and values that are not understood disturb no schedule', asyn
   await store.close();
 });
 
-test('a run starts in a full store, and is recorded there', async (t) => {
+test('a run starts and is recorded even if the store is full', async (t) => {
   const opened = await openMember('with users', { quotaBytes: 4 * 2 ** 20 });
   const { store } = opened;
   t.after(() => opened.close());
@@ -391,7 +391,7 @@ async function recorded({ schedule }: Deployment): Promise<string[]> {
 }
 
 for (const end of ['close', 'crash'] as const) {
-  test(`a run that is missed after ${end}() is recorded and reported once, also through further restarts`, async () => {
+  test(`a run missed after ${end}() is recorded and reported once, even across further restarts`, async () => {
     const all = await deserted(end);
     const brief = [all.start(0), all.start(0)];
     await all.until(64);
@@ -404,7 +404,7 @@ for (const end of ['close', 'crash'] as const) {
     ]);
   });
 
-  test(`catchUp makes one late run for all that were missed after ${end}()`, async () => {
+  test(`catchUp replaces all runs missed after ${end}() with one late run`, async () => {
     const all = await deserted(end);
     await all.until(end === 'crash' ? 62 : 200);
     for (const _ of [1, 2]) all.start(1_000, { catchUp: true });
@@ -427,7 +427,7 @@ test('a run is not missed if a process with a slower clock is about to start it'
   assert.deepEqual([await recorded(all), all.errors], [['60/1', '120/1'], []]);
 });
 
-test('times in a pause, and times from before a new pattern, are not missed', async () => {
+test('runs due while paused or before a pattern change do not count as missed', async () => {
   const paused = new Deployment();
   const first = paused.start(0);
   await paused.until(1);
@@ -448,7 +448,7 @@ test('times in a pause, and times from before a new pattern, are not missed', as
   }
 });
 
-test('a schedule goes on after its clock is set back, between runs or during one', async (t) => {
+test('a schedule continues after its clock is set back, between runs or during one', async (t) => {
   t.mock.method(process, 'emitWarning', () => {});
   for (const second of [30, 62, 90]) {
     const all = new Deployment();
@@ -462,7 +462,7 @@ test('a schedule goes on after its clock is set back, between runs or during one
   }
 });
 
-test('a clock that is set back does not repeat a recorded run', async (t) => {
+test('setting the clock back does not repeat a recorded run', async (t) => {
   t.mock.method(process, 'emitWarning', () => {});
   const store = testStore();
   const work = t.mock.fn(() => pause(store.clock, 2 * MINUTE_MS));

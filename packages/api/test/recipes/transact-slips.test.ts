@@ -47,7 +47,7 @@ const SLIPS: readonly (readonly [RegExp, Work])[] = [
   [/guard: false/, async (tx, _, sum) => tx.put(sum, await tx.get(sum, { guard: false }))],
 ];
 
-test('each kind of slip causes one warning', async () => {
+test('each kind of transaction mistake causes one warning', async () => {
   for (const [expected, work] of SLIPS) {
     const warnings = await warningsOf(work);
     assert.equal(warnings.filter((text) => expected.test(text)).length, 1, `${expected}: ${warnings.join('\n')}`);
@@ -59,7 +59,7 @@ test('a nested transaction causes a warning, even if it only reads', async () =>
   assert.match(warnings.join(), /transact\(\) again/);
 });
 
-test('a right function causes no warning', async () => {
+test('a correct transaction function causes no warning', async () => {
   const warnings = await warningsOf(async (tx, store, sum) => {
     for (const _ of [1, 2]) tx.put(sum, added(await tx.get(sum)));
     await Promise.all([1, 2, 3].map(() => tx.update(sum, added)));
@@ -74,7 +74,7 @@ test('a right function causes no warning', async () => {
   );
 });
 
-test('work that outlives a function, or runs beside it, is not inside it', async () => {
+test('work that outlives a transaction or runs concurrently is not treated as part of it', async () => {
   await using store = testStore();
   let open!: () => void;
   const gate = new Promise<void>((resolve) => (open = resolve));
@@ -97,7 +97,7 @@ test('a mistake causes its warning after any number of correct calls', async () 
   assert.match(warnings.join(), /reads slips\/sum/);
 });
 
-test('a repeated run may write outside the transaction after any number of calls', async () => {
+test('a transaction that conflicts once with its own outside write commits, even after many calls', async () => {
   await using store = testStore();
   const writers = [store.another(), store];
   for (let call = 0; call <= 120; call++) {
@@ -109,7 +109,7 @@ test('a repeated run may write outside the transaction after any number of calls
   assert.equal(await store.value('copy').json().get(), 2);
 });
 
-test('nested writes may defeat any number of commits, unless three are in a row', async () => {
+test('a transaction retries conflicts with its nested writes, unless three occur in a row', async () => {
   await using store = testStore();
   const other = store.another();
   const writers = [store, store, other, store, store];

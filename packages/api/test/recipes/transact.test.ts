@@ -5,7 +5,7 @@ import type { Tx } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 import { z } from 'zod';
 
-test('callers of one key need at most two runs each, also of update()', async () => {
+test('concurrent transact() or update() calls on one key need at most two attempts each', async () => {
   await using store = testStore();
   const count = store.value('count').json({ initial: 0 });
   let runs = 0;
@@ -20,7 +20,7 @@ test('callers of one key need at most two runs each, also of update()', async ()
   assert.ok(runs <= 400, `${runs} runs`);
 });
 
-test('a compaction starts the function again, even if it catches the error', async () => {
+test('a compaction restarts the transaction function, even if the function catches the error', async () => {
   await using store = testStore();
   const { kv } = store.another();
   let runs = 0;
@@ -32,7 +32,7 @@ test('a compaction starts the function again, even if it catches the error', asy
   assert.deepEqual([runs, seen], [2, 'new']);
 });
 
-test('a function that hangs in its turn holds up the others for a second, and ends at its deadline', async () => {
+test('a transaction that hangs on retry blocks others for one second, and fails at its deadline', async () => {
   await using store = testStore();
   const add = (hangs: boolean) => {
     let runs = 0;
@@ -52,7 +52,7 @@ test('a function that hangs in its turn holds up the others for a second, and en
   await calls;
 });
 
-test('a caller that always loses does not hold up the others', async () => {
+test('a transaction that always conflicts does not block the others', async () => {
   await using store = testStore();
   const count = store.value('count').json({ initial: 0 });
   const losing = async (): Promise<number> => {
@@ -64,7 +64,7 @@ test('a caller that always loses does not hold up the others', async () => {
   await Promise.all([count.update((old) => old + 1, { deadlineMs: 2_000 }), slow, store.clock.advance(6_000)]);
 });
 
-test('a value that is put back is not transformed twice by its schema', async () => {
+test('a value that is read and written back is not transformed twice by its schema', async () => {
   await using store = testStore();
   const price = store.value('price', z.object({ cents: z.number().transform((euros) => 100 * euros) }));
   await price.put({ cents: 5 });
@@ -75,7 +75,7 @@ test('a value that is put back is not transformed twice by its schema', async ()
   assert.deepEqual(await price.get(), { cents: 500 });
 });
 
-test("no reader of a typed value gets the schema's own default object", async () => {
+test("readers of a typed value get a copy of the schema's default object", async () => {
   await using store = testStore();
   const Customer = z.object({ wallet: z.object({ cards: z.array(z.string()) }).default({ cards: [] }) }).readonly();
   const ada = store.value('customers/ada', Customer);
@@ -87,14 +87,14 @@ test("no reader of a typed value gets the schema's own default object", async ()
   }
 });
 
-test('a deadline during the commit says that the transaction may have committed', async () => {
+test('a timeout during the commit reports that the transaction may have committed', async () => {
   await using store = testStore({ seed: 1, delayMs: 1_000 });
   const late = store.transact((tx) => tx.put('a', '1'), { deadlineMs: 1 });
   const expected = { kind: 'outcome-unknown', code: 'timeout', message: /may have committed.*`once`/ };
   await Promise.all([assert.rejects(late, expected), store.clock.advance(5_000)]);
 });
 
-test('tx takes only what a typed value takes', async () => {
+test("tx rejects values that do not match a typed value's schema", async () => {
   await using store = testStore();
   const account = store.value('account', z.object({ owner: z.string(), cents: z.number() }));
   await account.put({ owner: 'ada', cents: 0 });
@@ -114,7 +114,7 @@ test('tx takes only what a typed value takes', async () => {
   assert.deepEqual([typed?.owner, plain?.version], ['ada', 1]);
 });
 
-test('a failed update fails its transaction although nobody awaits it, and so does one inside its own change', async () => {
+test('a failed unawaited tx.update(), or one nested in its own callback, fails the transaction', async () => {
   await using store = testStore();
   const [from, to] = [store.value('a').json({ initial: 0 }), store.value('b').json({ initial: 0 })];
   const unawaited = store.transact(async (tx) => {

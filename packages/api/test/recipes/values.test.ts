@@ -50,7 +50,7 @@ test("a transform's constants and custom objects are not copied", async () => {
   }
 });
 
-test('a constant that a transform looks up keeps its identity, beside a default that is copied', async () => {
+test('a constant returned by a transform keeps its identity, while a default is copied', async () => {
   const store = testStore();
   await store.kv.put('v', '{"plans":["pro"]}');
   const plans = { pro: { features: ['mail'] } };
@@ -64,7 +64,7 @@ test('a constant that a transform looks up keeps its identity, beside a default 
   assert.notEqual(read.wallet.cards, wallet.cards);
 });
 
-test('an initial value is an output of its schema', async () => {
+test('an initial value is treated as schema output', async () => {
   const store = testStore();
   const schema = z.object({ n: n.min(1), d: n.default(1) });
   await assert.rejects(store.value('v', schema, { initial: { n: 0, d: 1 } }).get(), /initial value that is invalid/);
@@ -77,7 +77,7 @@ test('an initial value is an output of its schema', async () => {
   assert.deepEqual(await timed.update(({ t }) => ({ t: t / 1000, n: 1 })), { t: 5000, n: 1 });
 });
 
-test('update refuses to transform a copied field again, at any depth', async () => {
+test('update() refuses to transform a copied field twice, at any depth', async () => {
   const schema = z.object({ list: z.array(z.object({ t: seconds })), n });
   const stored = { list: [{ t: 5 }], n: 0 };
   await assert.rejects(
@@ -108,7 +108,7 @@ test('update stores what its callback returns, with schemas that fill in, derive
   }
 });
 
-test('a repeated update does not call its callback', async () => {
+test('a deduplicated update() does not call its callback again', async () => {
   const balance = testStore().value('balance').json<number>();
   await balance.put(10);
   assert.equal(await balance.update((old) => old - 10, { once: 'pay' }), 0);
@@ -117,7 +117,7 @@ test('a repeated update does not call its callback', async () => {
   assert.equal(await balance.update(() => assert.fail(), { once: 'pay' }), 0);
 });
 
-test('wrong options, schemas and JSON are invalid', async () => {
+test('invalid options, schemas and JSON are rejected', async () => {
   const store = testStore();
   const value = store.value('v').json();
   await assert.rejects(
@@ -133,7 +133,7 @@ test('wrong options, schemas and JSON are invalid', async () => {
   await value.put({ date: new Date(0), omitted: undefined, empty: {}, none: null });
 });
 
-test('bytes whose memory was transferred are invalid, not empty', async () => {
+test('a detached buffer is rejected rather than treated as empty', async () => {
   const { kv } = testStore();
   const gone = new Uint8Array(4);
   structuredClone(gone, { transfer: [gone.buffer] });

@@ -55,7 +55,7 @@ test('renewals resume on their schedule, unless one is already due', async () =>
 });
 
 for (const isElsewhere of [true, false]) {
-  test(`a sleep of the machine ends a lease only if its store is elsewhere: ${isElsewhere}`, async () => {
+  test(`a system suspend expires a lease only if the store is remote (remote: ${isElsewhere})`, async () => {
     const { clock, leases } = testStore();
     const keeper = new LeaseKeeper(
       clock,
@@ -68,7 +68,7 @@ for (const isElsewhere of [true, false]) {
   });
 }
 
-test('a jump of the date ends a lease only if the uptime is unknown', {
+test('a wall-clock jump expires a lease only if the uptime is unknown', {
   skip: !process.getBuiltinModule,
 }, async (t) => {
   const { clock, leases } = testStore();
@@ -84,11 +84,11 @@ test('a jump of the date ends a lease only if the uptime is unknown', {
 });
 
 for (const [event, isElsewhere, uptimeSeconds, timerCount, abortCount] of [
-  ['a sleep', () => true, 3_600, 1, 3],
-  ['a jump of the date', () => true, 0, 1, 0],
+  ['a system suspend', () => true, 3_600, 1, 3],
+  ['a wall-clock jump', () => true, 0, 1, 0],
   ['a pause of the virtual clock', undefined, 3_600, 0, 0],
 ] as const) {
-  test(`${event} fires ${abortCount} abort events by ${timerCount} idle timers`, {
+  test(`${event} expires ${abortCount} leases (idle timers: ${timerCount})`, {
     skip: !process.getBuiltinModule,
   }, async (t) => {
     /** The pending timers of a second or less. */

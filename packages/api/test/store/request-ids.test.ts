@@ -13,7 +13,7 @@ function world(): { readonly numbering: RequestIdIssuer; readonly pass: (ms: num
   return { numbering, pass: (ms) => void (nowMs += ms) };
 }
 
-test('a write in doubt keeps its number, and holds back the lowest number of later writes', () => {
+test('a write with an unknown outcome keeps its request id, and remains the lowest pending request', () => {
   const { numbering } = world();
   const first = numbering.begin();
   const { requestId: ticket } = first;
@@ -25,7 +25,7 @@ test('a write in doubt keeps its number, and holds back the lowest number of lat
   assert.equal(third.requestId?.lowest, 2);
 });
 
-test('after a lost response, only the recorded error ends a write for certain', () => {
+test('after a lost response, any error except the recorded one leaves the outcome unknown', () => {
   const verdicts = [{ kind: 'final' }, { kind: 'refused', isTransient: false }, sessionLost(5), UNSUPPORTED] as const;
   const afterLoss = verdicts.map((setback) => {
     const write = world().numbering.begin();
@@ -35,7 +35,7 @@ test('after a lost response, only the recorded error ends a write for certain', 
   assert.deepEqual(afterLoss, ['fail', 'unknown', 'unknown', 'unknown']);
 });
 
-test('a write without a ticket is never repeated, and the client asks again ever more rarely', () => {
+test('a write without a request id is never retried, and probes for request id support back off', () => {
   const { numbering, pass } = world();
   const write = numbering.begin();
   assert.deepEqual([write.failed(UNSUPPORTED), write.requestId, write.failed(LOST)], ['resend', undefined, 'unknown']);
@@ -52,7 +52,7 @@ test('a write without a ticket is never repeated, and the client asks again ever
   assert.ok(numbering.begin().isDeduplicated);
 });
 
-test("a refused first attempt begins one new session at the cluster's date, and at last goes without", () => {
+test("a lost session is replaced using the cluster's time, and repeated losses drop the request id", () => {
   const { numbering, pass } = world();
   const [one, other] = [numbering.begin(), numbering.begin()];
   for (const write of [one, other]) assert.equal(write.failed(sessionLost(7_000_000)), 'resend');

@@ -71,7 +71,7 @@ test("parallel reads share a request, up to etcd's limit", async () => {
   assert.deepEqual(requests, ['quorum 128 at 0', 'local 3 at 7']);
 });
 
-test('a forbidden read does not fail the reads beside it', async () => {
+test('a denied read does not fail other reads in its batch', async () => {
   const member = new FakeMember();
   member.onRange = ({ key }) => {
     if (key?.length === 'secret'.length) throw new StoreError('permission-denied', 'rejected', 'permission denied');
@@ -83,13 +83,13 @@ test('a forbidden read does not fail the reads beside it', async () => {
   );
 });
 
-test('a later read is repeated with a quorum if another member has served it', async () => {
+test('a follow-up read is retried with a quorum if a different member served it', async () => {
   const member = new FakeMember();
   assert.deepEqual(await member.secondRead(() => (member.source = 'second member')), ['local 1 at 7', 'quorum 1 at 7']);
 });
 
 for (const code of ['future-revision', 'permission-denied'] as const) {
-  test(`a later read is repeated with a quorum after ${code}`, async () => {
+  test(`a follow-up read is retried with a quorum after ${code}`, async () => {
     const member = new FakeMember();
     member.onRange = ({ serializable }) => {
       if (serializable) throw new StoreError(code, 'rejected', 'the member lags');
@@ -98,7 +98,7 @@ for (const code of ['future-revision', 'permission-denied'] as const) {
   });
 }
 
-test('a later read needs a quorum after a second, and at a backend that names no source', async () => {
+test('a follow-up read needs a quorum after one second, or if the serving member is unknown', async () => {
   const [slow, etcd] = [new FakeMember(), new FakeMember()];
   assert.deepEqual(await slow.secondRead(() => (slow.nowMs += 1_000)), ['quorum 1 at 7']);
   etcd.source = undefined;

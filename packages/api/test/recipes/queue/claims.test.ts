@@ -26,7 +26,7 @@ test('a worker that sees a job become ready twice runs it once', async () => {
   await store.close();
 });
 
-test('a worker runs a job that it has claimed by a request that arrived late', async () => {
+test('a worker runs a job even if its claim request arrives late', async () => {
   const store = testStore();
   const queue = store.queue('work');
   const done: string[] = [];

@@ -5,7 +5,7 @@ import type { Queue } from '@quorate/api';
 import { TestStore, testStore } from '@quorate/replica/test-store';
 import { userWorld } from '@quorate/testkit';
 
-test("a handler's context serves as the options of a call", async () => {
+test("a handler's context can be passed as call options", async () => {
   const store = testStore();
   await store.queue('q').add(1);
   void store.queue('q').work(async (job, context) => {
@@ -17,7 +17,7 @@ test("a handler's context serves as the options of a call", async () => {
   await store.close();
 });
 
-test('a handler with the type of the parameter of work() can be called with a signal alone', () => {
+test("a handler typed as work()'s parameter can be called with a context that has only a signal", () => {
   const seen: number[] = [];
   const handler: Parameters<Queue<number>['work']>[0] = ({ value }) => seen.push(value);
   const job = { id: 'a', value: 7, attempt: 1, key: 'q/claims/a', revision: 1 };
@@ -25,7 +25,7 @@ test('a handler with the type of the parameter of work() can be called with a si
   assert.deepEqual(seen, [7]);
 });
 
-test("a producer needs no permission on the queue's own keys", async () => {
+test("a producer needs no permission on the queue's internal keys", async () => {
   const ranges = ['jobs', 'failed', 'done'].map((kind) => ({ key: `q/${kind}/`, rangeEnd: `q/${kind}0` }));
   const store = new TestStore(userWorld(ranges), {});
   const results = [await store.queue('q').add(1), await store.queue('q').add(2)];

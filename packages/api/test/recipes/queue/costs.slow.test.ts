@@ -8,7 +8,7 @@ import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { Link } from '@quorate/testkit/servers/link';
 import { MODES, openClients, openMember } from '../../stores.js';
 
-test('a worker makes at most one write for each job, whatever the length of the queue', async () => {
+test('a worker makes at most one write per job, regardless of queue length', async () => {
   for (const [jobs, parallel, writes] of [
     [20, 1, 22],
     [200, 1, 202],
@@ -70,7 +70,7 @@ test('a job just below the size limit is retried and fails like any other', asyn
   assert.deepEqual([await queue.retry('ours'), await queue.retry('olds')], [true, true]);
 });
 
-test("a job's value reaches one worker, once, whatever the number of workers and jobs", async (t) => {
+test("a job's value is sent once, to one worker, regardless of the number of workers and jobs", async (t) => {
   const opened = await openClients(QUORATE_ETCD);
   t.after(() => opened.close());
   for (const [workers, jobs] of [
@@ -105,7 +105,7 @@ for (const mode of MODES) {
     'through a client': () => openClients(QUORATE_ETCD, mode, { 'quota-backend-bytes': String(QUOTA_BYTES) }),
   };
   for (const [kind, open] of Object.entries(kinds)) {
-    test(`a backlog that fills the quota is worked off ${kind}, ${mode}`, async (t) => {
+    test(`a backlog that fills the quota is drained ${kind}, ${mode}`, async (t) => {
       const opened = await open();
       t.after(() => opened.close());
       const queue = opened.store.queue<string>('app/q', { attempts: 2, retryAfterMs: 1, keepFailedMs: 600_000 });

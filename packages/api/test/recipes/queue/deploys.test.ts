@@ -6,7 +6,7 @@ import { testStore } from '@quorate/replica/test-store';
 
 const wait = (store: Store, ms: number) => new Promise<void>((resolve) => void store.clock.after(ms, resolve));
 
-test('deploys during a long job use up no attempt, and a late completion still counts', async () => {
+test('deploys during a long job consume no attempts, and a late completion still counts', async () => {
   await using store = testStore();
   await store.queue('q').add(1);
   const attempts: number[] = [];
@@ -25,8 +25,8 @@ test('deploys during a long job use up no attempt, and a late completion still c
   assert.deepEqual([attempts, await store.value('done').json().get()], [[1, 1, 1, 1], 1]);
 });
 
-for (const lost of ['the request that excuses it', "the response to another job's claim"]) {
-  test(`[J7] a deploy during a long job uses up no attempt if ${lost} is lost`, async (t) => {
+for (const lost of ['the request that refunds the attempt', "the response to another job's claim"]) {
+  test(`[J7] a deploy during a long job consumes no attempt if ${lost} is lost`, async (t) => {
     await using store = testStore();
     const [queue, app] = [store.queue('q'), store.another()];
     await queue.add(1);
@@ -51,7 +51,7 @@ for (const lost of ['the request that excuses it', "the response to another job'
   });
 }
 
-test('a stop excuses only what its abort has caused', async () => {
+test('stopping a worker refunds an attempt only if the abort caused the failure', async () => {
   const declined = new Error('declined');
   const cases: readonly (readonly [number, (context: { signal: AbortSignal }) => unknown, number])[] = [
     [5, ({ signal }) => new JobError('final', { retry: false, cause: signal.reason }), 0],
@@ -76,7 +76,7 @@ test('a stop excuses only what its abort has caused', async () => {
   }
 });
 
-test('other queues run between the jobs that must run alone', async () => {
+test('jobs from other queues run between jobs that must run in isolation', async () => {
   const store = testStore();
   await store.queue('exports').addMany([1, 2, 3].map((value) => ({ value })));
   for (const app of [store.another(), store.another()]) {
@@ -95,7 +95,7 @@ test('other queues run between the jobs that must run alone', async () => {
   await store.close();
 });
 
-test('an invalid completion fails at once and names its key, and a slow onFailure takes no slot', async () => {
+test('an invalid completion fails immediately with its key, and a slow onFailure blocks no job', async () => {
   await using store = testStore();
   const queue = store.queue('q');
   await queue.addMany([{ value: 1 }, { value: 2 }]);
@@ -108,7 +108,7 @@ test('an invalid completion fails at once and names its key, and a slow onFailur
   assert.deepEqual(errors, [true, true]);
 });
 
-test('once holds for a transaction with a prepared job that has no id', async () => {
+test('a once id deduplicates a transaction that adds a prepared job without an id', async () => {
   await using store = testStore();
   const queue = store.queue('q');
   for (const _ of [1, 2]) {

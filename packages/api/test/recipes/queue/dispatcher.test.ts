@@ -6,7 +6,7 @@ import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { overrideRequests } from '@quorate/testkit/common/dispatch-requests';
 import { clientOf, PLACES, wait } from './fleet.js';
 
-test('sixteen idle workers take turns, and make two writes for a job between them', async (t) => {
+test('sixteen idle workers take turns, and make two writes per job in total', async (t) => {
   const store = testStore();
   const clients = Array.from({ length: 16 }, () => clientOf(store));
   const runs: number[] = [];
@@ -20,7 +20,7 @@ test('sixteen idle workers take turns, and make two writes for a job between the
   assert.deepEqual([new Set(runs).size, writes.flatMap(({ calls }) => calls).length], [16, 32]);
 });
 
-test('a job that is offered to a frozen worker soon goes to another, with its only attempt', async () => {
+test('a job offered to a frozen worker is soon reassigned without consuming an attempt', async () => {
   const store = testStore();
   const [frozen, sound, runs] = [clientOf(store), clientOf(store), [] as string[]];
   for (const [name, client] of Object.entries({ frozen, sound })) {
@@ -40,7 +40,7 @@ test('a job that is offered to a frozen worker soon goes to another, with its on
   assert.deepEqual(runs, ['sound 1', 'sound 1']);
 });
 
-test('a worker gives its spare back when a job takes long, so that an urgent job is next', async () => {
+test('a worker returns its prefetched job during a long job, so an urgent job runs next', async () => {
   const store = testStore();
   const [client, queue, runs] = [clientOf(store), store.queue<string>('q'), [] as string[]];
   await queue.addMany(['a', 'b', 'long', 'c', 'd'].map((value) => ({ value })));
@@ -51,7 +51,7 @@ test('a worker gives its spare back when a job takes long, so that an urgent job
   assert.deepEqual(runs, ['a', 'b', 'long', 'urgent', 'c', 'd']);
 });
 
-test('a worker dispatches for itself while its member refuses or cannot be reached, and asks again', async (t) => {
+test("a worker dispatches locally while the member's dispatcher is unavailable, then retries it", async (t) => {
   for (const failure of [() => Promise.reject(new Error('unknown service')), () => Promise.resolve()]) {
     const store = testStore();
     const client = clientOf(store);
@@ -74,7 +74,7 @@ test('a worker dispatches for itself while its member refuses or cannot be reach
   }
 });
 
-test("the removal of a running job reaches its handler's signal", async () => {
+test("removing a running job aborts its handler's signal", async () => {
   const store = testStore();
   const signals: AbortSignal[] = [];
   void clientOf(store)
@@ -90,7 +90,7 @@ test("the removal of a running job reaches its handler's signal", async () => {
   );
 });
 
-test('a job whose offer has lapsed does not go back to the frozen worker while the sound one is busy', async () => {
+test('an expired job offer does not return to the frozen worker while the healthy one is busy', async () => {
   const store = testStore();
   const [frozen, sound, runs] = [clientOf(store), clientOf(store), [] as unknown[]];
   void frozen.queue('q').work(() => {}, { parallel: 50 });
@@ -109,8 +109,8 @@ function olderClientOf(member: TestStore): TestStore {
   return client;
 }
 
-for (const [place, processOf] of Object.entries({ ...PLACES, 'that hears of no declined offer': olderClientOf })) {
-  test(`a lone worker goes on beside lost jobs that still run, and repeats them later, with a dispatcher ${place}`, async () => {
+for (const [place, processOf] of Object.entries({ ...PLACES, 'that is not told of declined offers': olderClientOf })) {
+  test(`a single worker keeps working after losing its claims, and reruns those jobs later, with a dispatcher ${place}`, async () => {
     for (const options of [{}, { rateLimit: { count: 1, perMs: 100 } }]) {
       const store = testStore();
       const [client, queue, runs] = [processOf(store), store.queue<string>('q'), [] as string[]];

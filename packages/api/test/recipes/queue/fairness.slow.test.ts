@@ -21,7 +21,7 @@ async function crashTwice(store: TestStore): Promise<void> {
 
 for (const [place, processOf] of Object.entries(PLACES)) {
   describe(`with a dispatcher ${place}`, () => {
-    it('groups take turns, as the listing says', async () => {
+    it('groups take turns in the order that the job listing shows', async () => {
       const store = testStore();
       const [app, queue, runs] = [processOf(store), store.queue<string>('q'), [] as string[]];
       for (const group of 'cab') await queue.addMany(many(4, { value: group, group }));
@@ -36,7 +36,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       assert.deepEqual([runs.join(''), listed], ['cabxcabcabcab', 'cabxcabcabcab']);
     });
 
-    it('jobs that are put off leave a rate limit to the others, also if each worker lives briefly', async () => {
+    it('postponed jobs do not starve other jobs under a rate limit, even with short-lived workers', async () => {
       for (const lifeMs of [1_000, 6_000]) {
         const store = testStore();
         await store.queue('q').addMany([...many(20, { value: 'busy' }), { value: 'other', delayMs: 1 }]);
@@ -55,7 +55,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       }
     });
 
-    it('the result of a slow job carries the next claim, also in a group and under a rate limit', async (t) => {
+    it('one write finishes a slow job and claims the next, even with groups and rate limits', async (t) => {
       for (const [job, options] of [
         [{}],
         [{ group: 'g' }],
@@ -73,7 +73,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       }
     });
 
-    it('a failure and a completion carry the next claim too', async (t) => {
+    it('the write that records a failure or a completion also claims the next job', async (t) => {
       for (const job of [{ value: 'fails' }, { value: 'completes' }, { value: 'completes', group: 'g' }]) {
         const store = testStore();
         const app = processOf(store);
@@ -102,7 +102,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       assert.equal((await queue.counts()).failed, 1);
     });
 
-    it("a new job comes before a running group's next one", async () => {
+    it('a job in a new group runs before the next job of the running group', async () => {
       const store = testStore();
       const [app, runs] = [processOf(store), [] as unknown[]];
       await store.queue('q').addMany(many(3, { value: 'a', group: 'a' }));
@@ -113,7 +113,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       assert.equal(runs.join(''), 'abaa');
     });
 
-    it('only one process waits for a job that must run alone', async () => {
+    it('only one process waits for a job that must run in isolation', async () => {
       const store = testStore();
       await store.queue('q').add('suspect');
       await crashTwice(store);
@@ -136,7 +136,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       );
     });
 
-    it('a job that must run alone gets a permit of a slow rate limit, although all processes are busy', async () => {
+    it('a job that must run in isolation is not starved by a low rate limit and busy processes', async () => {
       const store = testStore();
       await store.queue('q').add('suspect');
       await crashTwice(store);
@@ -151,7 +151,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       assert.ok(runs.includes('suspect'));
     });
 
-    it('sound jobs and jobs that run alone share the time, also under a rate limit', async () => {
+    it('normal jobs alternate with jobs that run in isolation, even under a rate limit', async () => {
       for (const options of [{}, { rateLimit: { count: 2, perMs: 1_000 } }]) {
         const store = testStore();
         await store.queue('q').addMany(many(5, { value: 's' }));
@@ -172,7 +172,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       }
     });
 
-    it("a removed job keeps its group's turn until its handler or its worker ends", async () => {
+    it('a removed job blocks its group until its handler returns or its worker stops', async () => {
       for (const isKilled of [false, true]) {
         const store = testStore();
         const [app, queue, runs] = [processOf(store), store.queue('q'), [] as string[]];
@@ -193,7 +193,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
   });
 }
 
-test("a busy worker's spare goes to an idle worker at once, and to a busy one after a few jobs", async () => {
+test('a prefetched job moves to an idle worker immediately, or to a busy one after a few jobs', async () => {
   for (const others of [0, 100]) {
     const store = testStore();
     const [slow, quick, runs] = [clientOf(store), clientOf(store), [] as unknown[]];
@@ -206,7 +206,7 @@ test("a busy worker's spare goes to an idle worker at once, and to a busy one af
   }
 });
 
-test('an urgent job starts in the first slot that becomes free, whichever holds it as a spare', async () => {
+test('an urgent job starts in the first free slot, whichever worker prefetched it', async () => {
   for (const durationsMs of [
     [1_000, 60_000],
     [60_000, 1_000],
@@ -226,7 +226,7 @@ test('an urgent job starts in the first slot that becomes free, whichever holds 
   }
 });
 
-test('groups that have filled without a worker start oldest first', async () => {
+test('groups that were filled while no worker was running start oldest first', async () => {
   const store = testStore();
   const [groups, runs] = [Array.from({ length: 300 }, (_, at) => String(999 - at)), [] as unknown[]];
   for (const group of groups) await store.queue('q').add(0, { group });

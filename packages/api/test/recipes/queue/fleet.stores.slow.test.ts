@@ -8,7 +8,9 @@ import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { addUser, openClients, STORES } from '../../stores.js';
 
 for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
-  test(`a group runs in order up to the limit, and keeps results, at ${kind.name}`, { skip: kind.skip }, async (t) => {
+  test(`a group's jobs run in order up to the rate limit and keep their results, on ${kind.name}`, {
+    skip: kind.skip,
+  }, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());
     const options = { rateLimit: { count: 20, perMs: 3_600_000 }, keepDoneMs: 3_600_000 };
@@ -25,7 +27,9 @@ for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
     assert.deepEqual([runs, waiting, done], [values.slice(0, 20), 5, 20]);
   });
 
-  test(`one write ends a job and passes its group's turn on, at ${kind.name}`, { skip: kind.skip }, async (t) => {
+  test(`one write finishes a job and unblocks the next job in its group, on ${kind.name}`, {
+    skip: kind.skip,
+  }, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());
     const { store } = opened;
@@ -42,7 +46,7 @@ for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
   });
 }
 
-test("a member dispatches for a user only while that user may read and write all of the queue's keys", async (t) => {
+test("a member dispatches jobs only while the user can read and write all of the queue's keys", async (t) => {
   const opened = await openClients(QUORATE_ETCD, 'with users');
   const { root, reach } = opened;
   const bert = await connect({ ...reach, ...(await addUser(root, 'bert', ['own/', 'part/jobs/'])) });
@@ -72,7 +76,7 @@ test("a member dispatches for a user only while that user may read and write all
   await assert.rejects(stream.next(), { kind: 'denied' });
 });
 
-test("workers follow a queue themselves only if it does not fit the member's heap", async (t) => {
+test("workers watch a queue themselves only if it does not fit in the member's heap", async (t) => {
   const [node = '', ...program] = QUORATE_ETCD;
   const opened = await openClients([node, '--max-old-space-size=128', ...program]);
   t.after(() => opened.close());

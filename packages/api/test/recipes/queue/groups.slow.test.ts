@@ -6,7 +6,7 @@ import { testStore } from '@quorate/replica/test-store';
 import { PLACES, wait } from './fleet.js';
 
 for (const [place, processOf] of Object.entries(PLACES)) {
-  test(`a group runs one job at a time, in order, and delays no other, with a dispatcher ${place}`, async () => {
+  test(`a group runs its jobs serially without delaying other groups, with a dispatcher ${place}`, async () => {
     const store = testStore();
     const queue = store.queue<number>('q');
     const values = Array.from({ length: 50 }, (_, value) => value);
@@ -29,7 +29,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
     assert.equal((await store.kv.range({ from: 'q/.queue/behind', to: 'q/.queue/q' })).count, 0);
   });
 
-  test(`a rate limit holds across workers and costs no attempt, with a dispatcher ${place}`, async () => {
+  test(`a rate limit applies across workers and consumes no attempts, with a dispatcher ${place}`, async () => {
     const store = testStore();
     await store.queue('q').addMany(Array.from({ length: 50 }, (_, value) => ({ value })));
     const [begunMs, minutes] = [store.clock.nowMs(), [] as number[]];
@@ -45,7 +45,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
   });
 }
 
-test('a delay and a retry hold a group up, a failed job lets it go on, and retry() joins at the back', async () => {
+test('delays and retries block a group, a failed job unblocks it, and retry() requeues at the back', async () => {
   await using store = testStore();
   const [queue, runs] = [store.queue('q', { attempts: 2, retryAfterMs: 1_000 }), [] as string[]];
   for (const id of ['bad', 'removed', 'late', 'last']) {
@@ -60,7 +60,7 @@ test('a delay and a retry hold a group up, a failed job lets it go on, and retry
   assert.deepEqual(runs, ['bad', 'bad', 'late', 'last', 'bad']);
 });
 
-test('a group goes on after its first job is removed, also by a release that knows no groups', async () => {
+test('a group continues after its first job is removed, even by a release without group support', async () => {
   await using store = testStore();
   const [queue, runs] = [store.queue('q'), [] as string[]];
   for (const id of ['a', 'b']) {
@@ -80,7 +80,7 @@ test('a group goes on after its first job is removed, also by a release that kno
   assert.deepEqual(runs, ['a2', 'a1', 'b1']);
 });
 
-test('a job that is put off keeps its only attempt, and is no failure', async () => {
+test('postponing a job neither consumes an attempt nor counts as a failure', async () => {
   await using store = testStore();
   const [queue, attempts] = [store.queue('q', { attempts: 1 }), [] as number[]];
   await queue.add(1, { id: 'a' });
@@ -94,7 +94,7 @@ test('a job that is put off keeps its only attempt, and is no failure', async ()
   assert.deepEqual([attempts, await queue.get('a')], [[1, 1, 1], undefined]);
 });
 
-test('the reason of a postponement lasts until the next error, and its mark no longer than its job', async () => {
+test('a postponement reason is kept until the next error, and is deleted with its job', async () => {
   await using store = testStore();
   const queue = store.queue('q');
   const errors = new Map(
@@ -125,7 +125,7 @@ test('the reason of a postponement lasts until the next error, and its mark no l
   assert.equal((await store.kv.range({ prefix: 'q/.queue/postponed/' })).count, 0);
 });
 
-test('a worker deletes the mark of a job that another has postponed, also as its last write', async () => {
+test('a worker deletes the postponement marker left by another worker, even while stopping', async () => {
   for (const others of [0, 3]) {
     await using store = testStore();
     const [queue, first, second] = [store.queue('q'), new AbortController(), new AbortController()];
@@ -147,14 +147,14 @@ test('a worker deletes the mark of a job that another has postponed, also as its
   }
 });
 
-test('wrong groups, limits and pauses are refused with what is allowed', async () => {
+test('errors for invalid groups, limits and delays list the allowed values', async () => {
   await using store = testStore();
   await assert.rejects(store.queue('q').add(1, { group: 7 as never }), /group is 7.*1 to 256/);
   assert.throws(() => store.queue('q', { rateLimit: { count: 5 } as never }), /rateLimit.perMs/);
   assert.throws(() => new JobError('busy', { postponeMs: 1, retry: false }), /cannot combine/);
 });
 
-test('a limit with a shorter period applies at once, although the old one is used up', async () => {
+test('a rate limit with a shorter period applies immediately, even if the old one is exhausted', async () => {
   await using store = testStore();
   await store.queue('q').addMany([1, 2, 3].map((value) => ({ value })));
   const periods: number[] = [];

@@ -30,7 +30,7 @@ test('jobs with random ids leave a few keys and leases, and none after ten minut
   await store.close();
 });
 
-test('add() goes on after the lease of its receipts is gone', async () => {
+test('add() still works after the lease of its deduplication keys is lost', async () => {
   const store = testStore();
   await store.queue('q').add(1);
   for (const lease of await store.leases.list()) await store.leases.revoke(lease);
@@ -39,7 +39,7 @@ test('add() goes on after the lease of its receipts is gone', async () => {
   await store.close();
 });
 
-test('calls of add() that wait for each other are written before the store closes, and leave few receipts', async (t) => {
+test('batched add() calls are written before the store closes, and leave few deduplication keys', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-queue-'));
   let store = await open({ dir });
   t.after(async () => {
@@ -55,7 +55,7 @@ test('calls of add() that wait for each other are written before the store close
   assert.ok((await store.kv.range({ prefix: 'q/.queue/added/' })).count <= 11);
 });
 
-test('the id of a finished job is forgotten while the store is closed', async (t) => {
+test("a finished job's id expires even while the store is closed", async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-queue-'));
   let store = await open({ dir });
   t.after(async () => {

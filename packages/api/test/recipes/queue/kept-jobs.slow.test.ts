@@ -30,7 +30,7 @@ test('finished() waits through retries for a result or a failure, and a result e
   assert.deepEqual([await queue.finished(jobs[0]?.id ?? ''), (await queue.counts()).done], [undefined, undefined]);
 });
 
-test('a result that cannot be kept does not run its job again', async () => {
+test('a job is not rerun if its result cannot be stored', async () => {
   await using store = testStore();
   const queue = store.queue('q', { keepDoneMs: 60_000 });
   const results: unknown[] = [1n, 'x'.repeat(2 ** 20), 'small'];
@@ -44,7 +44,7 @@ test('a result that cannot be kept does not run its job again', async () => {
   assert.deepEqual([c?.value, c?.result], [null, 'small']);
 });
 
-test('finished() ends at its deadline, at its signal, with a removal, and with its store', async () => {
+test("finished() stops waiting on a timeout, an abort, the job's removal or close()", async () => {
   await using store = testStore();
   const [queue, other, stop] = [store.queue('q'), store.another(), new AbortController()];
   await queue.add(1, { id: 'a' });
@@ -61,7 +61,7 @@ test('finished() ends at its deadline, at its signal, with a removal, and with i
   assert.deepEqual(await Promise.all(waits), ['timeout', 'cancelled', 'stopped', undefined]);
 });
 
-test('results that do not fit into the store or into their request stop no job', async (t) => {
+test('a result too large for the store or the request does not block any job', async (t) => {
   const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
   const opened = await openMember('plain', { quotaBytes: 4 * 2 ** 20 });
   t.after(() => opened.close());
@@ -90,7 +90,7 @@ test('a job that fails does not show the result of an earlier job with its id', 
   }
 });
 
-test('finished() does not rely on a watch that stays silent, and a completion is no result', async (t) => {
+test('finished() returns even if its watch misses the event, and a completion is not a result', async (t) => {
   await using store = testStore();
   const [waiter, ends] = [store.another(), [] as unknown[]];
   const backend = Store.backendOf(waiter);
@@ -107,7 +107,7 @@ test('finished() does not rely on a watch that stays silent, and a completion is
   assert.deepEqual(ends, ['done', undefined]);
 });
 
-test('the waiters of a queue share their requests, which end with the last waiter', async (t) => {
+test('finished() calls on one queue share their requests, which stop with the last caller', async (t) => {
   await using store = testStore();
   const jobs = await store.queue('q').addMany(Array.from({ length: 300 }, (_, value) => ({ value })));
   const waiter = store.another();
@@ -145,7 +145,7 @@ test('near the quota, the oldest results make room for new jobs', async (t) => {
   assert.ok(warnings.calls.some((call) => String(call.arguments[0]).includes('is deleting its oldest results early')));
 });
 
-test('results that take little room stay when other data fills the store', async (t) => {
+test('small results are kept when other data fills the store', async (t) => {
   await using store = testStore();
   const quota = t.mock.fn(async () => ({ bytesUsed: 31 * 2 ** 20, bytesMax: 32 * 2 ** 20 }));
   Object.assign(Store.backendOf(store), { quota });
@@ -157,7 +157,7 @@ test('results that take little room stay when other data fills the store', async
   assert.equal((await queue.counts()).done, 200);
 });
 
-test('near the quota, the history goes, and the results stay', async (t) => {
+test('near the quota, history is compacted before any results are evicted', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 8 * 2 ** 20 });
   t.after(() => opened.close());
   const { store } = opened;

@@ -38,7 +38,7 @@ const BACKLOGS: Readonly<Record<string, (job: number, jobs: number) => { priorit
 };
 
 for (const [shape, optionsOf] of Object.entries(BACKLOGS)) {
-  test(`a worker reads the same number of keys before its first job, behind any number of ${shape}`, async (t) => {
+  test(`a worker reads a constant number of keys before its first job, with any number of ${shape}`, async (t) => {
     const counts: number[] = [];
     for (const jobs of [300, 1_500]) {
       const store = testStore();
@@ -62,7 +62,7 @@ function withoutFilter(t: TestContext, store: Store): Store {
   return store;
 }
 
-test('a worker keeps few of the jobs that are added while it is busy', async (t) => {
+test('a busy worker keeps only a few newly added jobs in memory', async (t) => {
   const { mock } = t.mock.method(Backlog.prototype, 'prune');
   const store = testStore();
   void store.queue('q').work(() => new Promise(() => {}));
@@ -82,12 +82,12 @@ const SHAPES: Readonly<Record<string, (job: number, random: number) => { priorit
 };
 
 for (const [shape, optionsOf] of Object.entries(SHAPES)) {
-  for (const start of ['before', 'after', 'unaided after']) {
+  for (const start of ['before', 'after', 'without the range filter after']) {
     test(`jobs with ${shape} start in order, if the worker starts ${start} they are added`, async (t) => {
       const store = testStore();
       const queue = store.queue<number>('q');
       const started: number[] = [];
-      const worker = start === 'unaided after' ? withoutFilter(t, store.another()) : store;
+      const worker = start === 'without the range filter after' ? withoutFilter(t, store.another()) : store;
       const work = (): void => void worker.queue<number>('q').work(({ value }) => started.push(value));
       await queue.pause();
       if (start === 'before') work();
@@ -107,7 +107,7 @@ for (const [shape, optionsOf] of Object.entries(SHAPES)) {
   }
 }
 
-test('a long group that is busy hides no other group, and its jobs are not read', async (t) => {
+test('a large blocked group is skipped without reading its jobs or hiding other groups', async (t) => {
   const store = testStore();
   await store.queue('q').addMany(Array.from({ length: 1_500 }, (_, value) => ({ value, group: 'a' })));
   await store.queue('q').addMany([{ value: 'other', group: 'b' }, { value: 'plain' }]);
@@ -129,7 +129,7 @@ test('the store sorts a queue a bounded number of times, however long the queue 
   assert.ok(ranges.calls.filter(({ arguments: [request] }) => request.sortTarget === 'CREATE').length < 40);
 });
 
-test('a job whose delay ends joins at the back of its priority in a long queue', async () => {
+test('in a long queue, a job whose delay ends goes to the back of its priority level', async () => {
   const store = testStore();
   const queue = store.queue<string>('q');
   await queue.add('old', { delayMs: 10_500 });
@@ -170,7 +170,7 @@ test('a job keeps its priority if its delay ends while a worker reads a page', a
   assert.deepEqual(started.toSorted(), ['plain', 'urgent']);
 });
 
-test('one transaction may add more jobs than a page holds, and more foreign keys', async (t) => {
+test('one transaction can add more than a page of jobs and unrelated keys', async (t) => {
   t.mock.method(process, 'emitWarning', () => {});
   const store = testStore();
   const ids = Array.from({ length: 5 * PAGE_JOBS }, (_, job) => String(job).padStart(3, '0'));
@@ -190,7 +190,7 @@ test('one transaction may add more jobs than a page holds, and more foreign keys
   await store.close();
 });
 
-test('a worker gets past many delayed jobs, although the history is compacted faster than it reads them', async (t) => {
+test('a worker skips many delayed jobs even if history is compacted faster than it reads them', async (t) => {
   const store = testStore();
   const queue = store.queue<number>('q');
   for (let job = 0; job < 190; job += 1) await queue.add(job, { delayMs: job < 150 ? 3_600_000 : 0 });
@@ -235,7 +235,7 @@ test('workers finish each job of a long queue, despite crashes, failures, compac
   }
 });
 
-test('an urgent job does not wait until the jobs that have just fallen due are read', async () => {
+test('an urgent job does not wait for newly due jobs to be loaded', async () => {
   const store = testStore();
   const [queue, started] = [store.queue('q'), [] as unknown[]];
   await queue.addMany(Array.from({ length: 1_000 }, (_, value) => ({ value, delayMs: 5_000 })));

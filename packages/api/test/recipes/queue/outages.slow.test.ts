@@ -26,7 +26,7 @@ function faultsOf(t: TestContext, store: Store): { isAway: boolean; beforeLoss: 
   return faults;
 }
 
-test('an add() whose repetition finds no store has an unknown outcome, and names its id', async (t) => {
+test('add() reports an unknown outcome and the job id if its retry cannot reach the store', async (t) => {
   const store = testStore();
   const faults = faultsOf(t, store);
   faults.beforeLoss = () => (faults.isAway = true);
@@ -39,7 +39,7 @@ test('an add() whose repetition finds no store has an unknown outcome, and names
   assert.deepEqual([error.kind, error.message.includes(job.id)], ['outcome-unknown', true]);
 });
 
-test('a repeated add() tells its own job from a duplicate, whether the job waits, has failed or is done', async (t) => {
+test('a retried add() distinguishes its own job from a duplicate, whether waiting, failed or done', async (t) => {
   for (const handler of [undefined, () => assert.fail('declined'), () => {}]) {
     const store = testStore();
     const [faults, queue] = [faultsOf(t, store), store.queue('q')];
@@ -53,7 +53,7 @@ test('a repeated add() tells its own job from a duplicate, whether the job waits
   }
 });
 
-test('a job with a random id runs once, although it is done before add() or its caller repeats the write', async (t) => {
+test('a job with a random id runs once, even if it finishes before add() is retried', async (t) => {
   const store = testStore();
   const [faults, queue] = [faultsOf(t, store), store.queue<string>('q')];
   const runs: string[] = [];
@@ -76,7 +76,7 @@ test('a job with a random id runs once, although it is done before add() or its 
   assert.deepEqual(runs, ['first', 'plain', 'with a shared lease', 'plain', 'in doubt', 'plain']);
 });
 
-test('calls of add() that share a write keep their order, and each can be repeated by its own id', async (t) => {
+test('batched add() calls keep their order, and each can be retried with its own id', async (t) => {
   const store = testStore();
   const [faults, queue] = [faultsOf(t, store), store.queue<number>('q')];
   const values = Array.from({ length: 40 }, (_, value) => value);
@@ -109,7 +109,7 @@ test('calls of add() that share a write keep their order, and each can be repeat
   assert.deepEqual(runs, [0, 1, 2, 0, 1, 2, 3]);
 });
 
-test('add() does not repeat a job with a random id once its receipt may have expired', async (t) => {
+test('add() does not retry a job with a random id once its deduplication key may have expired', async (t) => {
   const store = testStore();
   let runs = 0;
   void store
@@ -122,14 +122,14 @@ test('add() does not repeat a job with a random id once its receipt may have exp
   assert.equal(runs, 1);
 });
 
-test('a repeated add() has an unknown outcome if a worker of an earlier release has done the job', async (t) => {
+test('a retried add() has an unknown outcome if a worker on an earlier release finished the job', async (t) => {
   const store = testStore();
   const other = store.another();
   faultsOf(t, store).beforeLoss = () => Promise.all([other.kv.delete('q/jobs/a'), other.kv.put('q/done/a', '')]);
   await assert.rejects(store.queue('q').add(1, { id: 'a' }), { kind: 'outcome-unknown' });
 });
 
-test('addMany() adds each job once after a lost response, and says how far it has come after an error', async (t) => {
+test('addMany() adds each job once after a lost response, and reports its progress on error', async (t) => {
   const store = testStore();
   const [faults, queue] = [faultsOf(t, store), store.queue<number>('q')];
   const runs: number[] = [];
@@ -234,7 +234,7 @@ test('close() waits for the result of a job to be recorded, and warns if that ne
   }
 });
 
-test('the only attempt counts when its lease runs out, even if the store still has the claim', async () => {
+test("a job's only attempt is consumed when its lease expires, even if the claim is still stored", async () => {
   const store = testStore();
   const queue = store.queue('q', { attempts: 1 });
   await queue.add(1, { id: 'a' });
@@ -257,7 +257,7 @@ test('the only attempt counts when its lease runs out, even if the store still h
   assert.deepEqual([starts, (await queue.get('a'))?.state], [1, 'failed']);
 });
 
-test('the repetition of a shared write adds nothing, even if its first job was removed meanwhile', async (t) => {
+test('retrying a batched add() adds nothing, even if its first job was removed meanwhile', async (t) => {
   const store = testStore();
   const [faults, queue, other] = [faultsOf(t, store), store.queue<number>('q'), store.another().queue<number>('q')];
   const runs: number[] = [];
@@ -273,7 +273,7 @@ test('the repetition of a shared write adds nothing, even if its first job was r
   assert.deepEqual(runs, [-1, 0, 2]);
 });
 
-test('a repetition brings back no job after a remove(), which frees the id for callers', async (t) => {
+test('an automatic retry does not restore a removed job, but callers can reuse its id', async (t) => {
   const store = testStore();
   const [faults, queue, other] = [faultsOf(t, store), store.queue<string>('q'), store.another().queue<string>('q')];
   const runs: string[] = [];
@@ -296,7 +296,7 @@ test('a repetition brings back no job after a remove(), which frees the id for c
 });
 
 for (const isDenied of [false, true]) {
-  test(`a handler loses its fence at the time limit, while its failure ${isDenied ? 'cannot be' : 'is not yet'} recorded`, async (t) => {
+  test(`a timed-out handler's fenced writes fail even if the timeout ${isDenied ? 'cannot be' : 'is not yet'} recorded`, async (t) => {
     const store = testStore();
     const [faults, queue] = [faultsOf(t, store), store.queue('q', { timeoutMs: 200, attempts: 1 })];
     t.mock.method(process, 'emitWarning', () => {});

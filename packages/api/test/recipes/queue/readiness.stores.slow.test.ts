@@ -10,7 +10,7 @@ import { addUser, openClients, STORES } from '../../stores.js';
 const delayMs = 3_600_000;
 
 for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
-  test(`counts() finds the ready jobs and their age at ${kind.name}`, { skip: kind.skip }, async (t) => {
+  test(`counts() reports the ready jobs and their age on ${kind.name}`, { skip: kind.skip }, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());
     const { store, root } = opened;
@@ -32,7 +32,7 @@ for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
   });
 }
 
-test('a user who may read only the counted prefixes gets the waiting jobs as ready', async (t) => {
+test('counts() reports waiting jobs as ready if the user has only minimal permissions', async (t) => {
   const opened = await openClients(QUORATE_ETCD, 'with users');
   t.after(() => opened.close());
   const { root, reach } = opened;
@@ -45,7 +45,7 @@ test('a user who may read only the counted prefixes gets the waiting jobs as rea
   assert.deepEqual(counts, { running: 0, waiting: 1, delayed: 0, failed: 0, workers: 0, paused: false, ready: 1 });
 });
 
-test('counts() needs no larger transaction than that of its counts', async (t) => {
+test('counts() works on a server that allows only seven operations per transaction', async (t) => {
   const opened = await openClients(QUORATE_ETCD, 'plain', { 'max-txn-ops': '7' });
   t.after(() => opened.close());
   const queue = opened.store.queue('q');

@@ -52,9 +52,9 @@ function postpone(): never {
 }
 
 for (const hasDates of [true, false]) {
-  const how = hasDates ? 'with dates' : 'without dates';
+  const how = hasDates ? 'with revision timestamps' : 'without revision timestamps';
 
-  test(`the age counts from add(), also beyond the history, and a paused queue has no ready job, ${how}`, async (t) => {
+  test(`job age starts at add(), even after compaction, and a paused queue has no ready jobs, ${how}`, async (t) => {
     const { store, queue, figures } = sceneOf(t, hasDates);
     assert.deepEqual(await figures(), [0, undefined]);
     await queue.add(1);
@@ -69,7 +69,7 @@ for (const hasDates of [true, false]) {
     assert.deepEqual(await figures(), [2, 303]);
   });
 
-  test(`the age counts from the end of a delay, although the history has lost its start, ${how}`, async (t) => {
+  test(`job age starts when a delay ends, even if the start of the delay was compacted, ${how}`, async (t) => {
     const { store, queue, figures } = sceneOf(t, hasDates);
     await queue.add(1, { delayMs: 5 * HOUR_MS });
     await store.clock.advance(4 * HOUR_MS);
@@ -85,7 +85,7 @@ for (const hasDates of [true, false]) {
     assert.deepEqual(await figures(), [1, 2]);
   });
 
-  test(`a postponed job hides its group, and is young when it comes back, ${how}`, async (t) => {
+  test(`a postponed job blocks its group, and its age restarts when it becomes ready, ${how}`, async (t) => {
     const { store, queue, figures, work } = sceneOf(t, hasDates);
     await queue.addMany(many(3, () => ({ group: 'g' })));
     await work(1, postpone);
@@ -95,7 +95,7 @@ for (const hasDates of [true, false]) {
     assert.deepEqual(await figures(), [1, 2]);
   });
 
-  test(`a group's first job is ready without a worker, and its successor is young, ${how}`, async (t) => {
+  test(`a group's first job is ready without a worker, and the next job's age starts at zero, ${how}`, async (t) => {
     const { store, queue, figures, work } = sceneOf(t, hasDates);
     await queue.addMany(many(3, () => ({ group: 'g' })));
     await queue.addMany([
@@ -111,7 +111,7 @@ for (const hasDates of [true, false]) {
     assert.deepEqual(await figures(), [1, 2]);
   });
 
-  test(`a job is young after retry() and promote(), ${how}`, async (t) => {
+  test(`retry() and promote() reset a job's age, ${how}`, async (t) => {
     const { store, queue, figures, work } = sceneOf(t, hasDates);
     await queue.add(1, { id: 'failed' });
     await queue.add(2, { id: 'delayed', delayMs: 9 * HOUR_MS });
@@ -125,7 +125,7 @@ for (const hasDates of [true, false]) {
   });
 }
 
-test('the age of a crashed job counts from the end of its claim', async (t) => {
+test("a crashed job's age starts when its claim ends", async (t) => {
   const { store, queue, figures } = sceneOf(t);
   const other = store.another();
   await queue.add(1);
@@ -136,7 +136,7 @@ test('the age of a crashed job counts from the end of its claim', async (t) => {
   assert.deepEqual(await figures(), [1, 2]);
 });
 
-test('one ready job is found behind a long postponed group, with few keys read', async (t) => {
+test('counts() finds a ready job behind a large postponed group while reading few keys', async (t) => {
   const { store, queue, figures, work } = sceneOf(t);
   await queue.addMany(many(5_000, (at) => ({ id: `order-2026-${at}`, group: 'g' })));
   await work(1, postpone);
@@ -154,14 +154,14 @@ test('one ready job is found behind a long postponed group, with few keys read',
   assert.ok(keys < 1_500, `${keys} keys`);
 });
 
-test('a long queue counts all its ready jobs, and each of many groups once', async (t) => {
+test('counts() includes every ready job of a long queue, and each group only once', async (t) => {
   const { queue, figures } = sceneOf(t);
   await queue.addMany(many(900, (at) => (at % 3 === 0 ? { delayMs: HOUR_MS } : {})));
   await queue.addMany(many(600, (at) => ({ group: `g${at % 100}` })));
   assert.deepEqual(await figures(), [700, 0]);
 });
 
-test('a deadline that sufficed for the states never fails counts()', async (t) => {
+test('counts() succeeds if its deadline leaves time only for counting the job states', async (t) => {
   const store = testStore({ delayMs: 40 });
   t.after(() => store.close());
   const queue = store.queue('q');

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { type Completion, JobError, op, type StoreError } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 
-test('a handler that ignores its time limit frees its slot, and can write nothing more', async () => {
+test('a handler that ignores its time limit loses its slot and can no longer write', async () => {
   const store = testStore();
   const queue = store.queue<number>('q', { timeoutMs: 1_000, attempts: 1 });
   await queue.add(5_000, { id: 'late' });
@@ -31,7 +31,7 @@ test('a handler that ignores its time limit frees its slot, and can write nothin
   await store.close();
 });
 
-test('a stopped worker waits for a handler that never ends only until the time limit', async () => {
+test("a stopping worker waits for a hung handler only until the job's time limit", async () => {
   const store = testStore();
   const [queue, stopping] = [store.queue('q', { timeoutMs: 1_000 }), new AbortController()];
   await queue.add(1, { id: 'a' });
@@ -42,7 +42,7 @@ test('a stopped worker waits for a handler that never ends only until the time l
   assert.equal((await queue.get('a'))?.failures, 1);
 });
 
-test("a JobError's own pause replaces the queue's, and uses up attempts", async () => {
+test("a JobError's retryAfterMs overrides the queue's, and still consumes an attempt", async () => {
   const store = testStore();
   const queue = store.queue('q', { attempts: 3, retryAfterMs: 10 });
   await queue.add(1);
@@ -81,7 +81,7 @@ test('a worker that has lost its claim commits its writes only if no other worke
   }
 });
 
-test('the writes of a job that throws, or that is removed while it runs, are dropped', async () => {
+test("a job's completion writes are discarded if it throws or is removed while running", async () => {
   const store = testStore();
   const queue = store.queue('q', { attempts: 1 });
   for (const id of ['throws', 'removed']) await queue.add(1, { id });
@@ -96,7 +96,7 @@ test('the writes of a job that throws, or that is removed while it runs, are dro
   await store.close();
 });
 
-test('wrong jobs and errors are refused before anything is written', async () => {
+test('invalid jobs and JobError options are rejected before anything is written', async () => {
   const store = testStore();
   const queue = store.queue('q');
   await assert.rejects(queue.addMany('a' as never), /a list of jobs/);
@@ -129,7 +129,7 @@ test('a job keeps its addedAt through a delay, a postponement, a failure and ret
   await store.close();
 });
 
-test('a rate limit counts claims, so a late response brings two handlers closer by at most its delay', async () => {
+test('a rate limit applies to claims, so a late response narrows the gap between jobs by at most its delay', async () => {
   const [perMs, delayMs, frozenMs] = [2_000, 20, 500];
   const store = testStore({ seed: 1 });
   const worker = store.another({ delayMs });
@@ -169,7 +169,7 @@ test('with rememberMs: 0, an id is in use only until its job is done', async () 
   assert.throws(() => store.queue('q', { rememberMs: 60 }), /rememberMs, unless 0,.*from 1000/);
 });
 
-test('add() warns once of a third argument, and still adds the job', async (t) => {
+test('add() warns once about a third argument, and still adds the job', async (t) => {
   const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
   await using store = testStore();
   for (const name of ['first', 'second']) {

@@ -8,7 +8,7 @@ function render(message: string): never {
   throw new TypeError(message);
 }
 
-test('a stack has at most 2 KB, and names where a cause with a long message was thrown', async () => {
+test('a stored stack is at most 2 KB, and keeps the location of a cause with a long message', async () => {
   await using store = testStore();
   const queue = store.queue('q', { attempts: 1 });
   void queue.work(() => {
@@ -24,7 +24,7 @@ test('a stack has at most 2 KB, and names where a cause with a long message was 
   assert.ok(Buffer.byteLength(stack) <= 2_000);
 });
 
-test('a success or a time limit removes the stack of an earlier attempt', async () => {
+test('a success or a timeout clears the stack trace of an earlier attempt', async () => {
   await using store = testStore();
   const queue = store.queue('q', { attempts: 2, timeoutMs: 1_000, keepDoneMs: 60_000 });
   for (const id of ['succeeds', 'hangs']) await queue.add(1, { id });

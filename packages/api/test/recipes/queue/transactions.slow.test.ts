@@ -97,7 +97,7 @@ async function completes({ store, other }: Opened, kind: StoreKind): Promise<voi
 }
 
 for (const kind of STORES) {
-  test(`jobs are added and completed together with other writes at ${kind.name}`, { skip: kind.skip }, async (t) => {
+  test(`jobs are added and completed atomically with other writes on ${kind.name}`, { skip: kind.skip }, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());
     await addsInTransaction(opened);
@@ -106,7 +106,7 @@ for (const kind of STORES) {
   });
 }
 
-test('addMany() keeps to a lower limit of operations, and names its progress if a later job is too large', async (t) => {
+test('addMany() adapts to a lower operation limit, and reports its progress if a job is too large', async (t) => {
   const opened = await openClients(QUORATE_ETCD, 'plain', { 'max-txn-ops': '16' });
   t.after(() => opened.close());
   const queue = opened.store.queue<string>('q');
@@ -119,7 +119,7 @@ test('addMany() keeps to a lower limit of operations, and names its progress if 
   assert.equal((await queue.counts()).waiting, 60);
 });
 
-test("a completion's puts fail in a full store, and leave the reserve to the other jobs", async (t) => {
+test("a completion's puts fail in a full store, leaving the reserved space for other jobs", async (t) => {
   const opened = await openMember('plain', { quotaBytes: 2 ** 21 });
   t.after(() => opened.close());
   const { store } = opened;

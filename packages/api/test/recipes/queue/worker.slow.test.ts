@@ -42,7 +42,7 @@ test('jobs start by priority, and then in the order in which they were added', a
   assert.deepEqual(await keysOf(store.another(), 'q/.queue/priority/'), []);
 });
 
-test('the pause doubles up to its limit, the hook hears of each failure, and a failed job expires', async () => {
+test('retries back off exponentially, onFailure sees each failure, and a failed job expires', async () => {
   const store = testStore();
   const queue = store.queue<number[]>('q', {
     retryAfterMs: 1_000,
@@ -80,7 +80,7 @@ test('the pause doubles up to its limit, the hook hears of each failure, and a f
   await store.close();
 });
 
-test('a hook that throws and an error without text stop no worker', async (t) => {
+test('a worker survives a throwing hook and an error without a message', async (t) => {
   const warnings = warningsOf(t);
   const store = testStore();
   const queue = store.queue('q', { attempts: 1 });
@@ -118,7 +118,7 @@ async function crashLoop(
 }
 
 for (const attempts of [2, 3, 5]) {
-  test(`a job that kills its process fails only itself, with ${attempts} attempts`, async () => {
+  test(`a job that crashes its process does not fail other jobs (attempts: ${attempts})`, async () => {
     const store = testStore();
     const queue = store.queue('q');
     for (const id of ['a', 'b', 'poison', 'c']) await queue.add(id, { id });
@@ -129,7 +129,7 @@ for (const attempts of [2, 3, 5]) {
   });
 }
 
-test("a job that kills its process fails no job of the process's other queue", async () => {
+test('a job that crashes its process does not fail jobs from another queue in that process', async () => {
   const store = testStore();
   await store.queue('good').add(1, { id: 'a' });
   await store.queue('bad').add(1, { id: 'poison' });
@@ -137,7 +137,7 @@ test("a job that kills its process fails no job of the process's other queue", a
   assert.deepEqual([(await store.queue('good').counts()).failed, (await store.queue('bad').counts()).failed], [0, 1]);
 });
 
-test('crashes beside other jobs use up no attempts, and a job that runs alone may wait for another', async () => {
+test('crashes of parallel jobs consume no attempts, and an isolated job can wait for another job', async () => {
   const store = testStore();
   const options = { attempts: 3, retryAfterMs: 0 };
   await store.queue('q').add(1, { id: 'parent' });
@@ -165,7 +165,7 @@ test('crashes beside other jobs use up no attempts, and a job that runs alone ma
   await store.close();
 });
 
-test("a worker leaves an application's keys below the queue's name as they are", async (t) => {
+test("a worker does not touch application keys under the queue's prefix", async (t) => {
   const warnings = warningsOf(t);
   const store = testStore();
   const queue = store.queue('q');
@@ -185,7 +185,7 @@ test("a worker leaves an application's keys below the queue's name as they are",
   await store.close();
 });
 
-test('close() lets a running job finish, which can still take a lock, and starts no other', async () => {
+test('close() lets a running job finish and acquire locks, but starts no new job', async () => {
   const store = testStore();
   const queue = store.queue('q');
   for (const id of ['a', 'b']) await queue.add(1, { id });
@@ -207,7 +207,7 @@ test('close() lets a running job finish, which can still take a lock, and starts
   assert.deepEqual([done, await keysOf(other, 'q/jobs/'), await keysOf(other, 'q/claims/')], [['a'], ['q/jobs/b'], []]);
 });
 
-test('close() ends at its timeout, and refuses a wrong one', async () => {
+test('close() returns after its timeout, and rejects an invalid timeout', async () => {
   const store = testStore();
   await store.queue('q').add(1);
   void store.queue('q').work(() => new Promise(() => {}));
@@ -236,7 +236,7 @@ test("a handler's signal is aborted after graceMs, and the attempt does not coun
   assert.deepEqual([state, failures, await keysOf(store, 'q/.queue/')], ['waiting', 0, []]);
 });
 
-test('each job runs once, at its first attempt, although responses are lost', async () => {
+test('each job runs once, on its first attempt, despite lost responses', async () => {
   const store = testStore({ seed: 7 });
   const queue = store.queue<number>('q');
   for (let job = 0; job < 100; job += 1) await queue.add(job);
@@ -250,7 +250,7 @@ test('each job runs once, at its first attempt, although responses are lost', as
 });
 
 for (const owner of ['queue', 'job']) {
-  test(`a crash beside other jobs is not repeated if the ${owner} allows one attempt`, async () => {
+  test(`a job that crashes in a parallel worker is not retried if the ${owner} allows one attempt`, async () => {
     const store = testStore();
     const options = { attempts: owner === 'queue' ? 1 : 5 };
     await store.queue('q').add(1, { id: 'charge', ...(owner === 'job' && { attempts: 1 }) });
@@ -270,7 +270,7 @@ for (const owner of ['queue', 'job']) {
   });
 }
 
-test('a job shows its crash as its error, also after a worker has given it back', async () => {
+test('a job reports a crash as its error, even after a worker releases the job', async () => {
   const store = testStore();
   const queue = store.queue('q');
   await queue.add(1, { id: 'a' });
@@ -309,7 +309,7 @@ for (const caller of ['the handler', "a listener of the handler's signal"]) {
   });
 }
 
-test('destroy() refuses to delete the jobs of a queue that lies among its keys', async () => {
+test('destroy() refuses to delete the jobs of a nested queue', async () => {
   const store = testStore();
   const names = ['mail', 'mail/failed', 'mail/jobs/urgent', 'mail/jobsite'];
   for (const name of names) await store.queue(name).add(1, { id: 'a' });
@@ -336,7 +336,7 @@ test("a warning escapes the control characters of a job's key", async (t) => {
   await store.close();
 });
 
-test('a stop after a lost response uses up no attempt of a job that has not started', async (t) => {
+test('stopping after a lost response consumes no attempt of a job that has not started', async (t) => {
   const store = testStore();
   const [queue, lossy, stopping] = [store.queue('q'), store.another(), new AbortController()];
   const working = lossy.queue('q').work(() => assert.fail('the job has started'), { signal: stopping.signal });
@@ -371,7 +371,7 @@ test('a worker whose claims were refused stops without waiting for the store', a
   assert.equal(await Promise.race([working, store.clock.advance(1_000).then(() => 'still working')]), undefined);
 });
 
-test('wrong options are refused with what is allowed', async () => {
+test('errors for invalid options list the allowed values', async () => {
   const store = testStore();
   assert.throws(() => store.queue('q', { retryAfterMaxMs: 5 }), /allowed: at least retryAfterMs, which is 10000/);
   await assert.rejects(store.queue('q').add(1, { priority: 0.5 }), /allowed: an integer from -1000000 to 1000000/);
