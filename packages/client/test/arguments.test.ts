@@ -64,7 +64,7 @@ describe('arguments', () => {
     assert.deepEqual(received, []);
   }
 
-  test('a selection that names nothing selects nothing', async () => {
+  test('a missing, undefined or invalid key selection is rejected', async () => {
     const kv = client.kv as unknown as Loose;
     const user: { readonly id?: string } = {};
     for (const name of ['get', 'delete'] as const) {
@@ -105,7 +105,7 @@ describe('arguments', () => {
     await refused(() => make['range']?.({ prefix: user.id }), /must not be undefined/);
   });
 
-  test('every key is selected where that is said, and by reads that name none', async () => {
+  test('all keys are selected by an empty prefix or start key, or by a read without a selection', async () => {
     await client.kv.range();
     await client.kv.range({ limit: 5 });
     await client.kv.scan({ keysOnly: true }).next();
@@ -126,7 +126,7 @@ describe('arguments', () => {
     );
   });
 
-  test('values that are neither strings nor bytes, and comparisons that there are not, are refused', async () => {
+  test('unknown comparisons and values that are neither strings nor bytes are rejected', async () => {
     const kv = client.kv as unknown as Loose;
     const make = { ...op, ...when } as unknown as Loose;
     const values = [
@@ -160,7 +160,7 @@ describe('arguments', () => {
     await refused(() => make['lease']?.('a', '=', 5), /^lease is 5; allowed: a bigint/);
   });
 
-  test('buffers are copied when they are taken', async () => {
+  test('buffers are copied when they are passed in', async () => {
     const key = Buffer.from('key');
     const value = Buffer.from('value');
     const range = { key, rangeEnd: Buffer.from('kez') };
@@ -190,7 +190,7 @@ describe('arguments', () => {
     assert.deepEqual([...texts].toSorted(), ['', 'key', 'kez', 'value']);
   });
 
-  test('every public function refuses every argument and option of a wrong kind, before anything is sent', async () => {
+  test('every public function rejects arguments and options of the wrong type before sending anything', async () => {
     const names = new Set<string>();
     for (const [owner, functions] of Object.entries(publicFunctions())) {
       for (const [name, valid] of Object.entries(functions)) {
@@ -223,7 +223,7 @@ describe('arguments', () => {
     assert.deepEqual(missing.toSorted(), withoutArguments.toSorted());
   });
 
-  test('a wrong option is named with the nearest right one, and a secret is not repeated', async () => {
+  test('option errors suggest the closest valid name and never reveal secrets', async () => {
     const kv = client.kv as unknown as Loose;
     await refused(() => kv['put']?.('a', 'b', { leese: 5n }), /^put has no option 'leese'; did you mean lease\?$/);
     for (const put of [kv['put'], kv['create'], op.put as unknown as Loose['put']]) {
@@ -263,7 +263,7 @@ describe('arguments', () => {
     );
   });
 
-  test('hand-made operations are checked, and lists and promises in the place of one are refused', async () => {
+  test('hand-built operations are validated, and arrays or promises are rejected as operations', async () => {
     const txn = client.kv.txn() as unknown as Loose;
     await refused(
       () => txn['do']?.([op.get('a')]),

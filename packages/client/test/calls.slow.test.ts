@@ -20,7 +20,7 @@ import { startServers } from './servers.js';
 
 const { Put } = SERVICES['etcdserverpb.KV'];
 
-test('calls share one timer, one listener for each signal, and one write for each turn', async (t) => {
+test('calls share one timer, one listener per signal, and one write per event loop turn', async (t) => {
   const { client, opened } = await scene(t, { onRequest: (peer, id) => peer.write(success(id)) });
   await client.call(Put, {});
   const peer = await opened(1);
@@ -37,7 +37,7 @@ test('calls share one timer, one listener for each signal, and one write for eac
   assert.ok(timers.every(({ mock }) => mock.callCount() < 3));
 });
 
-test('each call ends at its own deadline, whatever their order', async (t) => {
+test('each call times out at its own deadline, regardless of call order', async (t) => {
   const clock = new TestClock(t);
   const { client, opened } = await scene(t, { onRequest: (peer, id) => id === 1 && peer.write(success(id)) });
   await client.call(Put, {}, { deadlineMs: 50 });
@@ -55,7 +55,7 @@ test('each call ends at its own deadline, whatever their order', async (t) => {
   assert.deepEqual(await Promise.all(ends), [300, 100, 200, 100]);
 });
 
-test('a lease that expires cancels only its own requests, and the connection stays', async (t) => {
+test('an expired lease cancels only its own requests, and the connection stays open', async (t) => {
   const values: string[] = [];
   const server = await answeringServer((method, request) => {
     if (method === 'LeaseGrant') return { ID: 1n, TTL: 1 };
@@ -109,7 +109,7 @@ test("an error's stack names the function that made the call", async (t) => {
   for (const call of calls) assert.match((await failure(applicationCode(call))).stack ?? '', /applicationCode/);
 });
 
-test('a client reaches a Unix socket or a Windows pipe', async (t) => {
+test('a client connects to a Unix socket or a Windows pipe', async (t) => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-socket-'));
   const socket = path.join(process.platform === 'win32' ? '\\\\?\\pipe' : '', folder, 'a b:1');
   const server = createServer().on('stream', (stream) => succeed(stream));
@@ -125,7 +125,7 @@ test('a client reaches a Unix socket or a Windows pipe', async (t) => {
   }
 });
 
-test('a process ends when its client has nothing under way, and not before', async (t) => {
+test('a client keeps the process alive only while calls are in flight', async (t) => {
   const servers = await startServers('quorate');
   t.after(() => servers.stop());
   const program = `

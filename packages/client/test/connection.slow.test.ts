@@ -17,7 +17,7 @@ import { withoutTickets } from './without-tickets.js';
 const { Put } = SERVICES['etcdserverpb.KV'];
 const KINDS: readonly Kind[] = ['etcd', 'quorate'];
 
-test('many calls may share a signal without a warning', async () => {
+test('many calls can share a signal without a warning', async () => {
   const warnings: Error[] = [];
   const onWarning = (warning: Error): unknown => warnings.push(warning);
   process.on('warning', onWarning);
@@ -31,7 +31,7 @@ test('many calls may share a signal without a warning', async () => {
   await server.stop();
 });
 
-test('a connection that cannot write the rest of an ended call is closed, because the write keeps the process alive', async (t) => {
+test('a connection stuck writing a finished call is closed, so that the process can exit', async (t) => {
   const { client, opened } = await scene(t, {
     keepAliveMs: 500,
     keepAliveTimeoutMs: 500,
@@ -48,7 +48,7 @@ test('a connection that cannot write the rest of an ended call is closed, becaus
   );
 });
 
-test('deadlines and pings work again after a test of the program has used fake timers', async (t) => {
+test("deadlines and pings work again after an application's test uses fake timers", async (t) => {
   const { client } = await scene(t, {
     keepAliveMs: 50,
     keepAliveTimeoutMs: 1000,
@@ -64,8 +64,8 @@ test('deadlines and pings work again after a test of the program has used fake t
   assert.deepEqual([(await late).grpcName, (await lost).grpcName], ['DEADLINE_EXCEEDED', 'UNAVAILABLE']);
 });
 
-describe('a repeated call', () => {
-  test('a read goes to the next endpoint when one is unavailable; a write that was answered does not', async () => {
+describe('call retries', () => {
+  test('after UNAVAILABLE, a read is retried on the next endpoint, but a write is not', async () => {
     let asked = 0;
     const down = await fakeServer((stream) => {
       asked += 1;
@@ -81,7 +81,7 @@ describe('a repeated call', () => {
     await Promise.all([client.close(), writer.close(), down.stop(), up.stop()]);
   });
 
-  test('a write is repeated when the server refused its stream, and unknown when the connection breaks', async () => {
+  test('a write is retried after a refused stream, but has an unknown outcome after a disconnect', async () => {
     let asked = 0;
     const server = await fakeServer((stream, path) => {
       if (isProbe(path)) return;
@@ -95,7 +95,7 @@ describe('a repeated call', () => {
     await Promise.all([client.close(), server.stop()]);
   });
 
-  test('a call ends in its time at a server that says nothing; one that is no gRPC server is named as such', async (t) => {
+  test('a call to a silent server times out, and a non-gRPC server is reported as such', async (t) => {
     const clock = new TestClock(t);
     // The deadline passes when the request has arrived.
     const silent = await fakeServer(() => clock.pass(100));
@@ -110,7 +110,7 @@ describe('a repeated call', () => {
     await Promise.all([client.close(), silent.stop(), wrong.stop()]);
   });
 
-  test('a call whose deadline passes while it connects again fails with the error of its last attempt', async (t) => {
+  test('a call that times out while reconnecting fails with the error of its last attempt', async (t) => {
     const clock = new TestClock(t);
     const down = await fakeServer((stream) => refuse(stream, 14, 'etcdserver: no leader'));
     const mute = createServer((socket) => {
@@ -127,7 +127,7 @@ describe('a repeated call', () => {
     assert.deepEqual([late.grpcName, late.etcdName], ['UNAVAILABLE', 'NoLeader']);
   });
 
-  test('the client does not wait for a server that accepts connections and never answers: it asks the next one', async () => {
+  test('the client skips a server that accepts connections but never responds', async () => {
     const sockets: Socket[] = [];
     const mute = createServer((socket) => sockets.push(socket));
     await new Promise<void>((resolve) => {
@@ -142,7 +142,7 @@ describe('a repeated call', () => {
     mute.close();
   });
 
-  test('a connection that answers no ping is closed', async (t) => {
+  test('a connection is closed if pings go unanswered', async (t) => {
     const members = await startServers('quorate');
     const waiting = new Client({ endpoints: members.endpoints, keepAliveMs: 50, keepAliveTimeoutMs: 200 });
     // A write with a ticket would be repeated until its deadline.
@@ -159,7 +159,7 @@ describe('a repeated call', () => {
     }
   });
 
-  test('invalid options are refused at once', () => {
+  test('invalid options are rejected immediately', () => {
     for (const endpoints of [[], ['nonsense'], ['host:0'], ['ftp://a:1']]) {
       assert.throws(() => new Client({ endpoints }), { name: 'ClientError', outcome: 'invalid' });
     }
@@ -188,8 +188,8 @@ describe('a repeated call', () => {
   });
 });
 
-describe('etcd as it can be set up', { skip: skipOf('etcd') }, () => {
-  test('over TLS, when the server is trusted', async () => {
+describe('etcd with TLS or authentication', { skip: skipOf('etcd') }, () => {
+  test('the client connects over TLS if it trusts the server', async () => {
     const servers = await startServers('etcd', { scheme: 'https', flags: { 'auto-tls': 'true' } });
     const trusting = new Client({ endpoints: servers.endpoints, tls: { rejectUnauthorized: false } });
     await trusting.kv.put('a', 'b');
@@ -200,7 +200,7 @@ describe('etcd as it can be set up', { skip: skipOf('etcd') }, () => {
     await servers.stop();
   });
 
-  test('with users: the client fetches a token, and another one when it has become invalid', async () => {
+  test('the client fetches an auth token, and replaces it when it becomes invalid', async () => {
     const { SERVICES } = await import('@quorate/proto');
     const auth = SERVICES['etcdserverpb.Auth'];
     const servers = await startServers('etcd');
@@ -226,7 +226,7 @@ describe('etcd as it can be set up', { skip: skipOf('etcd') }, () => {
 
 for (const kind of KINDS) {
   describe(`members of ${kind}`, { skip: skipOf(kind) }, () => {
-    test('cluster and maintenance calls', async () => {
+    test('the client supports the cluster and maintenance APIs', async () => {
       const servers = await startServers(kind, { members: 3, flags: STEADY_FLAGS });
       const client = new Client({ endpoints: servers.endpoints });
       try {
@@ -263,7 +263,7 @@ for (const [name, command, skip] of [
   ['etcd', ['etcd'], skipOf('etcd')],
   ['cluster version 6', ['env', 'QUORATE_CLUSTER_VERSION_MAX=6', ...QUORATE_ETCD], false],
 ] as const) {
-  test(`a write whose response is lost is never repeated at ${name}`, { skip }, async (t) => {
+  test(`a write whose response is lost is never retried on ${name}`, { skip }, async (t) => {
     const servers = await EtcdServers.start({ command });
     t.after(() => servers.stop());
     const relay = await Relay.to(t, servers.member(0).address);
@@ -282,7 +282,7 @@ function sockets(): number {
   return process.getActiveResourcesInfo().filter((name) => name === 'TCPSocketWrap').length;
 }
 
-test('a client that was closed leaves nothing behind, and does nothing any more', async () => {
+test('a closed client releases its resources and makes no further calls', async () => {
   const servers = await startServers('quorate');
   await waitUntil(() => sockets() === 0, 'no other test has sockets');
   const client = new Client({ endpoints: servers.endpoints });

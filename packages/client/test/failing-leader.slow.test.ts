@@ -42,22 +42,22 @@ async function servedAfter(
 }
 
 for (const refusal of ['RateLimited', 'NoRoom', 'Corrupt', 'RequestTooLarge']) {
-  test(`the home serves a write that the leader refuses as ${refusal}`, async (t) => {
+  test(`a write falls back to the preferred endpoint if the leader rejects it with ${refusal}`, async (t) => {
     const status = { 'grpc-status': GRPC_CODES.RESOURCE_EXHAUSTED, [REFUSAL_TRAILER]: refusal, 'retry-after': '3600' };
     const headers = { ':status': 200, 'content-type': 'application/grpc', ...status };
     assert.equal(await servedAfter(t, (stream) => stream.respond(headers, { endStream: true })), HOME);
   });
 }
 
-test('the home serves a write whose connection to the leader breaks', async (t) => {
+test('a write falls back to the preferred endpoint if the connection to the leader breaks', async (t) => {
   assert.equal(await servedAfter(t, (stream) => stream.session?.destroy()), HOME);
 });
 
-test('the home serves a write that waits at a leader which is cut off from its peers, but answers pings', async (t) => {
+test('a write falls back to the preferred endpoint if the leader is partitioned but answers pings', async (t) => {
   assert.equal(await servedAfter(t, (_, depose) => depose()), HOME);
 });
 
-test('a slow leader keeps a write while the home refuses to say who leads', async (t) => {
+test('a write stays with a slow leader while the preferred endpoint does not report the leader', async (t) => {
   let waiting: ServerHttp2Stream | undefined;
   let refusals = 0;
   const header = { clusterId: 9n, memberId: BigInt(LEADER), revision: LEADER, raftTerm: 1 };
@@ -69,7 +69,7 @@ test('a slow leader keeps a write while the home refuses to say who leads', asyn
   assert.equal(await servedAfter(t, (stream) => (waiting = stream), refusesStatus), LEADER);
 });
 
-test('a client logs in again at its home if only the leader refuses its token', async (t) => {
+test('a client logs in again at its preferred endpoint if only the leader rejects its token', async (t) => {
   t.mock.method(Math, 'random', () => 0);
   const logins: number[] = [];
   const start = async (id: number): Promise<string> => {

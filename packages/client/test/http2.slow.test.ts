@@ -50,7 +50,7 @@ const continued = (count: number, bytes: number): Buffer[] =>
   Array.from({ length: count }, () => frame(FrameType.continuation, Flag.none, 1, Buffer.alloc(bytes)));
 
 describe('requests', () => {
-  test('a request keeps to the windows of its stream and its connection, also when SETTINGS shrink them', async (t) => {
+  test('a request respects the stream and connection windows, even when SETTINGS shrinks them', async (t) => {
     const { client, opened } = await scene(t, {
       settings: [[Setting.initialWindowSize, 1000]],
       onRequest: (peer, id) => peer.write(success(id)),
@@ -92,7 +92,7 @@ describe('requests', () => {
     assert.equal(peer.received(FrameType.headers).length, 3);
   });
 
-  test('send() waits while the server grants no window', async (t) => {
+  test('send() waits while the flow-control window is exhausted', async (t) => {
     const { client, opened } = await scene(t);
     const stream = await client.stream(Watch);
     let isSent = false;
@@ -161,7 +161,7 @@ describe('requests', () => {
     });
   }
 
-  test('many large messages cross a server that pads its frames and allows few streams', async (t) => {
+  test('many large messages arrive intact if the server pads its frames and allows few streams', async (t) => {
     const server = await answeringServer((_, request) => ({ prevKv: request }), {
       paddingStrategy: 1,
       settings: { maxConcurrentStreams: 3 },
@@ -203,7 +203,7 @@ describe('requests', () => {
 });
 
 describe('responses', () => {
-  test('padding, priorities, CONTINUATION, informational headers and unknown frames change nothing', async (t) => {
+  test('padding, priorities, CONTINUATION, informational headers and unknown frames are tolerated', async (t) => {
     const { client, opened } = await scene(t);
     const read = client.call(Range, { key: KEY });
     const message = frameOf(Range.response, { count: 7 });
@@ -220,7 +220,7 @@ describe('responses', () => {
     assert.equal((await read).count, 7);
   });
 
-  test('messages are found wherever the data is cut', () => {
+  test('messages are reassembled wherever the data is split', () => {
     const messages = [0, 1, 0, 0, 300, 70_000, 300_000, 0].map((length) => Buffer.alloc(length, length));
     const bytes = Buffer.concat(messages.flatMap((one) => [Buffer.of(0), u32(one.length), one]));
     for (const step of [1, 2, 5, 7, 16_384, bytes.length]) {
@@ -232,7 +232,7 @@ describe('responses', () => {
     }
   });
 
-  test('a stream that is not read stops granting window, stalls no other call, and loses nothing', async (t) => {
+  test('an unread stream applies backpressure without stalling other calls or losing data', async (t) => {
     const { client, opened } = await scene(t, { onRequest: (peer, id) => peer.write(success(id)) });
     const stream = await client.stream(Snapshot);
     const peer = await opened(1);
@@ -263,7 +263,7 @@ describe('responses', () => {
     assert.equal((await stream.next()).done, true);
   });
 
-  test('a server that ignores the window loses the stream', async (t) => {
+  test('a stream is canceled if the server exceeds its flow-control window', async (t) => {
     const { client, opened } = await scene(t);
     const stream = await client.stream(Snapshot);
     const peer = await opened(1);
@@ -273,7 +273,7 @@ describe('responses', () => {
     assert.equal((await failure(stream.next())).message, 'the server sent more than flow control allows');
   });
 
-  test('headers for a canceled call still enter the header table', async (t) => {
+  test('headers for a canceled call still update the header table', async (t) => {
     const { client, opened } = await scene(t);
     const stop = new AbortController();
     const canceled = failure(client.call(Put, { key: KEY }, { signal: stop.signal }));
@@ -291,7 +291,7 @@ describe('responses', () => {
 });
 
 describe('failures', () => {
-  test('after GOAWAY, accepted writes finish, the others are repeated, and the connection closes', async (t) => {
+  test('after GOAWAY, accepted writes finish, the others are retried, and the connection closes', async (t) => {
     const { client, opened, peers } = await scene(t, {
       settings: [[Setting.maxConcurrentStreams, 2]],
       onRequest: (peer, id) => peer !== peers[0] && peer.write(success(id)),
@@ -306,7 +306,7 @@ describe('failures', () => {
     await waitUntil(() => peer.socket.closed, 'the old connection is closed');
   });
 
-  test('a write that GOAWAY accepted is unknown when the connection ends, with the reason', async (t) => {
+  test('a write accepted before GOAWAY reports an unknown outcome and the reason on disconnect', async (t) => {
     const { client, peers } = await scene(t, { onRequest: (peer) => peer.socket.end(goAway(1, 11, 'too_many_pings')) });
     const { outcome, message } = await failure(client.call(Put, { key: KEY }));
     assert.deepEqual([outcome, peers.length], ['unknown', 1]);
@@ -335,7 +335,7 @@ describe('failures', () => {
     [[head(1), data(1, Buffer.of(1, 0, 0, 0, 0))], 'RESOURCE_EXHAUSTED', 'unknown', /compressed/],
     [[data(1, EMPTY_MESSAGE)], 'INTERNAL', 'unknown', /before its headers/],
   ];
-  test('a wrong response fails its call, and the connection goes on', async (t) => {
+  test('an invalid response fails its call, but the connection stays open', async (t) => {
     for (const [frames, grpcName, outcome, message] of ofCall) {
       const { client, peers } = await scene(t, {
         onRequest: (peer, id) => peer.write(...(id === 1 ? frames : [success(id)])),
@@ -366,7 +366,7 @@ describe('failures', () => {
     [[frame(FrameType.goAway, Flag.none, 0)], /GOAWAY of the wrong size/],
     [[frame(FrameType.settings, 0, 0, settingsPayload([[Setting.maxFrameSize, 1]]))], /MAX_FRAME_SIZE/],
   ];
-  test('a broken frame ends the connection with its cause, and the next call gets a new one', async (t) => {
+  test('a malformed frame closes the connection with the cause, and the next call reconnects', async (t) => {
     for (const [frames, message] of ofConnection) {
       const { client, peers } = await scene(t, {
         onRequest: (peer, id) => peer.write(...(peer === peers[0] ? frames : [success(id)])),

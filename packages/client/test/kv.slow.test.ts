@@ -7,7 +7,7 @@ import { failure } from './failure.js';
 import { type Kind, type Servers, skipOf, startServers } from './servers.js';
 
 for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
-  describe(`keys of ${kind}`, { skip: skipOf(kind) }, () => {
+  describe(`key-value API on ${kind}`, { skip: skipOf(kind) }, () => {
     let servers: Servers;
     let client: Client;
     before(async () => {
@@ -19,7 +19,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await servers.stop();
     });
 
-    test('a put reports whether the key is new, and the previous pair if asked', async () => {
+    test('a put reports whether the key is new, and returns the previous value on request', async () => {
       const first = await client.kv.put('colour', 'blue');
       assert.equal(first.created, true);
       const second = await client.kv.put('colour', new Uint8Array([0xff, 0]), { previous: true });
@@ -33,7 +33,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(await client.kv.get('nothing'), undefined);
     });
 
-    test('a put reports a new key alike for small and large values, with and without a time to live', async () => {
+    test('a put reports a new key for both small and large values, with or without a TTL', async () => {
       for (const options of kind === 'etcd' ? [{}] : [{}, { ttlMs: 60_000 }]) {
         for (const value of ['', 'small', 'x'.repeat(5_000)]) {
           await client.kv.delete('sized');
@@ -45,7 +45,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       }
     });
 
-    test('a client that takes only small responses can overwrite a large value', async () => {
+    test('a client with a small response size limit can overwrite a large value', async () => {
       const modest = new Client({ endpoints: servers.endpoints, messageBytesMax: 1_000 });
       try {
         await client.kv.put('overwritten', 'x'.repeat(5_000));
@@ -55,7 +55,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       }
     });
 
-    test('a call with a signal does not leave in the turn that aborts it, however many calls follow', async () => {
+    test('a call aborted in the same tick is never sent, however many calls follow it', async () => {
       await client.kv.get('warm');
       const aborter = new AbortController();
       const guarded = failure(client.kv.put('guarded', 'x', { signal: aborter.signal }));
@@ -66,7 +66,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(await client.kv.get('guarded'), undefined);
     });
 
-    test('a result that the program keeps holds no more memory than twice its size', async () => {
+    test('a retained result uses at most twice its size in memory', async () => {
       await client.kv.put('kept/1', 'x'.repeat(100));
       await client.kv.put('kept/2', 'y'.repeat(100));
       const { keyValues } = await client.kv.range({ prefix: 'kept/' });
@@ -84,7 +84,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal((await client.kv.get('once'))?.value.toString(), '4');
     });
 
-    test('ranges by prefix and by ends; a scan of several pages is of one revision', async () => {
+    test('ranges select by prefix or bounds, and a multi-page scan reads a single revision', async () => {
       for (let index = 0; index < 25; index += 1) {
         await client.kv.put(`s/${String(index).padStart(2, '0')}`, `${index}`);
       }
@@ -125,7 +125,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await client.kv.delete('large');
     });
 
-    test('a scan asks for fewer keys at a time where values are large', async () => {
+    test('a scan uses smaller pages when values are large', async () => {
       for (let index = 0; index < 40; index += 1) await client.kv.put(`w/a${100 + index}`, 'x');
       for (let index = 0; index < 60; index += 1) {
         await client.kv.put(`w/b${100 + index}`, Buffer.alloc(100_000, index));
@@ -140,7 +140,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await small.close();
     });
 
-    test('a transaction takes one branch and gives each result', async () => {
+    test('a transaction runs one branch and returns the result of each operation', async () => {
       const build = () =>
         client.kv
           .txn()
@@ -159,7 +159,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(await client.kv.get('t'), undefined);
     });
 
-    test('errors have the code, etcd’s name and an outcome', async () => {
+    test("errors include the code, etcd's error name and the outcome", async () => {
       const { revision } = await client.kv.put('history', '1');
       await client.kv.put('history', '2');
       await client.kv.compact(revision + 1);
@@ -174,7 +174,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(empty.outcome, 'invalid');
     });
 
-    test('the low level takes any method, with deadline, signal and metadata', async () => {
+    test('the low-level API calls any method with a deadline, signal and metadata', async () => {
       await client.kv.put('low', 'level');
       const key = Buffer.from('low');
       const { Range, Txn } = SERVICES['etcdserverpb.KV'];
@@ -192,7 +192,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(useless.outcome, 'invalid');
     });
 
-    test('many calls at a time are answered', async () => {
+    test('many concurrent calls all get a response', async () => {
       await Promise.all(Array.from({ length: 500 }, (_, index) => client.kv.put(`many/${index}`, 'x'.repeat(1000))));
       assert.equal((await client.kv.range({ prefix: 'many/' })).keyValues.length, 500);
     });

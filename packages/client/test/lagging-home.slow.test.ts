@@ -76,7 +76,7 @@ const LOCAL_READS: Record<string, (store: ClientStore) => Promise<number | undef
   getMany: async ({ kv }) => (await kv.getMany(['a'], LOCAL))[0]?.modRevision,
 };
 for (const [name, read] of Object.entries(LOCAL_READS)) {
-  test(`a serializable ${name}() finds the client's write, and only the first needs a quorum`, async (t) => {
+  test(`a serializable ${name}() sees the client's own write, and only the first call needs a quorum`, async (t) => {
     const members = new Members();
     const store = await members.start(t);
     assert.equal(await members.writeAtLeader(store), await read(store));
@@ -85,7 +85,7 @@ for (const [name, read] of Object.entries(LOCAL_READS)) {
   });
 }
 
-test("a status has the revision of the client's write, unless it names its member", async (t) => {
+test("status() reflects the client's own write, unless an endpoint is specified", async (t) => {
   const members = new Members();
   const store = await members.start(t);
   const { maintenance } = store.client;
@@ -104,7 +104,7 @@ test("a hash and a snapshot include the client's write", async (t) => {
   await pieces.return();
 });
 
-test('later reads need no quorum without connect() or a write, and do not keep writes at the home', async (t) => {
+test('follow-up reads skip the quorum without a prior connect() or write, and writes still go to the leader', async (t) => {
   const members = new Members();
   const store = await members.start(t);
   // The first read vouches for the later ones only for a second.

@@ -40,14 +40,14 @@ async function isTaken(
   return isOpen;
 }
 
-test('the leader is taken unless it refuses, is farther away, or has another scheme', async (t) => {
+test('the client uses the leader unless it refuses, has higher latency, or uses another URL scheme', async (t) => {
   assert.equal(await isTaken(t, LEADER), true);
   assert.equal(await isTaken(t, undefined), false);
   assert.equal(await isTaken(t, LEADER, 60), false);
   assert.equal(await isTaken(t, LEADER, 20, 'https://other:1'), false);
 });
 
-test('a follower, a deposed leader, and a leader of another or a restored cluster are not taken', async (t) => {
+test('the client ignores a follower, a deposed leader, and the leader of another or a restored cluster', async (t) => {
   const changes: readonly Status[] = [
     { header: { clusterId: 9n, memberId: 3n } },
     { leader: 0n },

@@ -20,7 +20,7 @@ const TTL_MS = 1_000;
 /** Size of the steps in which a test lets time pass. */
 const TICK_MS = 100;
 
-describe('the terms of leases', () => {
+describe('lease expiry', () => {
   let server: FakeServer;
   let client: Client;
   let ttlSeconds = 1;
@@ -75,7 +75,7 @@ describe('the terms of leases', () => {
     }, 'a read is answered');
   }
 
-  test('after a busy stretch, no write with an ended lease leaves the process, and the signal is aborted at once', async (t) => {
+  test('after the event loop is blocked, an expired lease aborts its signal and no write uses it', async (t) => {
     const clock = new TestClock(t);
     for (let turns = 0; turns < 40; turns += 8) {
       const { signal } = await client.leases.grant(1);
@@ -95,7 +95,7 @@ describe('the terms of leases', () => {
     assert.deepEqual(puts, ['free']);
   });
 
-  test('a process that was stopped for longer than its lease writes nothing when it goes on', async () => {
+  test('a process suspended for longer than its lease writes nothing when it resumes', async () => {
     const holder = fork(fileURLToPath(new URL('lease-holder.js', import.meta.url)), [server.endpoint]);
     assert.deepEqual(await once(holder, 'message'), ['holding', undefined]);
     const isStopped = (): boolean => readFileSync(`/proc/${holder.pid}/stat`, 'latin1').includes(') T ');
@@ -107,7 +107,7 @@ describe('the terms of leases', () => {
     await once(holder, 'exit');
   });
 
-  test('a lease that is not kept alive ends in its time, and its signal tells that', async (t) => {
+  test('a lease that is not kept alive expires on time and aborts its signal', async (t) => {
     const clock = new TestClock(t);
     const grantedMs = clock.nowMs;
     const leases = {
@@ -129,7 +129,7 @@ describe('the terms of leases', () => {
     assert.ok(leases.renewed.signal.reason instanceof ClientError);
   });
 
-  test('a lease that could not be given back runs out, and its signal tells that', async (t) => {
+  test('a lease that could not be revoked expires and aborts its signal', async (t) => {
     const clock = new TestClock(t);
     const lease = await client.leases.grant(1);
     const revoked = failure(lease.revoke({ deadlineMs: 100 }));
@@ -141,7 +141,7 @@ describe('the terms of leases', () => {
     assert.equal(lease.signal.aborted, true);
   });
 
-  test('a lease that comes the moment that the last one is forgotten is renewed', async (t) => {
+  test('a lease granted just as the previous one stops its keep-alive is still renewed', async (t) => {
     const clock = new TestClock(t);
     const codec = SERVICES['etcdserverpb.Lease'].LeaseGrant.response;
     const decode = codec.decode.bind(codec);
@@ -174,7 +174,7 @@ describe('the terms of leases', () => {
     await Promise.all(clients.map((one) => one.close()));
   });
 
-  test('renewals that take long are waited for as long as the lease allows', async (t) => {
+  test('the client waits for a slow renewal for as long as the lease is valid', async (t) => {
     const clock = new TestClock(t);
     [ttlSeconds, renewalMs] = [6, 1_700];
     const lease = await client.leases.grant(6);

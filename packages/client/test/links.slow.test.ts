@@ -27,7 +27,7 @@ function busy(durationMs: number, condition = (): boolean => true): boolean {
 }
 
 describe('connections', () => {
-  test('a client that is closed while it connects rejects its calls, and nothing else happens', async () => {
+  test('closing a client while it connects rejects its calls without side effects', async () => {
     const server = await answeringServer(() => ({}));
     for (let turns = 0; turns < 30; turns += 1) {
       const client = new Client({ endpoints: [server.endpoint] });
@@ -118,7 +118,7 @@ describe('connections', () => {
     await once(server, 'exit');
   });
 
-  test('a ping behind much data ends no connection', async () => {
+  test('a ping delayed by a large transfer does not close the connection', async () => {
     const value = Buffer.alloc(400_000, 7);
     const server = await answeringServer((method) =>
       method === 'Range' ? { kvs: [{ key: Buffer.of(1), value }] } : {},
@@ -131,7 +131,7 @@ describe('connections', () => {
     await Promise.all([client.close(), link.close(), server.stop()]);
   });
 
-  test('a connection that came after a goodbye is pinged, too', async (t) => {
+  test('a connection opened after GOAWAY also sends keep-alive pings', async (t) => {
     const sessions = new Set<Http2Session | undefined>();
     // This server never answers.
     const server = await fakeServer((stream, path) => isProbe(path) || sessions.add(stream.session));
@@ -153,7 +153,7 @@ describe('connections', () => {
     await Promise.all([client.close(), link.close(), server.stop()]);
   });
 
-  test('after a call that got no response, the next one asks somebody else', async (t) => {
+  test('after a call gets no response, the next call uses another endpoint', async (t) => {
     const clock = new TestClock(t);
     // The deadline passes when the request has arrived.
     const silent = await fakeServer(() => clock.pass(100));
@@ -164,7 +164,7 @@ describe('connections', () => {
     await Promise.all([client.close(), silent.stop(), server.stop()]);
   });
 
-  test('a learner, which serves no keys, is left for another member', async () => {
+  test('the client switches from a learner, which serves no keys, to another member', async () => {
     const learner = await fakeServer((stream) => refuse(stream, 9, 'etcdserver: rpc not supported for learner'));
     const server = await answeringServer(() => ({}));
     const client = new Client({ endpoints: [learner.endpoint, server.endpoint] });
@@ -174,7 +174,7 @@ describe('connections', () => {
     await Promise.all([client.close(), learner.stop(), server.stop()]);
   });
 
-  test('a watch and the renewals of a lease leave a learner too', async (t) => {
+  test('watches and lease renewals also switch away from a learner', async (t) => {
     const learner = await fakeServer((stream) => refuse(stream, 9, 'etcdserver: rpc not supported for learner'));
     const server = await answeringServer((method) => (method === 'Watch' ? { created: true } : { ID: 1n, TTL: 5 }));
     const clients = [[learner, server], [learner, server], [learner]].map(
@@ -188,7 +188,7 @@ describe('connections', () => {
     assert.equal((await failure(alone.watch({ key: 'a' }).batches().next())).kind, 'invalid');
   });
 
-  test('the only endpoint counts as unavailable while it joins again, so that workers wait for it', async (t) => {
+  test('the only endpoint is reported as unavailable while it rejoins, so that workers wait for it', async (t) => {
     let isLearner = false;
     const server = await fakeServer((stream) => {
       if (isLearner) return refuse(stream, 9, 'etcdserver: rpc not supported for learner');
@@ -206,7 +206,7 @@ describe('connections', () => {
     assert.deepEqual([await kindAfter(true), await kindAfter(false)], ['invalid', 'unavailable']);
   });
 
-  test('a value does not keep the response that contained it in memory', async () => {
+  test('a value does not keep its whole response in memory', async () => {
     const kvs = [
       { key: Buffer.from('small'), value: Buffer.from('four') },
       { key: Buffer.from('large'), value: Buffer.alloc(1_000_000) },

@@ -73,7 +73,7 @@ describe('a write whose response is lost', () => {
   });
   after(() => root.close().then(() => servers.stop()));
 
-  test("leaves a frozen member, also as a client's first write", async (t) => {
+  test("fails over from a frozen member, even as the client's first write", async (t) => {
     const link = await Link.to(servers.endpoints[0] as string);
     const client = new Client({
       endpoints: [link.endpoint, ...servers.endpoints],
@@ -87,7 +87,7 @@ describe('a write whose response is lost', () => {
     assert.equal(await versionOf('app/first'), 1);
   });
 
-  test('learns that it has created its key without another request', async (t) => {
+  test('reports that it created its key without an extra request', async (t) => {
     const { relay, store, kv } = await relayed(t, servers, { auth: APP });
     const call = t.mock.method(wireOf(store.client).calls, 'call');
     relay.loseNext();
@@ -117,7 +117,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([relay.writes, await versionOf('app/read/b')], [2, 1]);
   });
 
-  test('returns what it has deleted, and leaves a later key alone', async (t) => {
+  test('returns what it deleted, and does not delete a key written later', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     await kv.put('app/deleted', 'first');
     relay.loseNext(() => root.kv.put('app/deleted', 'later'));
@@ -126,7 +126,7 @@ describe('a write whose response is lost', () => {
     assert.equal(await versionOf('app/deleted'), 1);
   });
 
-  test('says that it has created the key', async (t) => {
+  test('reports that it created the key', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     relay.loseNext();
     const { created, revision } = await kv.put('app/created', 'value');
@@ -144,7 +144,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([await root.leases.list(), relay.writes], [[], 2]);
   });
 
-  test('fails with its first error, although it would succeed by now', async (t) => {
+  test('fails with its original error, even if it would now succeed', async (t) => {
     const { relay, store, kv } = await relayed(t, servers, { auth: ROOT });
     relay.loseNext(() => root.leases.grant({ id: 7n, ttlMs: 600_000, keepAlive: false }));
     await assert.rejects(kv.put('leased', 'value', { lease: 7n }), { code: 'lease-not-found', outcome: 'rejected' });
@@ -160,7 +160,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([relay.writes, await versionOf('app/large')], [2, 2]);
   });
 
-  test('tells whether it has created its key, however large the old value, and although the key is gone', async (t) => {
+  test('reports whether it created its key, even if the old value was large or the key is gone', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     // The server has a fast path for the first two.
     for (const options of [{}, { ttlMs: 60_000 }, { keepLease: true }]) {
@@ -184,7 +184,7 @@ describe('a write whose response is lost', () => {
     assert.equal(await versionOf('app/log'), 2);
   });
 
-  test('has an unknown outcome if its repetition is denied', async (t) => {
+  test('has an unknown outcome if its retry is denied', async (t) => {
     await root.client.auth.grantPermission('app', 'readwrite', { prefix: 'lent/' });
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     relay.loseNext(() => root.client.auth.revokePermission('app', { prefix: 'lent/' }));
@@ -193,7 +193,7 @@ describe('a write whose response is lost', () => {
   });
 
   for (const days of [-1, 1]) {
-    test(`is applied once by a client whose date is off by ${days} day`, async (t) => {
+    test(`is applied once by a client whose clock is off by ${days} day`, async (t) => {
       const { relay, store, kv } = await relayed(t, servers, { auth: APP });
       const clock = { nowMs: () => systemClock.nowMs(), dateMs: () => Date.now() + days * DAY_MS };
       Object.assign(wireOf(store.client).calls, { requestIds: new RequestIdIssuer(clock) });
@@ -204,7 +204,7 @@ describe('a write whose response is lost', () => {
     });
   }
 
-  test('may be as large as a write without a ticket', async (t) => {
+  test('can be as large as a write without a request id', async (t) => {
     const plain = await connect({ endpoints: servers.endpoints, auth: APP });
     t.after(() => plain.close());
     withoutTickets(t, plain.client);
@@ -226,7 +226,7 @@ describe('a write whose response is lost', () => {
   });
 });
 
-test('a repeated write gets its result from a store that has become full', async (t) => {
+test('a retried write gets its result even if the store has become full', async (t) => {
   const [servers, direct] = await sole(t, { 'quota-backend-bytes': String(2 ** 20) });
   const { relay, kv } = await relayed(t, servers);
   const fill = async (): Promise<never> => {
@@ -240,7 +240,7 @@ test('a repeated write gets its result from a store that has become full', async
   assert.deepEqual([(await kv.delete('a')).deleted, relay.writes], [1, 2]);
 });
 
-test('a cluster that was restored at the same address refuses a repeated write, and takes new ones', async (t) => {
+test('a cluster restored at the same address rejects a retried write, but accepts new ones', async (t) => {
   const [servers, direct] = await sole(t);
   const { relay, kv } = await relayed(t, servers, { keepAliveMs: 600_000 });
   const [member, file] = [servers.member(0), path.join(servers.folder, 'backup.db')];
@@ -261,7 +261,7 @@ test('a cluster that was restored at the same address refuses a repeated write, 
   assert.deepEqual([relay.writes, await kv.increment('sum')], [2, 2]);
 });
 
-test("a merge that the leader's limit refuses is not sent again in another form", async (t) => {
+test("a merge that exceeds the leader's limit is not resent in another form", async (t) => {
   const [, root] = await sole(t);
   await root.kv.put(
     'wide',

@@ -25,7 +25,7 @@ for (const [name, open] of [
   ['the client', connect],
   ["the browser's client", connectFromBrowser],
 ] as const) {
-  test(`the own reads of ${name} go on while bytes arrive, and a caller's deadline stays`, {
+  test(`internal reads by ${name} continue while data arrives, but explicit deadlines still apply`, {
     timeout: 120_000,
   }, async (t) => {
     const { near, link } = await behindLinks(t);
@@ -63,7 +63,7 @@ for (const [name, open] of [
   });
 }
 
-test('a read ends if each of its attempts breaks at the same point', { timeout: 120_000 }, async (t) => {
+test('a read fails if every attempt is interrupted at the same point', { timeout: 120_000 }, async (t) => {
   const { near, link } = await behindLinks(t);
   await near.kv.put('a/1', LARGE);
   link.bytesBackMax = 40_000;
@@ -73,7 +73,7 @@ test('a read ends if each of its attempts breaks at the same point', { timeout: 
 });
 
 for (const direction of ['uploads', 'downloads']) {
-  test(`a lock outlasts its holder's ${direction}, and the spare connection closes afterwards`, async (t) => {
+  test(`a lock survives its holder's slow ${direction}, and the extra connection closes afterwards`, async (t) => {
     const { near, link } = await behindLinks(t);
     await near.kv.put('large', LARGE);
     await using store = await connect(link.endpoint);
@@ -89,7 +89,7 @@ for (const direction of ['uploads', 'downloads']) {
 }
 
 for (const members of [1, 3]) {
-  test(`a cache reads nothing when ${members} members restart, and notices that they were emptied and refilled`, async (t) => {
+  test(`a cache reloads after its ${members}-member cluster is wiped and refilled, but not after a restart`, async (t) => {
     const { servers, near, links } = await behindLinks(t, members);
     const put = (key: string, value: string) => waitUntil(() => near.kv.put(key, value));
     await put('a/large', LARGE);

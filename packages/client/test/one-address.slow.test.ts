@@ -40,8 +40,8 @@ async function behindBalancer(t: TestContext, ...targets: readonly { readonly li
   return { client, counts };
 }
 
-describe('behind one address', { concurrency: true, timeout: 30_000 }, () => {
-  test('a client leaves a member without a leader, also if the next connection reaches it again', async (t) => {
+describe('members behind a single address', { concurrency: true, timeout: 30_000 }, () => {
+  test('a client switches away from a leaderless member, even if it first reconnects to the same one', async (t) => {
     const [cutOff, sound] = [await member(t, 1), await member(t, 2)];
     const { client } = await behindBalancer(t, cutOff, cutOff, sound);
     cutOff.refuses = (method) => method !== 'Status';
@@ -49,7 +49,7 @@ describe('behind one address', { concurrency: true, timeout: 30_000 }, () => {
     await waitUntil(() => cutOff.link.connections === 0, 'the old connections are closed');
   });
 
-  test('a client leaves a frozen member, and keeps its lease', async (t) => {
+  test('a client switches away from a frozen member and keeps its lease', async (t) => {
     const [frozen, sound] = [await member(t, 1), await member(t, 2)];
     const { client } = await behindBalancer(t, frozen, frozen, sound);
     const { signal } = await client.leases.grant(6);
@@ -67,7 +67,7 @@ describe('behind one address', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await client.kv.range({})).revision, 1);
   });
 
-  test('many refused calls share their redials, and stay with a lone server', async (t) => {
+  test('many rejected calls to a single server share their reconnection attempts', async (t) => {
     const lone = await member(t, 1);
     const { client, counts } = await behindBalancer(t, lone);
     lone.refuses = (method) => method !== 'Status' && counts.dials < 3;
@@ -76,7 +76,7 @@ describe('behind one address', { concurrency: true, timeout: 30_000 }, () => {
     await waitUntil(() => lone.link.connections === 1, 'the spare connections are closed');
   });
 
-  test('a slow upload to a lone server is not begun again', async (t) => {
+  test('a slow upload to a single server is not restarted', async (t) => {
     const [slow, same] = [await member(t, 1), await member(t, 1)];
     const { client } = await behindBalancer(t, slow, same);
     slow.link.isSilent = true;
@@ -88,7 +88,7 @@ describe('behind one address', { concurrency: true, timeout: 30_000 }, () => {
   });
 });
 
-test('a name has one pending lookup, however many dials wait for it', async (t) => {
+test('concurrent dials to one host name share a DNS lookup', async (t) => {
   const lookup = t.mock.method(dns, 'lookup', () => undefined);
   const client = new Client({ endpoints: ['slow.invalid:1'], connectTimeoutMs: 5, backoffMs: 1 });
   t.after(() => client.close());
@@ -96,7 +96,7 @@ test('a name has one pending lookup, however many dials wait for it', async (t) 
   assert.equal(lookup.mock.callCount(), 1);
 });
 
-test("each dial begins with another of a name's addresses", (t) => {
+test('successive dials rotate through the addresses of a host name', (t) => {
   const all = ['127.0.0.1', '127.0.0.2', '::1'].map((address) => ({ address, family: address === '::1' ? 6 : 4 }));
   t.mock.method(dns, 'lookup', (_: string, __: object, done: (error: null, found: object) => void) => done(null, all));
   const orders: unknown[] = [];
@@ -104,7 +104,7 @@ test("each dial begins with another of a name's addresses", (t) => {
   assert.deepEqual(orders, [all, [all[1], all[0], all[2]], all]);
 });
 
-test("a failed dial gives the reason for each of a name's addresses, and the next one is more patient", async (t) => {
+test('a failed dial reports the error for each address, and the next dial uses a longer timeout', async (t) => {
   const all = [
     { address: '127.0.0.1', family: 4 },
     { address: '::1', family: 6 },

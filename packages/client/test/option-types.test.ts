@@ -7,7 +7,7 @@ import type { ClientOptions, Credentials } from '../src/index.js';
 
 const loginOf = (options: ClientOptions | HttpOptions): Credentials | undefined => options.auth;
 
-test('a password is a string, unless the type of the options names a function', () => {
+test('a password is typed as a string, unless the options type declares a function', () => {
   const plain: ClientOptions = { endpoints: ['localhost:2379'], auth: { user: 'shop', password: 'old' } };
   const changing: ClientOptions<() => string> = { ...plain, auth: { user: 'shop', password: () => 'new' } };
   assert.deepEqual([configOf(plain).auth, configOf(changing).auth], [loginOf(plain), changing.auth]);

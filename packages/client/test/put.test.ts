@@ -21,12 +21,12 @@ async function methodsAt(isQuorate: boolean): Promise<readonly string[]> {
   return methods;
 }
 
-test('a put is a Put request at Quorate, and elsewhere only if it is small and has no lease', async () => {
+test('put() uses the Put RPC on Quorate, and on other servers only for small values without a lease', async () => {
   assert.deepEqual(await methodsAt(true), ['Put', 'Put', 'Put', 'Put']);
   assert.deepEqual(await methodsAt(false), ['Put', 'Txn', 'Txn', 'Txn']);
 });
 
-test("a put with a time to live falls back if etcd has taken Quorate's place", async () => {
+test('a put with a TTL uses the fallback if etcd has replaced Quorate', async () => {
   const { grpcCode, text } = ETCD_ERRORS.LeaseProvided;
   const call = async ({ name }: { name: string }): Promise<object> => {
     if (name === 'Put') throw new ClientError(grpcCode, 'invalid', text);
@@ -36,7 +36,7 @@ test("a put with a time to live falls back if etcd has taken Quorate's place", a
   assert.equal((await kv.put('a', 'small', { ttlMs: 1_000 })).revision, 5);
 });
 
-test('a repeated put does not take a missing pair for a new key, because a member of 0.7.0 cannot tell', async () => {
+test('a retried put does not infer a new key from a missing previous value, which 0.7.0 omits', async () => {
   const key = Buffer.from('a');
   const call = (
     method: { name: string },

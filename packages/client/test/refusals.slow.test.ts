@@ -17,8 +17,8 @@ function clientOf(t: TestContext, server: FakeServer, options: Partial<ClientOpt
   return client;
 }
 
-describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
-  test('a write is repeated after "no leader", and not after an error that leaves its outcome open', async (t) => {
+describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
+  test('a write is retried after "no leader", but not after an error with an unknown outcome', async (t) => {
     const refusals = ['no leader', 'no leader', undefined, 'request timed out'];
     const server = await fakeServer((stream, path) => {
       if (isProbe(path)) return;
@@ -31,7 +31,7 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await failure(client.kv.put('a', '2'))).kind, 'outcome-unknown');
   });
 
-  test('a write that the budget of release 0.7.0 has refused unread is repeated, and an evicted one is not', async (t) => {
+  test('a write that an overloaded 0.7.0 member rejects unread is retried, but an evicted one is not', async (t) => {
     const statuses = [8, 8, 0, 14];
     const server = await fakeServer((stream, path) => {
       const status = path.endsWith('Put') ? (statuses.shift() ?? 0) : 0;
@@ -43,7 +43,7 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await failure(kv.put('a', '2'))).kind, 'outcome-unknown');
   });
 
-  test('a code counts whatever its text, and a code of a later release leaves the decision to the status', async (t) => {
+  test('an error code overrides the message, and an unknown code falls back to the gRPC status', async (t) => {
     const codes = ['NoRoom', 'RateLimited', 'FromTheFuture'];
     const server = await fakeServer((stream, path) => {
       if (!path.endsWith('Put')) return succeed(stream);
@@ -55,7 +55,7 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
     await assert.rejects(kv.put('a', '1'), { kind: 'outcome-unknown' });
   });
 
-  test('a watch that release 0.7.0 cancels for lack of room goes on at the next member', async (t) => {
+  test('a watch canceled by an overloaded 0.7.0 member resumes on the next member', async (t) => {
     const full = await answeringServer(() => ({ created: true, canceled: true, cancelReason: FULL }));
     t.after(() => full.stop());
     const free = await answeringServer(() => ({ created: true, header: { revision: 7 } }));
@@ -63,7 +63,7 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await watch.batches().next()).value?.revision, 7);
   });
 
-  test('a watch without a password, as with a certificate, opens one new stream when its login is outdated', async (t) => {
+  test('a watch without a password, as with certificate auth, reopens once if its login is outdated', async (t) => {
     let streams = 0;
     const server = await fakeServer((stream) => {
       stream.respond({ ':status': 200, 'content-type': 'application/grpc' });
@@ -117,13 +117,13 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
     assert.deepEqual(keys, ['a', 'b', 'c']);
   });
 
-  test('a call is refused at once if watches take up callsMax', async (t) => {
+  test('a call is rejected immediately if watches occupy all callsMax slots', async (t) => {
     const client = clientOf(t, await answeringServer(() => ({ created: true })), { callsMax: 1 });
     await client.watch().batches().next();
     await assert.rejects(client.kv.get('a', { deadlineMs: 600_000 }), { code: 'busy' });
   });
 
-  test('more watches than a proxy has streams all begin, and block no call', async (t) => {
+  test("watches beyond a proxy's stream limit all start, and block no calls", async (t) => {
     const options = { settings: { maxConcurrentStreams: 4 } };
     const client = clientOf(t, await answeringServer(() => ({ created: true }), options));
     const watches = Array.from({ length: 14 }, () => client.watch());
@@ -132,7 +132,7 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
     assert.ok(watches.every(({ resumptions }) => resumptions === 0));
   });
 
-  test('a lock whose lease runs out while it joins takes a new lease, and a lost lock says `lock-lost`', async (t) => {
+  test('lock() replaces a lease that expires while it queues, and a lost lock reports `lock-lost`', async (t) => {
     let grants = 0n;
     const server = await answeringServer((method) => {
       if (method === 'LeaseGrant') return { ID: (grants += 1n), TTL: 1 };

@@ -89,7 +89,7 @@ async function routed(t: TestContext): Promise<Roles & { readonly store: ClientS
   return { home, other, leader, store, toLeader };
 }
 
-test('writes go to the leader and reads stay, each with the fewest requests', async (t) => {
+test('writes go to the leader and reads to the preferred endpoint, with no extra requests', async (t) => {
   const { store, home, leader } = await routed(t);
   await takes({ [home]: 1 }, () => store.kv.get('a'));
   await takes({ [leader]: 1 }, () => store.rateLimit('limit', { count: 100, perMs: 1_000 }));
@@ -108,7 +108,7 @@ test('writes go to the leader and reads stay, each with the fewest requests', as
   );
 });
 
-test('a write goes through the member of a watch that would report it', async (t) => {
+test('a write to a watched key goes through the member that serves the watch', async (t) => {
   const { store, home, leader } = await routed(t);
   const cache = await store.cache({ prefix: 'cached/' });
   await takes({ [home]: 1 }, () => store.kv.put('cached/a', '1'));
@@ -118,7 +118,7 @@ test('a write goes through the member of a watch that would report it', async (t
   await takes({ [leader]: 1 }, () => store.kv.put('cached/a', '1'));
 });
 
-test("new watches come after the client's own write", async (t) => {
+test("a new watch starts after the client's own latest write", async (t) => {
   const { home, leader } = await roles();
   const store = await connected(t, home, leader);
   // A follower learns of a commit a moment after the client, so most rounds find the home behind.
@@ -141,14 +141,14 @@ test('writes follow a new leader', async (t) => {
   await takes({ [other]: 1 }, () => store.kv.put('a', '1'));
 });
 
-test('writes go through the home, once each, when the link to the leader falls silent', async (t) => {
+test('writes go through the preferred endpoint, once each, when the leader stops responding', async (t) => {
   const { store, home, toLeader } = await routed(t);
   toLeader.isSilent = true;
   assert.equal(await store.kv.increment('counter'), 1);
   await takes({ [home]: 1 }, () => store.kv.put('a', '1'));
 });
 
-test('the later reads of a transaction succeed without a quorum', async (t) => {
+test("a transaction's follow-up reads succeed without a quorum", async (t) => {
   const { home, other, leader } = await roles();
   const store = await connected(t, home);
   await store.kv.put('b', '2');

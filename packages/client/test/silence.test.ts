@@ -50,7 +50,7 @@ class Scene {
   }
 }
 
-test('a silence is reported after 350 ms and then every second, until a byte arrives', () => {
+test('an unresponsive member is reported after 350 ms, then every second until data arrives', () => {
   const scene = new Scene();
   assert.equal(scene.untilSilent(), 350);
   scene.pass(2_000);
@@ -59,7 +59,7 @@ test('a silence is reported after 350 ms and then every second, until a byte arr
   assert.equal(scene.silence.isUnresponsive, false);
 });
 
-test('a member that answers pings during a slow request is still watched', () => {
+test('a member that answers pings during a slow request is still monitored', () => {
   const scene = new Scene();
   for (const probes of [1, 2, 3]) {
     while (scene.probes < probes && scene.nowMs < 60_000) scene.pass(TICK_MS, scene.answerPing);
@@ -77,7 +77,7 @@ test('a member that sends no response gets two pings', () => {
   assert.equal(scene.untilSilent(), 400);
 });
 
-test('a pause of the own process counts as one tick', () => {
+test('a pause of the client process counts as one tick', () => {
   const scene = new Scene();
   scene.pass(100);
   scene.nowMs += 60_000;
@@ -85,7 +85,7 @@ test('a pause of the own process counts as one tick', () => {
   assert.deepEqual([scene.pings, scene.reports], [1, []]);
 });
 
-test('a ping may wait behind a download or an upload', () => {
+test('a ping gets extra time during a download or an upload', () => {
   const scene = new Scene();
   scene.silence.ping();
   scene.pass(10_000, () => scene.respond());
@@ -94,7 +94,7 @@ test('a ping may wait behind a download or an upload', () => {
   assert.equal(scene.untilSilent(), 1_400);
 });
 
-test('a distant member gets more time, and a slow one does for a minute', () => {
+test('a distant member gets a longer timeout, and a slow member gets one for a minute', () => {
   const distant = new Scene(600);
   assert.equal(distant.untilSilent(), 950);
 
@@ -110,7 +110,7 @@ test('a distant member gets more time, and a slow one does for a minute', () => 
   assert.equal(slow.untilSilent(), 400);
 });
 
-test('a drop-out of the network lengthens the next wait by two seconds at most', () => {
+test('a network outage extends the next timeout by at most two seconds', () => {
   const scene = new Scene();
   scene.untilSilent();
   scene.pass(6_000);

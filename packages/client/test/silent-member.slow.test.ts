@@ -39,8 +39,8 @@ const resumed: Answer = (method, request) =>
 const leases: Answer = (method) => ({ ID: 1n, TTL: method === 'LeaseGrant' ? 9 : 60 });
 const grantsOnly: Answer = (method, request) => (method === 'LeaseGrant' ? leases(method, request) : undefined);
 
-describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
-  test('loses reads and new writes, and still responds to the write that it has', async (t) => {
+describe('when a member stops responding', { concurrency: true, timeout: 30_000 }, () => {
+  test('reads and new writes fail over, while a write already sent waits for its response', async (t) => {
     const { client, link, seen } = await pair(t, () => ({}));
     withoutTickets(t, client);
     link.isSilent = true;
@@ -53,13 +53,13 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
     assert.deepEqual(seen[1], ['Range', 'DeleteRange']);
   });
 
-  test('loses an add(), which its id makes safe to repeat', async (t) => {
+  test('add() fails over, because the job id makes it safe to retry', async (t) => {
     const { client, link } = await pair(t, () => ({ succeeded: true }));
     link.isSilent = true;
     assert.equal((await new ClientStore(client).queue('q').add(1, { deadlineMs: 600_000 })).added, true);
   });
 
-  test('keeps its calls while no other endpoint responds', async (t) => {
+  test('calls stay with that member while no other endpoint responds', async (t) => {
     const { client, link, seen, other } = await pair(t, () => ({}));
     await other.stop();
     const gone = await Link.to(other.endpoint);
@@ -78,7 +78,7 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
     assert.deepEqual(seen[0], ['DeleteRange', 'Range', 'Range']);
   });
 
-  test('is passed over by a client that connects', async (t) => {
+  test('a connecting client skips that member', async (t) => {
     const { link, other } = await pair(t, () => ({}));
     link.isSilent = true;
     const client = new Client({ endpoints: [link.endpoint, other.endpoint], connectTimeoutMs: 600_000 });
@@ -86,7 +86,7 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal(await client.kv.get('a'), undefined);
   });
 
-  test('loses its watches, which go on after their last revision', async (t) => {
+  test('watches fail over and resume after their last revision', async (t) => {
     const { client, link } = await pair(t, () => put(7), resumed);
     const events = client.watch({ key: 'a', startRevision: 5 })[Symbol.asyncIterator]();
     assert.equal((await events.next()).value?.keyValue.modRevision, 7);
@@ -95,7 +95,7 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await events.next()).value?.keyValue.modRevision, 8);
   });
 
-  test('keeps a watch that a compaction would end elsewhere, until the connection is lost', async (t) => {
+  test('a watch whose revision is compacted elsewhere does not fail over until the connection is lost', async (t) => {
     const paths: string[] = [];
     const compacted = await fakeServer((stream, path) => {
       paths.push(path.split('/').at(-1) ?? '');
@@ -117,7 +117,7 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await ended).code, 'compacted');
   });
 
-  test('loses the renewals in time', async (t) => {
+  test('lease renewals fail over before the lease expires', async (t) => {
     const { client, link, seen } = await pair(t, leases);
     const { signal } = await client.leases.grant(9);
     link.isSilent = true;
@@ -125,14 +125,14 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
     assert.deepEqual(seen[1], ['LeaseKeepAlive']);
   });
 
-  test('loses the renewals too if it answers only pings', async (t) => {
+  test('lease renewals fail over even if the member still answers pings', async (t) => {
     const { client, seen } = await pair(t, grantsOnly, leases);
     const { signal } = await client.leases.grant(9);
     await waitUntil(() => seen[1].length > 0 || signal.aborted, 'the lease is renewed or lost');
     assert.deepEqual(seen[1], ['LeaseKeepAlive']);
   });
 
-  test('is not followed by older serializable reads', async (t) => {
+  test('serializable reads do not return older data after the failover', async (t) => {
     const asked: boolean[] = [];
     const behind: Answer = (_, request) => {
       const { serializable } = request as RangeRequest;

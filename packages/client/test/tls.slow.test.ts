@@ -14,7 +14,7 @@ import { Client, type TlsOptions } from '../src/index.js';
 import { Endpoints } from '../src/transport/endpoints.js';
 import { succeed } from './fake-server.js';
 
-test('a client uses new certificates without a restart, and the last ones while a file is half written', async (t) => {
+test('a client reloads certificates without a restart, and keeps the old ones while a file is incomplete', async (t) => {
   const ca = new TestCa(t);
   const server = createSecureServer({ ...ca.issue('server', 'server'), ca: ca.pair.cert, requestCert: true });
   const names: unknown[] = [];
@@ -50,7 +50,7 @@ async function dial(endpoint: string, tls: TlsOptions): Promise<void> {
   await new Endpoints(origins, { settings, security, leaseClock, probe: () => Promise.resolve(true) }).any();
 }
 
-test('errors of certificates say what to do', async (t) => {
+test('certificate errors explain the fix', async (t) => {
   const [ca, other] = [new TestCa(t), new TestCa(t, 'other CA')];
   const server = createSecureServer({ ...ca.issue('server', 'server'), ca: ca.pair.cert, requestCert: true });
   server.on('stream', (stream) => succeed(stream));
@@ -97,7 +97,7 @@ test('a reset right after the handshake is explained as a refused certificate', 
   await assert.rejects(dial(endpoint, { caFile: ca.caFile }), /the client certificate may be missing/);
 });
 
-test('an endpoint that begins with https:// gets advice on its balancer or proxy, and none on its scheme', async (t) => {
+test('errors for an https:// endpoint point to the load balancer or proxy, not the URL scheme', async (t) => {
   const ca = new TestCa(t);
   const balancer = createPlainServer((socket) => socket.resume().end());
   const proxy = createServer(ca.issue('server', 'server'), (socket) => {
@@ -115,7 +115,7 @@ test('an endpoint that begins with https:// gets advice on its balancer or proxy
   }
 });
 
-test('an intermediate alone is a CA for its own servers, and not for those of a sister CA', async (t) => {
+test('trusting an intermediate CA accepts its own servers, but not those of a sibling CA', async (t) => {
   const root = new TestCa(t, 'root');
   const [ours, sister] = [new TestCa(t, 'ours', root), new TestCa(t, 'sister', root)];
   const server = createSecureServer(ours.issue('server', 'server'));

@@ -2,6 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compileErrorsOf } from '@quorate/testkit';
 
-test('arguments that would be refused do not compile, with and without exact optional properties', () => {
+test('invalid arguments do not compile, with or without exactOptionalPropertyTypes', () => {
   assert.equal(compileErrorsOf('packages/client/test/types.ts'), '');
 });

@@ -12,7 +12,7 @@ import { answeringServer } from './fake-server.js';
 import { type Kind, type Servers, skipOf, startServers } from './servers.js';
 
 for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
-  describe(`watches of ${kind}`, { skip: skipOf(kind) }, () => {
+  describe(`watches on ${kind}`, { skip: skipOf(kind) }, () => {
     let servers: Servers;
     let client: Client;
     before(async () => {
@@ -42,7 +42,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       return await promise;
     }
 
-    test('a watch goes on after its connection was silent for longer than any call may take', async (t) => {
+    test('a watch resumes after its connection is silent for longer than the call timeout', async (t) => {
       const clock = new TestClock(t);
       const link = await Link.to(servers.endpoints[0] as string);
       const far = new Client({
@@ -72,7 +72,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await passDuring(clock, Promise.all([far.close(), link.close()]));
     });
 
-    test('a watch can be left while it waits, and is iterated once', async () => {
+    test('a watch can be closed while waiting, and can be iterated only once', async () => {
       const watch = client.watch({ key: 'nothing happens here' });
       const events = watch[Symbol.asyncIterator]();
       const next = events.next();
@@ -84,7 +84,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
   });
 }
 
-test('a watch goes on with a new token when etcd cancels it because of the old one', async () => {
+test('a watch resumes with a new token when etcd rejects the old one', async () => {
   let tokens = 0;
   const created = { header: { revision: 1 }, created: true };
   const cancelReason = 'rpc error: code = Unauthenticated desc = etcdserver: invalid auth token';
@@ -100,8 +100,8 @@ test('a watch goes on with a new token when etcd cancels it because of the old o
   await server.stop();
 });
 
-describe('watches and leases of users', { skip: skipOf('etcd') }, () => {
-  test('they fetch another token when theirs has become useless', async (context) => {
+describe('watches and leases with authentication', { skip: skipOf('etcd') }, () => {
+  test('watches and lease renewals fetch a new token when theirs becomes invalid', async (context) => {
     const servers = await startServers('etcd');
     context.after(() => servers.stop());
     const link = await Link.to(servers.endpoints[0] as string);
@@ -140,8 +140,8 @@ describe('watches and leases of users', { skip: skipOf('etcd') }, () => {
 });
 
 for (const [name, storeRevision] of [
-  ['fails if the store has started empty under its old id', 3],
-  ['goes on at a member that only lags', 200],
+  ['fails if the cluster restarted empty with the same id', 3],
+  ['continues on a member that is only lagging', 200],
 ] as const) {
   test(`a resumed watch ${name}`, async (t) => {
     let memberRevision = 200;
@@ -161,7 +161,7 @@ for (const [name, storeRevision] of [
   });
 }
 
-test('a cache notices other values at the same revisions after an outage, and current() waits for that', async (t) => {
+test('after an outage, a cache detects changed values at the same revisions, and current() waits for it', async (t) => {
   let value = 'old';
   let [watches, reads] = [0, 0];
   const server = await answeringServer(async (method) => {
@@ -183,7 +183,7 @@ test('a cache notices other values at the same revisions after an outage, and cu
   assert.equal(String(routes.get('a')), 'new');
 });
 
-test('a followed value notices another value at the same revision after an outage', async (t) => {
+test('after an outage, follow() detects a changed value at the same revision', async (t) => {
   let value = 'old';
   let watches = 0;
   const server = await answeringServer(async (method) => {

@@ -11,7 +11,7 @@ import { type Kind, type Servers, skipOf, startServers } from './servers.js';
 const TIMEOUT = { timeout: 3 * CONDITION_TIMEOUT_MS };
 
 for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
-  describe(`watches and leases of ${kind}`, { skip: skipOf(kind), ...TIMEOUT }, () => {
+  describe(`watches and leases on ${kind}`, { skip: skipOf(kind), ...TIMEOUT }, () => {
     let servers: Servers;
     let client: Client;
     before(async () => {
@@ -36,7 +36,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.deepEqual(seen, [`put w/a=1 was nothing`, `put w/a=2 was 1`, `delete w/a= was 2`]);
     });
 
-    test('a watch without a start begins with its first batch, and leaves out what is filtered', async () => {
+    test('a watch without a start revision begins with an empty batch, and omits filtered events', async () => {
       const batches = client.watch({ key: 'f', noPut: true }).batches();
       const first = await batches.next();
       assert.deepEqual((first.value as WatchBatch).events, []);
@@ -51,7 +51,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await batches.return();
     });
 
-    test('a watch below the compacted revision ends with an error that says from where there is history', async () => {
+    test('a watch on a compacted revision fails with the oldest available revision', async () => {
       const { revision } = await client.kv.put('c', '1');
       await client.kv.put('c', '2');
       await client.kv.compact(revision + 1);
@@ -70,7 +70,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await over;
     });
 
-    test('a lease is renewed, and its keys go when it is revoked', async () => {
+    test('a lease is renewed, and its keys are deleted when it is revoked', async () => {
       const lease = await client.leases.grant(5);
       await client.kv.put('leased', 'x', { lease: lease.id });
       let lastSeconds = Number.POSITIVE_INFINITY;
@@ -91,7 +91,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(await client.leases.keepAliveOnce(lease.id), 0);
     });
 
-    test('a lease that somebody else has revoked is reported as lost', async (t) => {
+    test('a lease revoked by another caller is reported as lost', async (t) => {
       const clock = new TestClock(t);
       const holder = new Client({ endpoints: servers.endpoints });
       const other = new Client({ endpoints: servers.endpoints });
@@ -108,7 +108,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(lease.signal.reason.etcdName, 'LeaseNotFound');
     });
 
-    test('a watch and a lease survive the death of their member: nothing missed, nothing repeated', async () => {
+    test('a watch and a lease survive a member crash without missed or duplicate events', async () => {
       // The watch must begin at the first member, which the earlier client has left if that member ever stalled.
       await client.close();
       client = new Client({ endpoints: servers.endpoints });
