@@ -10,7 +10,7 @@ import { KeyvStore } from '../src/keyv.js';
 import { storageDriver } from '../src/unstorage.js';
 import { storeForUser, testAtBoth } from './stores.js';
 
-test("Keyv's entries expire in the store, and clear() keeps to its namespace, even without key prefixes", async (t) => {
+test('Keyv entries expire, and clear() affects only its namespace, even without key prefixes', async (t) => {
   const store = storeForUser(t, 'keyv/');
   const keyvOf = (namespace: string) =>
     new Keyv({ store: new KeyvStore(store), namespace, useKeyPrefix: false, throwOnErrors: true });
@@ -22,7 +22,7 @@ test("Keyv's entries expire in the store, and clear() keeps to its namespace, ev
   assert.equal((await store.kv.range({ prefix: 'keyv/' })).count, 1);
 });
 
-testAtBoth('unstorage keeps values and bytes, lists them, and sees the changes of another process', async (store) => {
+testAtBoth('unstorage stores and lists values and bytes, and sees changes from another process', async (store) => {
   const [here, there] = [createStorage({ driver: storageDriver(store) }), createStorage()];
   there.mount('shared', storageDriver(store));
   const seen: string[] = [];
@@ -53,7 +53,7 @@ testAtBoth('unstorage keeps values and bytes, lists them, and sees the changes o
   await there.dispose();
 });
 
-test("unstorage's ttl counts in seconds, and replaces the driver's ttlMs", async (t) => {
+test("unstorage's ttl is in seconds and overrides the driver's ttlMs", async (t) => {
   const store = storeForUser(t, 'unstorage/');
   const storage = createStorage({ driver: storageDriver(store, { ttlMs: 20_000 }) });
   await Promise.all([storage.setItem('brief', 1, { ttl: 5 }), storage.setItem('usual', 2)]);
@@ -63,7 +63,7 @@ test("unstorage's ttl counts in seconds, and replaces the driver's ttlMs", async
   assert.deepEqual(await storage.getKeys(), []);
 });
 
-test('a KeyvStore that two namespaces share keeps them apart and refuses clear(), and lets a single Keyv change its own', async (t) => {
+test('a KeyvStore shared by two namespaces keeps their keys separate and rejects clear()', async (t) => {
   const store = new KeyvStore(storeForUser(t, 'keyv/'));
   const pages = new Keyv(store, { throwOnErrors: true });
   pages.namespace = 'pages';
@@ -74,7 +74,7 @@ test('a KeyvStore that two namespaces share keeps them apart and refuses clear()
   assert.deepEqual([await pages.get('a'), await tokens.get('a')], [1, 2]);
 });
 
-test("a store's promise that rejects before the first call causes a warning, and fails only the calls", async (t) => {
+test('a store promise that rejects before the first call causes a warning, and fails only the calls', async (t) => {
   const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
   const store = new KeyvStore(Promise.reject(new Error('no cluster')));
   await waitUntil(() => warnings.callCount() > 0);

@@ -18,7 +18,7 @@ function lose(): never {
   throw LOST;
 }
 
-test('a session is written, prolonged and destroyed although each first attempt is lost', async (t) => {
+test('a session is saved, extended and destroyed even if each first attempt is lost', async (t) => {
   const store = storeForUser(t, 'sessions/');
   await store.kv.put('sessions/a', '{}');
   for (const call of ['put', 'delete'] as const) t.mock.method(store.kv, call, lose, { times: 1 });
@@ -32,7 +32,7 @@ test('a session is written, prolonged and destroyed although each first attempt 
   assert.equal(await store.kv.get('sessions/a'), undefined);
 });
 
-test('a repeated write does not bring back a session that was destroyed after the first attempt', async (t) => {
+test('a retried write does not restore a session destroyed after the first attempt', async (t) => {
   const store = storeForUser(t, 'sessions/');
   const [sessions, other] = [new SessionStore(store), new SessionStore(store)];
   const put = store.kv.put.bind(store.kv);
@@ -46,7 +46,7 @@ test('a repeated write does not bring back a session that was destroyed after th
   assert.deepEqual([await store.kv.get('sessions/a'), error], [undefined, LOST]);
 });
 
-test('a repeated write is stored although another process prolongs the session meanwhile', async (t) => {
+test('a retried write is stored even if another process extends the session meanwhile', async (t) => {
   const store = storeForUser(t, 'sessions/');
   const sessions = new SessionStore(store);
   await store.kv.put('sessions/a', JSON.stringify({ ...SESSION, user: 'anna' }));
@@ -63,13 +63,13 @@ test('a repeated write is stored although another process prolongs the session m
   assert.equal((await get('sessions/a'))?.value.toString(), JSON.stringify(SESSION));
 });
 
-test('a request is counted although the first attempt is lost', async (t) => {
+test('a request is counted even if the first attempt is lost', async (t) => {
   const store = storeForUser(t, 'rate-limit/');
   t.mock.method(store, 'txn', lose, { times: 1 });
   assert.equal((await new RateLimitStore(store).increment('a')).totalHits, 1);
 });
 
-test('a write is repeated only once, and not after its deadline', async (t) => {
+test('a write is retried only once, and not after its deadline', async (t) => {
   const store = storeForUser(t, 'keyv/');
   const { mock } = t.mock.method(store.kv, 'put', lose);
   await assert.rejects(new KeyvStore(store).set('a', 'b'), LOST);

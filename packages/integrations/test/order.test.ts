@@ -14,7 +14,7 @@ const sessionOf = (cart: number, originalMaxAge: number | null = null) =>
   ({ cart, cookie: { originalMaxAge } }) as SessionData;
 
 for (const version of [5, 6]) {
-  test(`unawaited calls of Keyv ${version} give the results of a Map`, async () => {
+  test(`unawaited Keyv ${version} calls return the same results as a Map`, async () => {
     for (const seed of SEEDS) {
       const store = testStore({ seed, delayMs: 20 });
       const cache = new KeyvStore(store);
@@ -41,7 +41,7 @@ for (const version of [5, 6]) {
   });
 }
 
-test('sessions and unstorage end with the last value', async () => {
+test('the last write wins in the session and unstorage adapters', async () => {
   for (const seed of SEEDS) {
     const store = testStore({ seed, delayMs: 20 });
     const [express, fastify, driver] = [new SessionStore(store), new FastifyStore(store), storageDriver(store)];
@@ -71,7 +71,7 @@ test('64 writes of one key take two requests, and close() waits for them', async
   assert.deepEqual([String(found?.value), found?.version], ['63', 2]);
 });
 
-test('an oversized value fails alone, and causes one warning with its key', async (t) => {
+test('an oversized value fails only its own write, and causes one warning that names its key', async (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => {});
   const cache = new KeyvStore(testStore());
   const large = 'x'.repeat(1_700_000);
@@ -83,7 +83,7 @@ test('an oversized value fails alone, and causes one warning with its key', asyn
   assert.match(String(mock.calls[0]?.arguments[0]), /"page" is too large/);
 });
 
-test('the deadline of a waiting call counts from that call', async (t) => {
+test("a queued call's deadline starts when the call is made", async (t) => {
   const store = testStore();
   Object.defineProperty(store, 'defaultDeadlineMs', { value: 1_000 });
   t.mock.method(store.kv, 'put', () => new Promise((resolve) => store.clock.after(2_000, () => resolve({}))));

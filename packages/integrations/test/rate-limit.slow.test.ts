@@ -5,7 +5,7 @@ import type { Store as LimiterStore } from 'express-rate-limit';
 import { RateLimitStore } from '../src/express-rate-limit.js';
 import { storeForUser, testAtBoth } from './stores.js';
 
-testAtBoth('two processes count each request once, and report one end of the window', async (store) => {
+testAtBoth('two processes count each request once, and report the same reset time', async (store) => {
   const [one, two] = [new RateLimitStore(store), new RateLimitStore(store)] satisfies [LimiterStore, LimiterStore];
   const counted = await Promise.all(Array.from({ length: 10 }, (_, n) => (n % 2 === 0 ? one : two).increment('a')));
   assert.deepEqual(
@@ -27,7 +27,7 @@ testAtBoth('two processes count each request once, and report one end of the win
   assert.equal((await store.kv.range()).count, 0);
 });
 
-test('later requests do not prolong the window, and no key outlives it', async (t) => {
+test('later requests do not extend the window, and no key outlives it', async (t) => {
   const store = storeForUser(t, 'rate-limit/');
   const limiter = new RateLimitStore(store);
   limiter.init({ windowMs: 10_000 });

@@ -34,7 +34,7 @@ function promised(store: SessionStore) {
   };
 }
 
-test('a session ends with its cookie, or after ttlMs if the cookie has no expiry', async (t) => {
+test('a session expires with its cookie, or after ttlMs if the cookie has no expiry', async (t) => {
   const store = storeForUser(t, 'sessions/');
   const sessions = promised(new SessionStore(store, { ttlMs: 20_000 }));
   await sessions.set('short', sessionOf('ada', 10_000));
@@ -47,7 +47,7 @@ test('a session ends with its cookie, or after ttlMs if the cookie has no expiry
   assert.equal(await sessions.length(), 0);
 });
 
-test("touch() prolongs a session, keeps another request's change, and revives no destroyed session", async (t) => {
+test("touch() extends a session without undoing another request's change or destroy()", async (t) => {
   const store = storeForUser(t, 'sessions/');
   const sessions = promised(new SessionStore(store));
   await sessions.set('a', sessionOf('changed', 10_000));
@@ -69,7 +69,7 @@ test("clear() deletes only the store's own prefix", async (t) => {
   assert.deepEqual([await one.user('a'), await two.user('a')], [undefined, 'bob']);
 });
 
-test('a wrong store or option is refused at once, and a failure reaches the callback', async (t) => {
+test('an invalid store or option is rejected immediately, and failures are passed to the callback', async (t) => {
   const store = storeForUser(t, 'app/');
   assert.throws(
     () => new SessionStore({ client: store } as never),
@@ -80,7 +80,7 @@ test('a wrong store or option is refused at once, and a failure reaches the call
   await assert.rejects(promised(new SessionStore(store)).user('a'), { kind: 'denied' });
 });
 
-test('a failure without a callback is a warning, and the process goes on', async (t) => {
+test('a failure without a callback emits a warning instead of crashing the process', async (t) => {
   const warned = once(process, 'warning');
   new SessionStore(storeForUser(t, 'app/')).destroy('a');
   assert.match(String(await warned), /the session store failed: .*permission/);
@@ -113,7 +113,7 @@ testAtBoth('@fastify/session keeps a session, and a slow request cannot undo a l
   assert.equal((await store.kv.range({ prefix: 'sessions/' })).count, 0);
 });
 
-test('a request does not bring back a session that has ended under it, and new sessions are stored', async (t) => {
+test('a request does not restore a session that ended while it ran, but new sessions are stored', async (t) => {
   const store = storeForUser(t, 'sessions/');
   const adapter = new SessionStore(store);
   const sessions = promised(adapter);
@@ -135,7 +135,7 @@ test('a request does not bring back a session that has ended under it, and new s
   assert.equal(await sessions.user('kept'), 'bob');
 });
 
-test('a session that expires in 9999 is stored, and is listed beside a key that is no session', async (t) => {
+test('a session that expires in the year 9999 is stored, and listing skips non-session keys', async (t) => {
   const store = storeForUser(t, 'sessions/');
   const sessions = promised(new SessionStore(store));
   const warn = t.mock.method(process, 'emitWarning', () => {});

@@ -62,7 +62,7 @@ function warningsOf(t: TestContext): (pattern: RegExp) => number {
   return (pattern) => mock.calls.filter((call) => pattern.test(String(call.arguments[0]))).length;
 }
 
-test('clients at both servers get the same values, with toJSON() applied and bytes intact', async (t) => {
+test('clients on both servers get the same values, with toJSON() applied and bytes intact', async (t) => {
   const { a, b } = await twoSites(t);
   const bytes = Buffer.from([0, 255, 7]);
   const unchanged = [
@@ -84,7 +84,7 @@ test('clients at both servers get the same values, with toJSON() applied and byt
   for (const one of [a, b]) await hears(one, [...unchanged, ...changed.map(([, received]) => received)]);
 });
 
-test('rooms, local broadcasts and disconnections apply in the order of their calls', async (t) => {
+test('room changes, local broadcasts and disconnections apply in call order', async (t) => {
   const { a, b } = await twoSites(t);
   a.io.socketsJoin('room');
   a.io.to('room').emit('said', 'inside');
@@ -113,7 +113,7 @@ test('acknowledgements, fetchSockets() and serverSideEmit() cover the other serv
   assert.deepEqual(await a.io.serverSideEmitWithAck('double', 4), [8]);
 });
 
-test('dynamic namespaces stay apart, and work again after their removal', async (t) => {
+test('dynamic namespaces are isolated, and work again after being removed', async (t) => {
   const { a, b } = await twoSites(t);
   b.io.of(/^\/team-/);
   for (const round of [1, 2]) {
@@ -128,7 +128,7 @@ test('dynamic namespaces stay apart, and work again after their removal', async 
   assert.deepEqual(b.heard, []);
 });
 
-test('an application with another prefix stays apart', async (t) => {
+test('applications with different prefixes are isolated', async (t) => {
   const { store, a, b } = await twoSites(t);
   const other = await site(t, store.another(), { prefix: 'socket.io/other/' });
   other.io.emit('said', 'other');
@@ -150,7 +150,7 @@ test('a server that starts, broadcasts and closes at once loses nothing', async 
   await met(a, b);
 });
 
-test('a missing permission causes one warning for each direction', async (t) => {
+test('a missing permission causes one warning for sending and one for receiving', async (t) => {
   const count = warningsOf(t);
   const a = await site(t, storeForUser(t, 'other/').another());
   for (const value of [1, 2, 3]) a.io.emit('said', value);
@@ -175,7 +175,7 @@ test('a gap calls onGap, and broadcasts continue', async (t) => {
   assert.deepEqual([onGap.mock.callCount(), count(/may have missed/)], [1, 1]);
 });
 
-test('clients of one server hear each other while the store is down, at the start and later', async (t) => {
+test('broadcasts within one server work while the store is down, at startup or later', async (t) => {
   const count = warningsOf(t);
   const servers = await EtcdServers.create({ command: QUORATE_ETCD });
   const store = new ClientStore(new Client({ endpoints: servers.endpoints, callTimeoutMs: 1_000 }));
@@ -203,7 +203,7 @@ for (const [fault, signal] of [
   ['killed', 'SIGKILL'],
   ['frozen', 'SIGSTOP'],
 ] as const) {
-  test(`clients at two servers lose no broadcast through a ${fault} leader`, async (t) => {
+  test(`clients on two servers miss no broadcast despite a ${fault} leader`, async (t) => {
     const servers = await EtcdServers.start({ command: QUORATE_ETCD, members: 3 });
     const stores: ClientStore[] = [];
     t.after(() => Promise.all(stores.map((store) => store.close())));

@@ -31,7 +31,7 @@ export function testAtBoth(name: string, run: (store: Store, t: TestContext) => 
       await store.close();
     }
   });
-  test(`${name}, at etcd`, { skip: skipWithoutEtcd() }, async (t) => {
+  test(`${name}, on etcd`, { skip: skipWithoutEtcd() }, async (t) => {
     const servers = await EtcdServers.start({ command: ['etcd'] });
     t.after(() => servers.stop());
     const store = await connect(servers.endpoints);
