@@ -7,7 +7,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import v8 from 'node:v8';
 
-test('open() sets no flag of V8', async (t) => {
+test('open() sets no V8 flags', async (t) => {
   const { mock } = t.mock.method(v8, 'setFlagsFromString', () => {});
   syncBuiltinESMExports();
   const { open } = await import('../src/index.js');

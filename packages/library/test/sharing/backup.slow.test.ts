@@ -8,7 +8,7 @@ import { ContinuousBackup } from '@quorate/backup';
 import { waitUntil } from '@quorate/testkit';
 import { Scene } from './support.js';
 
-test('the host uploads, the next host continues its timeline, and a store without the option is warned', async (t) => {
+test('the next host continues the backup timeline, and a store without the backup option warns', async (t) => {
   const scene = new Scene(t);
   const backup = { url: pathToFileURL(path.join(scene.root, 'bucket')).href, intervalMs: 100 };
   const [host, guest] = [await scene.open({ backup }), await scene.open({ backup })];
@@ -26,7 +26,7 @@ test('the host uploads, the next host continues its timeline, and a store withou
   );
 });
 
-test('the signal ends the wait for a bucket that cannot be read, and the next host restores', async (t) => {
+test('an abort stops the wait for an unreadable bucket, and the next host restores the backup', async (t) => {
   const scene = new Scene(t);
   const bucket = path.join(scene.root, 'bucket');
   const backup = { url: pathToFileURL(bucket).href, intervalMs: 100 };
@@ -53,7 +53,7 @@ test('the signal ends the wait for a bucket that cannot be read, and the next ho
   assert.equal(String((await restored.kv.get('a'))?.value), 'b');
 });
 
-test('a host leaves overdue work to a waiting guest, and the last process does it', async (t) => {
+test('a closing host leaves overdue backup work to a guest, and the last process finishes it', async (t) => {
   const { mock } = t.mock.method(ContinuousBackup.prototype, 'catchUp');
   const scene = new Scene(t);
   const backup = { url: pathToFileURL(path.join(scene.root, 'bucket')).href };

@@ -24,7 +24,7 @@ async function mounted(t: TestContext, store: SharedStore, options?: PageOptions
   return new PageClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
 }
 
-test('commands take the directory or its socket, and say what they cannot do there', async (t) => {
+test('CLI commands accept the directory or its socket, and report unsupported operations', async (t) => {
   const scene = new Scene(t);
   const { dir } = scene;
   const store = await scene.open();
@@ -57,7 +57,7 @@ test('commands take the directory or its socket, and say what they cannot do the
   assert.deepEqual(readdirSync(empty), []);
 });
 
-test('commands wait at the socket of a killed host only until their timeout', { timeout: 20_000 }, async (t) => {
+test('CLI commands time out on the socket of a killed host', { timeout: 20_000 }, async (t) => {
   const scene = new Scene(t);
   const { child, exited } = await scene.run('console.log(); setInterval(() => {}, 1000);');
   child.kill('SIGKILL');
@@ -69,7 +69,7 @@ test('commands wait at the socket of a killed host only until their timeout', { 
   }
 });
 
-test('a command goes on at the next host, also in a directory with a long path', async (t) => {
+test('a CLI command continues on the next host, even if the directory path is long', async (t) => {
   const scene = new Scene(t);
   const dir = path.join(scene.root, process.platform === 'linux' ? 'long'.repeat(30) : 'data');
   const [host, guest] = [await scene.open({ dir }), await scene.open({ dir })];
@@ -81,7 +81,7 @@ test('a command goes on at the next host, also in a directory with a long path',
   assert.equal((await ran).code, 0, (await ran).err);
 });
 
-test('a guest mounts the page, for those whom it admits, and outlasts the host', async (t) => {
+test('a web UI mounted by a guest enforces authorization and survives the host closing', async (t) => {
   const scene = new Scene(t);
   const alone = await open({ dir: scene.dir });
   await addUsers(alone);

@@ -10,7 +10,7 @@ import { open } from '../../src/sharing/open.js';
 import { SocketFile } from '../../src/sharing/socket-file.js';
 import { Scene, textAt } from './support.js';
 
-test('[D2] of many stores that open an empty directory at once, one is the host and all see the same keys', async (t) => {
+test('[D2] when many stores open an empty directory at once, one becomes host and all share its keys', async (t) => {
   const scene = new Scene(t);
   const stores = await Promise.all(Array.from({ length: 12 }, () => scene.open()));
   assert.equal(stores.filter(({ isHost }) => isHost).length, 1);
@@ -34,7 +34,7 @@ test('the last close() leaves an ordinary data directory', async (t) => {
   await alone.close();
 });
 
-test('a second open() without shared is told not to retry, and what to do', async (t) => {
+test('a second open() without shared fails with a non-retryable error that explains the fix', async (t) => {
   const scene = new Scene(t);
   const alone = await open({ dir: scene.dir });
   const refusal = { name: 'QuorateError', code: 'data-folder', kind: 'invalid' };
@@ -45,7 +45,7 @@ test('a second open() without shared is told not to retry, and what to do', asyn
   await assert.rejects(open({ dir: scene.dir }), { ...refusal, message: /pass `shared: true` to every open/ });
 });
 
-test('only the owner can enter the folder of the socket, whatever the umask and whatever was there', async (t) => {
+test('only the owner can access the socket directory, regardless of umask or earlier permissions', async (t) => {
   const scene = new Scene(t);
   const folder = path.join(scene.dir, 'host');
   const umask = process.umask(0);
@@ -60,7 +60,7 @@ test('only the owner can enter the folder of the socket, whatever the umask and 
   assert.ok(statSync(path.join(folder, 'socket'), { bigint: true }).isSocket());
 });
 
-test('a foreign file in the folder of the socket is kept, and open() fails', async (t) => {
+test('an unrelated file in the socket directory is kept, and open() fails', async (t) => {
   const scene = new Scene(t);
   const file = path.join(scene.dir, 'host', 'notes');
   mkdirSync(path.dirname(file), { recursive: true });
@@ -82,14 +82,14 @@ test('a path that is too long for a socket address works on Linux', {
   assert.deepEqual(readdirSync(scene.root), [path.basename(dir)]);
 });
 
-test('other systems are told what they lack', async (t) => {
+test('errors explain the limitations of shared mode on Windows and macOS', async (t) => {
   const { dir } = new Scene(t);
   await assert.rejects(SocketFile.of(dir, 'win32'), { kind: 'invalid', message: /not work on Windows.*connect/ });
   const long = path.join(dir, 'x'.repeat(91));
   await assert.rejects(SocketFile.of(long, 'darwin'), { kind: 'invalid', message: /91 bytes.*symbolic link/ });
 });
 
-test('wrong options are refused before the directory is made', async (t) => {
+test('invalid options are rejected before the directory is created', async (t) => {
   const { dir } = new Scene(t);
   const refusals: readonly [object, RegExp][] = [
     [{ shared: 'yes' }, /^shared .*true or false/],
@@ -107,7 +107,7 @@ test('wrong options are refused before the directory is made', async (t) => {
   assert.ok(!existsSync(dir));
 });
 
-test("the host's options apply: another name is refused, and another quota is reported", async (t) => {
+test("the host's options apply: a different name is rejected, and a different quota causes a warning", async (t) => {
   const scene = new Scene(t);
   await scene.open({ quotaBytes: 100_000_000, historyBytesMax: 0 });
   await assert.rejects(scene.open({ name: 'b' }), { code: 'data-folder', message: /member "default".*as "b"/ });
@@ -132,7 +132,7 @@ test('every store has the permissions and the limits of an embedded member', asy
   await assert.rejects(guest.kv.put('large', Buffer.alloc(1_700_000)), { code: 'request-too-large' });
 });
 
-test('the types say what a shared store lacks', async (t) => {
+test('the types exclude features that a shared store does not support', async (t) => {
   const { dir } = new Scene(t);
   // @ts-expect-error A shared store has no users.
   await assert.rejects(open({ dir, shared: true, auth: { rootPassword: 'a good password' } }));
@@ -149,7 +149,7 @@ test('the types say what a shared store lacks', async (t) => {
   await alone.close();
 });
 
-test('the check of the socket does not disturb a slow start', async (t) => {
+test('the socket check does not interfere with a slow startup', async (t) => {
   // Every periodic check is due at once, as if the start took seconds.
   const repeat = setInterval;
   t.mock.method(globalThis, 'setInterval', (check: () => void, ms: number) => {
@@ -159,7 +159,7 @@ test('the check of the socket does not disturb a slow start', async (t) => {
   assert.equal((await new Scene(t).open()).isHost, true);
 });
 
-test("open() warns of a directory in a build's output, and of no other", async (t) => {
+test('open() warns about the data directory only if it is inside build output', async (t) => {
   const { root, warnings } = new Scene(t);
   for (const folder of ['app/.next', 'volume']) mkdirSync(path.join(root, folder), { recursive: true });
   writeFileSync(path.join(root, 'app/package.json'), '{}');

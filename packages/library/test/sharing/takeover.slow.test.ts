@@ -13,7 +13,7 @@ import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint
 import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { programOf, Scene, textAt } from './support.js';
 
-test('the first write to a new directory has a ticket, so that it can be repeated', async (t) => {
+test('the first write to a new directory has a request id, so that it can be retried', async (t) => {
   const refusals = t.mock.method(RequestIdIssuer.prototype, 'markUnsupported');
   const store = await new Scene(t).open();
   await store.kv.put('a', 'b');
@@ -56,7 +56,7 @@ test('no call fails while one host after another closes', async (t) => {
   assert.deepEqual(scene.warnings, []);
 });
 
-test('after a host is killed, no write fails or is applied twice, and watches, locks and workers go on', async (t) => {
+test('after a host is killed, each write applies once, and watches, locks and workers continue', async (t) => {
   const scene = new Scene(t);
   const host = await scene.run(`await store.lock('of-host', { ttlMs: 2000 }); console.log(store.isHost);`);
   assert.deepEqual(host.lines(), ['true']);
@@ -140,7 +140,7 @@ test('a write waits for the next host if the last one closed while this process 
   assert.equal(await guest.kv.increment('count'), 2);
 });
 
-test('a watch of quiet keys outlasts a compaction and then a takeover', async (t) => {
+test('a watch on idle keys survives a compaction followed by a takeover', async (t) => {
   const scene = new Scene(t);
   const [host, guest] = [await scene.open(), await scene.open()];
   const watch = guest.watch({ prefix: 'quiet/' });
@@ -159,7 +159,7 @@ test('a watch of quiet keys outlasts a compaction and then a takeover', async (t
   assert.equal(await firstKey, 'quiet/a');
 });
 
-test('a host whose socket is deleted makes a new one', async (t) => {
+test('a host recreates its socket if it is deleted', async (t) => {
   const scene = new Scene(t);
   const host = await scene.open();
   for (const name of ['host/socket', 'host']) {
@@ -182,7 +182,7 @@ test('a store takes over from a worker thread that is terminated', async (t) => 
   await waitUntil(() => guest.isHost);
 });
 
-test('a process ends after close(), as a host with guests and as a guest', async (t) => {
+test('a process exits after close(), both as a host with guests and as a guest', async (t) => {
   const scene = new Scene(t);
   const host = await scene.run(`console.log(); await store.barrier('both', { count: 2 }); await store.close();`);
   const guest = await scene.open();
@@ -193,7 +193,7 @@ test('a process ends after close(), as a host with guests and as a guest', async
   assert.deepEqual(await second.exited, [0, null]);
 });
 
-test('a full store changes its host, and can be emptied', async (t) => {
+test('a full store can fail over to a new host and then be emptied', async (t) => {
   const scene = new Scene(t);
   const options = { quotaBytes: 1_000_000 };
   const [host, guest] = [await scene.open(options), await scene.open(options)];
@@ -218,7 +218,7 @@ test('a member that stops by itself is reported and replaced', async (t) => {
   await waitUntil(() => first.isHost !== second.isHost);
 });
 
-test('a store that cannot take over says why, and goes on as soon as it can', async (t) => {
+test('a store that cannot take over reports why, and recovers as soon as it can', async (t) => {
   const scene = new Scene(t);
   const host = await scene.run(`await store.kv.put('a', 'b'); console.log();`);
   const guest = await scene.open();
@@ -238,7 +238,7 @@ test('a store that cannot take over says why, and goes on as soon as it can', as
   assert.equal(await textAt(guest, 'a'), 'b');
 });
 
-test('every store learns of the backup of a removed directory, and goes on after the restore', async (t) => {
+test('every store is notified that a removed directory has a backup, and resumes after the restore', async (t) => {
   const scene = new Scene(t);
   const stores = [await scene.open(), await scene.open()];
   await stores[1]?.kv.put('a', 'b');
@@ -251,7 +251,9 @@ test('every store learns of the backup of a removed directory, and goes on after
   for (const store of stores) assert.equal(await textAt(store, 'a'), 'b');
 });
 
-test('another user cannot attach', { skip: process.getuid?.() !== 0 && 'only root can change its user' }, async (t) => {
+test('another OS user cannot attach to a shared store', {
+  skip: process.getuid?.() !== 0 && 'only root can change its user',
+}, async (t) => {
   const scene = new Scene(t);
   await scene.open();
   for (const folder of [scene.root, scene.dir]) chmodSync(folder, 0o777);
@@ -260,7 +262,7 @@ test('another user cannot attach', { skip: process.getuid?.() !== 0 && 'only roo
   assert.match(lines().join(''), /^denied .*belongs to another user/);
 });
 
-test('open() outwaits a host that starts for longer than the default timeout, unless it has a timeout of its own', async (t) => {
+test('open() waits beyond the default timeout for a starting host, unless a timeout is set', async (t) => {
   const scene = new Scene(t);
   mkdirSync(scene.dir);
   const starting = await lockDirectory(scene.dir, { mayAttach: true });
