@@ -5,26 +5,53 @@ import type { Failure, Result } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import { type MessageInit, ProtoError, PutRequest, PutResponse, SERVICES } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
-import { encodeCommand, type Response } from '@quorate/store';
+import { type Command, decodeCommand, encodeCommand, type Response } from '@quorate/store';
 import { assertEtcdError, call, doorWith, runEtcd } from '@quorate/testkit/servers/server';
 import * as fc from 'fast-check';
+import type { EtcdDependencies } from '../../../src/etcd/common/dependencies.js';
 import { Headers } from '../../../src/etcd/common/header.js';
-import { InvalidRequestError, putOperation } from '../../../src/etcd/common/translate.js';
-import { parseOmitPrevPut, plainPutCommand } from '../../../src/etcd/kv/plain-put.js';
+import type { CallContext, DirectCall, Reply, ServedMethod } from '../../../src/etcd/common/service.js';
+import { KvService } from '../../../src/etcd/kv/kv.js';
+import { plainPutCommand } from '../../../src/etcd/kv/plain-put.js';
 
 const { Put, Range } = SERVICES['etcdserverpb.KV'];
 const RUNS = 3_000;
 
 const success = (value: Response): Result<Response> => ({ ok: true, value });
 
-/** Returns the command that the ordinary path builds, or undefined if it builds none. */
+/** Runs one of the KV service's two Put handlers, and returns the command that it submits to the member, if any. */
+function submittedCommand(run: (put: Extract<ServedMethod, { kind: 'unary' }>) => unknown): Uint8Array | undefined {
+  const commands: Uint8Array[] = [];
+  const door = {
+    put: (command: Uint8Array) => commands.push(command),
+    execute: (command: Command) => commands.push(encodeCommand(nodePlatform, command)),
+  };
+  const deps = { door, settings: { requestBytesMax: Infinity }, sortedLists: {} } as unknown as EtcdDependencies;
+  const put = new KvService(deps).methods().find(({ method }) => method.path === Put.path);
+  assert.ok(put?.kind === 'unary');
+
+  run(put);
+  return commands[0];
+}
+
+/** Returns the command that the ordinary path builds, or undefined if it rejects the request. */
 function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
+  const context = { requestBytes: request.length } as CallContext;
+  const reply = { fail: () => {} } as unknown as Reply<unknown>;
   try {
-    return encodeCommand(nodePlatform, { operation: putOperation(PutRequest.decode(request)), limits: undefined });
+    return submittedCommand((put) => put.handler(PutRequest.decode(request), context, reply));
   } catch (error) {
-    if (error instanceof ProtoError || error instanceof InvalidRequestError) return undefined;
+    if (error instanceof ProtoError) return undefined;
     throw error;
   }
+}
+
+/** Returns a command's bytes. A put with a TTL gets a random lease id, so it is decoded and that id is masked. */
+function comparable(bytes: Uint8Array): unknown {
+  const command = decodeCommand(nodePlatform, bytes);
+  const { operation } = command;
+  const hasTtl = operation.kind === 'put' && operation.update !== undefined && operation.lease !== 0n;
+  return hasTtl ? { ...command, operation: { ...operation, lease: 'random' } } : Buffer.from(bytes);
 }
 
 /**
@@ -32,9 +59,11 @@ function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
  * same command.
  */
 function check(request: Uint8Array): boolean {
-  const command = plainPutCommand(request);
-  if (command === undefined) return parseOmitPrevPut(request) !== undefined;
-  assert.deepEqual(Buffer.from(command), Buffer.from(ordinaryCommand(request) ?? []));
+  const fast = submittedCommand((put) => put.direct?.(request, {} as DirectCall));
+  if (fast === undefined) return false;
+
+  const ordinary = ordinaryCommand(request) ?? assert.fail('the ordinary path rejects this request');
+  assert.deepEqual(comparable(fast), comparable(ordinary));
   return true;
 }
 
