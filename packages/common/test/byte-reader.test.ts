@@ -9,7 +9,7 @@ const ERRORS: FormatErrors = {
 
 const readerOf = (...bytes: number[]): ByteReader => new ByteReader(ERRORS, Uint8Array.from(bytes));
 
-test('a reader takes the fields of its range in order', () => {
+test('a reader reads the fields of its byte range in order', () => {
   const reader = new ByteReader(ERRORS, Uint8Array.of(9, 1, 0xac, 2, 4, 3, 2, 1, 2, 7, 8, 5, 9), 1, 12);
   assert.deepEqual([reader.boolean(), reader.varint(), reader.u32()], [true, 300, 0x01020304]);
   assert.deepEqual([[...reader.bytes()], [...reader.rest()]], [[7, 8], [5]]);
@@ -17,7 +17,7 @@ test('a reader takes the fields of its range in order', () => {
   assert.throws(() => reader.byte(), { message: '1 missing' });
 });
 
-test('a reader tells input that is cut short from input that is wrong', () => {
+test('a reader distinguishes truncated input from malformed input', () => {
   assert.throws(() => readerOf(5, 1).bytes(), { message: '4 missing' });
   assert.throws(() => readerOf(0x80).varint(), { message: '1 missing' });
   assert.throws(() => readerOf(0x80, 0).varint(), { message: /^a padded varint.* at 0$/ });
