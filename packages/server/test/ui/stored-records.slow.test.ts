@@ -113,7 +113,7 @@ test('long ids make their queue a bad row', async (t) => {
   const { store, page } = await runPage(t);
   await store.queue('q').add(0);
   await store.kv.put(Buffer.concat([Buffer.from('q/jobs/'), Buffer.alloc(200_000, 0xff)]), '1');
-  assert.match((await page.call('queues')).rows[0].problem, /1024 bytes on average/);
+  assert.match((await page.call('queues')).rows[0].problem, /averaging 1024 bytes/);
 });
 
 test('the search for a time that never comes ends after a few years', (t) => {
