@@ -46,20 +46,20 @@ async function gaveWay(
   return seen;
 }
 
-test('giving way to a second cluster', { concurrency: true }, async (t) => {
+test('a member that detects a second cluster', { concurrency: true }, async (t) => {
   const { member } = await runEtcd(t);
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-giving-way-'));
   t.after(() => rmSync(dir, { recursive: true }));
   await Promise.all([
-    t.test('lasts while that cluster responds without a leader', async () => {
+    t.test('keeps refusing clients while the other cluster responds without a leader', async () => {
       assert.deepEqual(await gaveWay(t, { member }, [1, 1, 0, 0]), [false, false, true, true, true]);
     }),
-    t.test('outlasts a restart, and ends for good after two rounds without a response', async () => {
+    t.test('keeps refusing clients across a restart, until the other cluster misses two checks', async () => {
       assert.deepEqual(await gaveWay(t, { member, dir }, [1, 1]), [false, false, true]);
       assert.deepEqual(await gaveWay(t, { member, dir }, [undefined, undefined]), [true, true, false]);
       assert.deepEqual(await gaveWay(t, { member, dir }, []), [false]);
     }),
-    t.test('binds no member that has yet to catch up', async () => {
+    t.test('stops refusing clients if it is still catching up and the other cluster has no leader', async () => {
       const behind = openStandalone();
       t.after(() => behind.close());
       Object.defineProperty(directDoor(behind.door), 'behind', { value: 'joining' });

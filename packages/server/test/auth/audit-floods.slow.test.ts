@@ -34,7 +34,7 @@ function openLog(t: TestContext): { readonly auditLog: AuditLog; readonly lines:
   return { auditLog, lines };
 }
 
-test("an anonymous stream's refusals are counted once they exceed the budget, and a user's refusal keeps its line", async (t) => {
+test("a flood of anonymous denials is summarized, while a user's denial is still logged", async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   const { outsider } = await setUpAuth(server);
@@ -63,7 +63,7 @@ function longTxn(name: string): MessageInit<TxnRequest> {
   return { success };
 }
 
-test('concurrent writes with long lines are all applied and all recorded', async (t) => {
+test('concurrent writes with large audit entries are all applied and audited', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   const names = Array.from('abcdef');
@@ -79,7 +79,7 @@ test('concurrent writes with long lines are all applied and all recorded', async
   }
 });
 
-test('a write that finds no capacity in 30 seconds is refused, and leaves the queue', async (t) => {
+test('a write that waits 30 seconds for audit log capacity is rejected and dequeued', async (t) => {
   const { auditLog } = openLog(t);
   let nowMs = 0;
   const clock = t.mock.method(performance, 'now', () => nowMs);
@@ -95,7 +95,7 @@ test('a write that finds no capacity in 30 seconds is refused, and leaves the qu
   clock.mock.restore();
 });
 
-test('a write whose client leaves while it waits for capacity is not applied, and gives its capacity to the next', async (t) => {
+test('a write cancelled while waiting for audit log capacity is not applied and frees its slot', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
@@ -126,7 +126,7 @@ async function addNewUser(server: Awaited<ReturnType<typeof runEtcd>>): Promise<
   }
 }
 
-test('an exception in a write that has waited for capacity or for a password is reported, and fails only that write', async (t) => {
+test('an exception in a deferred write is reported and fails only that write', async (t) => {
   const { auditLog, lines } = openLog(t);
   const fault = new Error('a bug');
   let isBroken = false;
@@ -161,7 +161,7 @@ test('an exception in a write that has waited for capacity or for a password is 
   );
 });
 
-test('a write with a long line waits for capacity, is refused if too many wait, and holds up no short write', async (t) => {
+test('a full audit queue rejects writes with large entries without blocking small writes', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
@@ -177,7 +177,7 @@ test('a write with a long line waits for capacity, is refused if too many wait, 
   );
 });
 
-test('a write whose password is not verified yet needs a reservation too, and a wrong password gets none', async (t) => {
+test('a Basic auth write reserves audit log capacity only after its password is verified', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   await setUpAuth(server);
@@ -195,7 +195,7 @@ test('a write whose password is not verified yet needs a reservation too, and a 
   assert.deepEqual([last?.user, last?.outcome, last?.revision], ['root', 'ok', header?.revision]);
 });
 
-test('a call that ends the password with which it came is recorded with its user', async (t) => {
+test('a request that changes its own password is audited under its user', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   await setUpAuth(server);
   const { UserChangePassword } = SERVICES['etcdserverpb.Auth'];
@@ -205,7 +205,7 @@ test('a call that ends the password with which it came is recorded with its user
   assert.deepEqual([last?.call, last?.user, last?.claimedUser], ['UserChangePassword', 'root', undefined]);
 });
 
-test('a waiting candidate is recorded with its key before the wait ends', async (t) => {
+test('an election candidate is audited with its key while it is still waiting', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   const { LeaseGrant, LeaseRevoke } = SERVICES['etcdserverpb.Lease'];
   const { Campaign } = SERVICES['v3electionpb.Election'];
@@ -220,7 +220,7 @@ test('a waiting candidate is recorded with its key before the wait ends', async 
   assert.deepEqual([waiting?.outcome, waiting?.about, ended?.about], ['waiting', about, about]);
 });
 
-test('a backup that is denied is not recorded as begun', async (t) => {
+test('a denied backup is not audited as started', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   const { root, outsider } = await setUpAuth(server);
   const before = server.entries.length;
@@ -237,7 +237,7 @@ test('a backup that is denied is not recorded as begun', async (t) => {
   );
 });
 
-test('each request that shares the check of a password has its own line, with its user', async (t) => {
+test('requests that share a password check each get an audit entry with their user', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   await setUpAuth(server);
@@ -250,7 +250,7 @@ test('each request that shares the check of a password has its own line, with it
   );
 });
 
-test('a key of control characters makes no line much longer than its request', () => {
+test('a key of control characters is audited as base64 to keep the entry small', () => {
   const padded = Buffer.alloc(1_000);
   assert.deepEqual(fieldsOf({ key: padded, rangeEnd: Buffer.of(0) }), {
     key: { base64: padded.toString('base64') },
@@ -258,7 +258,7 @@ test('a key of control characters makes no line much longer than its request', (
   });
 });
 
-test('a standard error that nobody reads costs lines, and neither memory nor the stop', async () => {
+test('the audit log drops lines and still closes when stderr is blocked', async () => {
   const auditLog = new AuditLog(() => new Promise(() => {}), assert.ifError);
   const entry = { user: 'anna', address: 'a:1', call: 'Put', about: LONG, outcome: 'ok' };
   for (let count = 0; count < 8; count++) auditLog.record(entry);

@@ -10,7 +10,7 @@ const collect = runInNewContext('gc') as () => void;
 
 const WATCHES = 100;
 
-test('an audited watch keeps no block of the Buffer pool', async (t) => {
+test('an audited watch does not retain pooled Buffer memory', async (t) => {
   const watching = new WatchCall(await runEtcd(t, { isAudited: true }));
   const blocks: WeakRef<object>[] = [];
   for (let at = 0; at < WATCHES; at++) {

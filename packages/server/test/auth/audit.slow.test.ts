@@ -23,7 +23,7 @@ async function enable(server: RunningEtcd): Promise<void> {
 const runAudited = (t: TestContext): Promise<RunningEtcd> => runEtcd(t, { isAudited: true });
 const basic = (pair: string): Record<string, string> => ({ authorization: `Basic ${btoa(pair)}` });
 
-test('concurrent logins are throttled only if they are wrong, and each failure is recorded with its name', async (t) => {
+test('only failed concurrent logins are throttled, and each is audited with the claimed user', async (t) => {
   // Freeze the clock, so that the login throttle cannot expire during the test on a slow machine.
   const nowMs = Date.now();
   t.mock.method(Date, 'now', () => nowMs);
@@ -46,7 +46,7 @@ test('concurrent logins are throttled only if they are wrong, and each failure i
   assert.doesNotMatch(JSON.stringify(server.entries), /a guess/u);
 });
 
-test('a transaction is recorded with the branches that ran', async (t) => {
+test('the audit log records which branches of a transaction ran', async (t) => {
   const server = await runAudited(t);
   const success = [{ requestPut: { key: bytes('a') } }];
   const compare = [{ key: bytes('a'), target: 'VERSION', result: 'GREATER' }] as const;
@@ -62,7 +62,7 @@ test('a transaction is recorded with the branches that ran', async (t) => {
   );
 });
 
-test('a watch that is refused, or loses its right, is recorded with its key', async (t) => {
+test('a watch that is denied or loses its permission is audited with its key', async (t) => {
   const server = await runAudited(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('early') });
@@ -78,7 +78,7 @@ test('a watch that is refused, or loses its right, is recorded with its key', as
   );
 });
 
-test('lines that are dropped during a write are counted in the file', async (t) => {
+test('the audit log records how many lines it dropped while a write was in progress', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-audit-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const file = path.join(dir, 'audit.jsonl');

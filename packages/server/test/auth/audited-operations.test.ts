@@ -36,7 +36,7 @@ function httpApi(): {
   };
 }
 
-test('POST /key is recorded with the key that was written', async () => {
+test('POST /key is audited with the key that was actually written', async () => {
   const { entries, send } = httpApi();
   const bodies = [
     `{"key":"deep","name":${'['.repeat(9000)}${']'.repeat(9000)}}`,
@@ -51,7 +51,7 @@ test('POST /key is recorded with the key that was written', async () => {
   );
 });
 
-test('a join and a removal are recorded with their member, and a request for nothing is not recorded', async () => {
+test('joins and removals are audited with the affected member, and unknown routes are skipped', async () => {
   const { entries, send } = httpApi();
   const join = { follower_id: 'newcomer', follower_addr: 'b:21001', instance: 'secret', name: 'decoy' };
   assert.equal(await send('POST', '/register-follower', JSON.stringify(join)), 200);
@@ -63,7 +63,7 @@ test('a join and a removal are recorded with their member, and a request for not
   );
 });
 
-test('the limit for addresses applies to joins without proof', async () => {
+test('the per-address rate limit applies to unauthenticated join requests', async () => {
   const requestLimits = new RequestLimits(
     new Callers(() => EMPTY_PERMISSIONS),
     { perUser: undefined, perAddress: 1 },
@@ -76,7 +76,7 @@ test('the limit for addresses applies to joins without proof', async () => {
   assert.deepEqual([status, JSON.parse(body)], [429, { error: 'busy', message: 'too many requests' }]);
 });
 
-test('a transaction is recorded with every write that ran, and with no other', async (t) => {
+test("a transaction's audit entry lists exactly the writes that ran", async (t) => {
   const server = await runAudited(t);
   const keys = Array.from({ length: 120 }, (_, index) => `key/${index}`);
   await call(server, Txn, { success: keys.map(put), failure: [put('decoy')] });
@@ -96,7 +96,7 @@ test('a transaction is recorded with every write that ran, and with no other', a
   );
 });
 
-test('locks, elections and leases are recorded with the keys and ids that the member chose', async (t) => {
+test('locks, elections and leases are audited with their server-assigned keys and IDs', async (t) => {
   const server = await runAudited(t);
   const { ID: lease } = await call(server, SERVICES['etcdserverpb.Lease'].LeaseGrant, { TTL: 60 });
   await call(server, SERVICES['v3lockpb.Lock'].Lock, { name: bytes('lock'), lease });
@@ -116,7 +116,7 @@ test('locks, elections and leases are recorded with the keys and ids that the me
   );
 });
 
-test('denied reads of an election are recorded', async (t) => {
+test('denied election reads are audited', async (t) => {
   const server = await runAudited(t);
   const { outsider } = await setUpAuth(server);
   const before = server.entries.length;
@@ -129,7 +129,7 @@ test('denied reads of an election are recorded', async (t) => {
   );
 });
 
-test('a large request that changes nothing gets a short line', async (t) => {
+test('a large rejected request produces a short audit entry', async (t) => {
   const server = await runAudited(t);
   const { outsider } = await setUpAuth(server);
   const before = server.entries.length;
@@ -146,7 +146,7 @@ test('a large request that changes nothing gets a short line', async (t) => {
   assert.equal(entries.at(-1)?.about, undefined);
 });
 
-test('an entry that cannot be written counts as lost', () => {
+test('an audit entry that cannot be serialized is counted as lost', () => {
   const audit = new AuditLog(() => assert.fail('nothing is written'), assert.ifError);
   audit.record({ user: 'anna', address: 'a:1', call: 'Put', about: { lease: 1n }, outcome: 'ok' });
   assert.equal(audit.linesLost, 1);

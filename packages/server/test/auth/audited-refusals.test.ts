@@ -13,7 +13,7 @@ import { startServer } from '../../src/startup/serve.js';
 
 const open = (): Promise<FakeMember> => Promise.resolve(new FakeMember());
 
-test('a foreign Origin, a foreign Host and a missing certificate each get one short audit line, and a redirect gets none', async (t) => {
+test('rejections for a bad Origin, bad Host or missing certificate are audited, but redirects are not', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('node', 'server');
   const auditLog = ca.write('audit.jsonl', '');

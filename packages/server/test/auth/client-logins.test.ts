@@ -18,7 +18,7 @@ function storeOf(
   return store;
 }
 
-test('a denial names the user and the keys, in the error and in the audit log', async (t) => {
+test('a permission error and its audit entry identify the denied keys', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   await setUpAuth(server);
   const store = storeOf(t, server, { auth: { user: 'outsider', password: PASSWORD } });
@@ -55,7 +55,7 @@ test("a denied worker's audit line names its queue", async (t) => {
   assert.deepEqual(server.entries.find(({ call }) => call === 'Dispatch')?.about, { queue: 'mail' });
 });
 
-test('a password function that has never worked fails the call, with the cause', async (t) => {
+test('a failing password callback fails the first request and reports the cause', async (t) => {
   const server = await runEtcd(t);
   await setUpAuth(server);
   for (const [password, message] of [
@@ -67,7 +67,7 @@ test('a password function that has never worked fails the call, with the cause',
   }
 });
 
-test('a renewal, a snapshot and a browser log in once users are turned on', async (t) => {
+test('lease renewals, snapshots and browser clients log in once authentication is enabled', async (t) => {
   const server = await runEtcd(t);
   const auth = { user: 'root', password: () => PASSWORD };
   const [renewing, saving] = [storeOf(t, server, { auth }), storeOf(t, server, { auth })];

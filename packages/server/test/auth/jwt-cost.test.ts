@@ -30,13 +30,13 @@ test('an expired or wrongly signed token is verified only once', (t) => {
   ]);
 });
 
-test('nothing of a wrongly signed token is parsed', (t) => {
+test('a JWT with an invalid signature is not parsed', (t) => {
   const [jwt, other] = [keys(), keys()].map((pair) => new Jwt({ method: 'ES256', ttlMs: 60_000, ...pair }));
   const { mock } = t.mock.method(JSON, 'parse');
   assert.deepEqual([jwt?.read(other?.issue('anna', 1) ?? ''), mock.callCount()], [undefined, 0]);
 });
 
-test('a public key is no shared secret', () => {
+test('a public key is rejected as an HMAC secret', () => {
   const options = { method: 'HS256', ttlMs: 60_000, publicKey: keys().publicKey, privateKey: undefined };
   assert.throws(() => new Jwt(options), /a public key would let anyone sign tokens/);
 });

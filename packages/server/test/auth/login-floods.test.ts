@@ -7,7 +7,7 @@ import { NO_AUTH } from '@quorate/store';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { Callers, EMPTY_PERMISSIONS } from '../../src/auth/callers.js';
 
-test('failed logins with long names fit into a small heap', async () => {
+test('failed logins with long user names do not exhaust a small heap', async () => {
   const code = `
     import(${JSON.stringify(new URL('../../src/auth/failed-logins.js', import.meta.url))}).then(({ FailedLogins }) => {
       const failures = new FailedLogins();
@@ -21,7 +21,7 @@ test('failed logins with long names fit into a small heap', async () => {
   assert.deepEqual(waits, [true, false]);
 });
 
-test('root logs in at once while another address fills the queue of passwords', async () => {
+test('root can log in promptly while another address floods the password queue', async () => {
   const names = ['root', ...Array.from({ length: 200 }, (_, index) => `user-${index}`)];
   const users = new Map(
     names.map((name) => [name, { name, passwordHash: CHEAP_HASH, passwordRevision: 1, roles: [] }]),

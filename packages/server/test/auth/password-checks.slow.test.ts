@@ -25,13 +25,13 @@ async function ask(callers: Callers, password: string, address: string, isWanted
   return (await checked.catch(() => ({ outcome: 'busy' }))).outcome;
 }
 
-test('more equal credentials than the queue holds share one check, from any address', async () => {
+test('concurrent logins with identical credentials share one password check across addresses', async () => {
   const callers = annasCallers();
   const asked = Array.from({ length: 400 }, (_, index) => ask(callers, PASSWORD, `10.0.0.${index % 200}:1`));
   assert.deepEqual(new Set(await Promise.all(asked)), new Set(['ok']));
 });
 
-test('the same wrong password counts once, at the same time or later', async () => {
+test('a repeated wrong password counts as a single failed login', async () => {
   const callers = annasCallers();
   const outcomes = await Promise.all(Array.from({ length: 7 }, () => ask(callers, 'old', HERE)));
   for (let round = 0; round < 30; round += 1) outcomes.push(await ask(callers, round % 2 ? 'old' : 'older', HERE));
@@ -39,7 +39,7 @@ test('the same wrong password counts once, at the same time or later', async () 
   assert.equal(await ask(callers, PASSWORD, HERE), 'ok');
 });
 
-test('repeating a wrong password gains no guess, and shortens no wait', async (t) => {
+test('repeating a wrong password neither allows extra guesses nor shortens the backoff', async (t) => {
   t.mock.timers.enable({ apis: ['Date'], now: 0 });
   const callers = annasCallers();
   const guessedAt: number[] = [];
@@ -54,14 +54,14 @@ test('repeating a wrong password gains no guess, and shortens no wait', async (t
   assert.deepEqual(guessedAt, [0, 0, 0, 0, 0, 1, 3, 7, 15, 31]);
 });
 
-test('a request counts against its user once the shared check has named the user', async () => {
+test("requests that share a password check each count against the user's rate limit", async () => {
   const callers = annasCallers();
   const limits = new RequestLimits(callers, { perUser: 3, perAddress: undefined }, () => 0);
   const outcomes = await Promise.all(Array.from({ length: 5 }, () => ask(callers, PASSWORD, HERE)));
   assert.deepEqual([outcomes, limits.refused.user], [['ok', 'ok', 'ok', 'limited', 'limited'], 2]);
 });
 
-test('a cached password does not overtake the guesses before it, even if their clients have left', async () => {
+test('a cached password waits behind earlier guesses, even if their clients have disconnected', async () => {
   for (const isWanted of [true, false]) {
     const callers = annasCallers();
     assert.equal(await ask(callers, PASSWORD, HERE), 'ok');
@@ -72,7 +72,7 @@ test('a cached password does not overtake the guesses before it, even if their c
   }
 });
 
-test('a line of guesses takes work in proportion to its length', async (t) => {
+test('queued password guesses are processed in linear time', async (t) => {
   const callers = annasCallers();
   const reads = t.mock.method(Map.prototype, 'get');
   await Promise.all(Array.from({ length: 300 }, (_, index) => ask(callers, `guess ${index}`, HERE)));
@@ -80,7 +80,7 @@ test('a line of guesses takes work in proportion to its length', async (t) => {
   assert.ok(reads.mock.callCount() < 300 * 30, String(reads.mock.callCount()));
 });
 
-test('the rate limit does not tell the right password on a route that checks none', async () => {
+test('the rate limit cannot be used to guess passwords on routes without authentication', async () => {
   const callers = annasCallers();
   assert.equal(await ask(callers, PASSWORD, HERE), 'ok');
   const limits = new RequestLimits(callers, { perUser: 1, perAddress: undefined }, () => 0);
@@ -91,7 +91,7 @@ test('the rate limit does not tell the right password on a route that checks non
   assert.equal(isLimited(PASSWORD), false);
 });
 
-test('every protocol limits the rate of Basic requests, and throttles the right password too', async (t) => {
+test('rate limits and login throttling apply to Basic auth on every protocol', async (t) => {
   const server = await runEtcd(t, {
     limits: (callers) => new RequestLimits(callers, { perUser: 3, perAddress: undefined }, () => 0),
   });
@@ -121,7 +121,7 @@ test('every protocol limits the rate of Basic requests, and throttles the right 
   }
 });
 
-test('attempts that wait are bounded in bytes, and another address still gets in', async () => {
+test('the login queue is limited in bytes and still admits other addresses', async () => {
   const callers = annasCallers();
   const flood = Array.from({ length: 20 }, (_, index) => ask(callers, `${index}`.padEnd(1_000_000), HERE));
   assert.equal(await ask(callers, PASSWORD, '10.0.0.2:1'), 'ok');

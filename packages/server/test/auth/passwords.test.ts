@@ -24,14 +24,14 @@ test('passwords are hashed one at a time, off the main thread', async (t) => {
   assert.deepEqual([isRight, isWrongRight, counts], [true, false, [1, 1, 1]]);
 });
 
-test('a full queue refuses further passwords until it has drained', async () => {
+test('a full password queue rejects new checks until it drains', async () => {
   const queued = Array.from({ length: 128 }, () => verifyPassword(PASSWORD, CHEAP_HASH));
   await assert.rejects(verifyPassword(PASSWORD, CHEAP_HASH), PasswordsBusyError);
   await Promise.all(queued);
   assert.equal(await verifyPassword(PASSWORD, CHEAP_HASH), true);
 });
 
-test('the minimum length of a password can be raised', async () => {
+test('the minimum password length can be raised', async () => {
   const callers = new Callers(() => EMPTY_PERMISSIONS, { ...CALLER_DEFAULTS, passwordBytesMin: 30 });
   assert.deepEqual(await callers.hashOf(PASSWORD), {
     refusal: 'the password is too short: it must be at least 30 bytes',

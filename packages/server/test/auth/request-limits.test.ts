@@ -12,7 +12,7 @@ import { metricsOf } from '../../src/metrics/scraped.js';
 const RANGE = SERVICES['etcdserverpb.KV'].Range;
 const NOBODY = { authorization: undefined, certificateName: undefined };
 
-test('an address may save up the requests of one second, and refused ones do not count', () => {
+test('the per-address rate limit allows a one-second burst and ignores rejected requests', () => {
   let nowMs = 5000;
   const limits = new RequestLimits(
     new Callers(() => EMPTY_PERMISSIONS),
@@ -31,7 +31,7 @@ test('an address may save up the requests of one second, and refused ones do not
   assert.equal(Array.from({ length: 9 }, () => ask('10.0.0.1')).filter((one) => one === undefined).length, 4);
 });
 
-test('every number of requests a second is allowed in full, whatever the time', () => {
+test('the rate limit allows exactly the configured number of requests at any clock value', () => {
   for (const perAddress of [1, 3, 6, 7, 11, 700]) {
     for (const nowMs of [0, 1234.567, 98_765_432.1, 7_654_321.123_456]) {
       const limits = new RequestLimits(
@@ -46,7 +46,7 @@ test('every number of requests a second is allowed in full, whatever the time', 
   }
 });
 
-test('a user with too many requests is refused over every protocol, and others are not', async (t) => {
+test('a user over the rate limit is rejected on every protocol without affecting other users', async (t) => {
   let limits: RequestLimits | undefined;
   let nowMs = 0;
   const server = await runEtcd(t, {

@@ -16,7 +16,7 @@ function liveBytes(): number {
 
 const header = (at: number): string => Buffer.from(`${at}.`.padEnd(20_000, 'x')).toString('latin1');
 
-test('neither a long token nor the header around a short one is kept', () => {
+test('the token cache retains neither long tokens nor the headers that tokens came from', () => {
   const [map, before] = [new TokenMap<number>(), liveBytes()];
   for (let at = 0; at < 1_000; at++) map.set(at % 2 === 0 ? header(at) : header(at).slice(0, 100), at);
   assert.ok(liveBytes() - before < 2_000_000);
@@ -24,7 +24,7 @@ test('neither a long token nor the header around a short one is kept', () => {
   assert.equal(map.get(`#${createHash('sha256').update(header(0), 'utf16le').digest('base64')}`), undefined);
 });
 
-test('the oldest tokens give way, by their number and by the length of their names', () => {
+test('the token cache evicts its oldest entries when it exceeds its count or size limit', () => {
   const map = new TokenMap<number>();
   for (let at = 0; at <= 10_000; at++) map.set(`t${at}`, at);
   assert.deepEqual([map.size, map.get('t0'), map.get('t1')], [10_000, undefined, 1]);

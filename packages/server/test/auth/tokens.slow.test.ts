@@ -32,7 +32,7 @@ function backupAt(door: Member['door']): Buffer {
   return Buffer.concat(pieces);
 }
 
-describe('a token that the cluster signs', () => {
+describe('a cluster-signed token', () => {
   const anna = { name: 'anna', passwordHash: 'x', passwordRevision: 2, roles: [] };
   const auth: AuthState = { ...NO_AUTH, isEnabled: true, tokenKey: Uint8Array.of(7), users: new Map([['anna', anna]]) };
 
@@ -41,7 +41,7 @@ describe('a token that the cluster signs', () => {
     assert.deepEqual([tokensOf(1).userOf(auth, token), tokensOf(2).userOf(auth, token)], ['anna', undefined]);
   });
 
-  it('passes between this release and 0.3.0', () => {
+  it('is compatible with release 0.3.0 in both directions', () => {
     // Release 0.3.0 issued this token for the same state and time.
     const old = 'WyJhbm5hIiwyLDUwMDAsInFJMzhtMDI2REp5ayJd.A1vTAP46R9GbRFpfZqlaymMFIvkbgDNewcCvmliLn9g';
     assert.equal(tokensOf(1).userOf(auth, old), 'anna');
@@ -49,7 +49,7 @@ describe('a token that the cluster signs', () => {
     assert.deepEqual(claimsOf(tokensOf(1).issue(auth, 'anna')).slice(0, 3), claimsOf(old).slice(0, 3));
   });
 
-  it('cannot be signed with anything in a backup', async (t) => {
+  it('cannot be forged from a backup, which omits the signing key', async (t) => {
     const server = await runEtcd(t);
     await setUpAuth(server);
     const { door } = server.member;
@@ -58,13 +58,13 @@ describe('a token that the cluster signs', () => {
     assert.deepEqual([backup.includes(CHEAP_HASH), backup.includes(key)], [true, false]);
   });
 
-  it('has the same key in two backups of one state, from which members of one cluster may be restored', async (t) => {
+  it('has the same signing key in two backups of the same state', async (t) => {
     const server = await runEtcd(t);
     await setUpAuth(server);
     assert.ok(backupAt(server.member.door).equals(backupAt(server.member.door)));
   });
 
-  it('ends with `quorate auth rotate-key`, and a client that has the password resumes its watch', async (t) => {
+  it('is invalidated by `quorate auth rotate-key`, after which a client with a password resumes its watch', async (t) => {
     const server = await runEtcd(t);
     const rotate = (...more: readonly string[]) => quorate(['auth', 'rotate-key', '-e', server.address, ...more]);
     assert.match((await rotate()).err, /authentication is disabled/u);
@@ -106,7 +106,7 @@ describe('a JSON Web Token', () => {
     return jwt.read(`${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`) !== undefined;
   }
 
-  it('must name the configured audience, or none if none is configured', () => {
+  it('must have the configured audience, or no audience if none is configured', () => {
     const audiences = [undefined, 'store', ['other', 'store'], 'other', [], [null]];
     const acceptedBy = (jwt: Jwt): unknown[] => audiences.filter((aud) => isAccepted(jwt, { aud }));
     assert.deepEqual(acceptedBy(new Jwt(options)), [undefined]);
@@ -115,23 +115,23 @@ describe('a JSON Web Token', () => {
     assert.equal(named.read(named.issue('anna', 5) ?? '')?.username, 'anna');
   });
 
-  it('is refused with a tail that base64 skips, which would fill the cache', () => {
+  it('is rejected if it has trailing non-base64 characters', () => {
     const jwt = new Jwt(options);
     const token = jwt.issue('anna', 5) ?? '';
     assert.deepEqual([jwt.read(`${token}=`)?.username, jwt.read(`${token}!!`)], ['anna', undefined]);
   });
 
-  it('is refused with a critical header field', () => {
+  it('is rejected if it has a `crit` header', () => {
     assert.equal(isAccepted(new Jwt(options), {}, { crit: ['scope'], scope: 'read' }), false);
   });
 
-  it('is refused by another cluster than its issuer', () => {
+  it('is rejected by a cluster that did not issue it', () => {
     const [here, there] = [new Jwt(options, () => 1), new Jwt(options, () => 2)];
     const token = here.issue('anna', 5) ?? '';
     assert.deepEqual([here.read(token)?.username, there.read(token)], ['anna', undefined]);
   });
 
-  it('needs a secret of 32 bytes', () => {
+  it('requires an HMAC secret of at least 32 bytes', () => {
     assert.throws(
       () => new Jwt({ ...options, publicKey: secret.subarray(1) }),
       /at least 32 bytes, but this one has 31/u,

@@ -21,7 +21,7 @@ import { SignedTokens } from '../../src/auth/signed-tokens.js';
 const basic = (user: string, password = PASSWORD): string =>
   `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`;
 
-test('the HTTP API serves each caller what it may do', async (t) => {
+test("the HTTP API enforces each caller's permissions", async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   const tokens = await setUpAuth(server);
   const rows: readonly (readonly [call: string, authorization: string | undefined, status: number])[] = [
@@ -62,7 +62,7 @@ test('the HTTP API serves each caller what it may do', async (t) => {
   assert.equal(JSON.stringify(server.entries).includes('a secret'), false);
 });
 
-test('the history of a key says who changed it, to those who may read it', async (t) => {
+test("a key's history shows who changed it and requires read permission", async (t) => {
   const server = await runEtcd(t);
   const tokens = await setUpAuth(server);
   const ask = async (path: string, authorization = tokens.reader): Promise<readonly [number, unknown]> => {
@@ -84,7 +84,7 @@ test('the history of a key says who changed it, to those who may read it', async
   assert.deepEqual(await ask('mine?history=all'), [400, 'history must be true or false\n']);
 });
 
-test('the audit log takes only harmless fields from a request', () => {
+test('the audit log omits values and passwords from requests', () => {
   const request = {
     key: Buffer.from('a'),
     value: Buffer.from('secret'),
@@ -119,7 +119,7 @@ function storeWithAnna(): Store {
 }
 
 describe('a token', () => {
-  it('lives on while it is used, at each member that has seen it', () => {
+  it('is renewed by each use, but only on the member where it is used', () => {
     let nowMs = 1_000_000;
     const { auth } = storeWithAnna();
     const [here, there] = [0, 1].map(
@@ -145,7 +145,7 @@ describe('a token', () => {
     assert.equal(here.userOf({ ...auth, tokenKey: Uint8Array.of(8) }, here.issue(auth, 'anna')), undefined);
   });
 
-  it('without a name, or a certificate without one, is nobody, not the system', () => {
+  it('with an empty user name grants no privileges, nor does a certificate without a name', () => {
     const store = storeWithAnna();
     const secret = Buffer.from('a shared secret that is long enough');
     const jwt = { method: 'HS256', publicKey: undefined, privateKey: secret, ttlMs: 60_000 };
@@ -168,7 +168,7 @@ describe('a JSON Web Token', () => {
   } as const;
 
   for (const [method, pair] of Object.entries(pairs)) {
-    it(`with ${method} is accepted by a member that has only the public key`, () => {
+    it(`signed with ${method} is accepted by a member that has only the public key`, () => {
       const publicKey = Buffer.from(pair.publicKey.export({ type: 'spki', format: 'pem' }));
       const privateKey = Buffer.from(pair.privateKey.export({ type: 'pkcs8', format: 'pem' }));
       const issuer = new Jwt({ method, publicKey, privateKey, ttlMs: 60_000 });
@@ -186,7 +186,7 @@ describe('a JSON Web Token', () => {
     });
   }
 
-  it('needs a whole revision, and to have begun', () => {
+  it('is rejected if its revision is invalid or it is outside its validity period', () => {
     const secret = Buffer.from('a shared secret that is long enough');
     const jwt = new Jwt({ method: 'HS256', publicKey: secret, privateKey: undefined, ttlMs: 60_000 });
     const exp = Date.now() / 1000 + 60;
@@ -202,7 +202,7 @@ describe('a JSON Web Token', () => {
     }
   });
 
-  it('another issuer may use a longer salt', () => {
+  it('from another issuer is accepted with a longer RSA-PSS salt', () => {
     const { publicKey, privateKey: key } = pairs.PS384;
     const publicPem = Buffer.from(publicKey.export({ type: 'spki', format: 'pem' }));
     const jwt = new Jwt({ method: 'PS384', publicKey: publicPem, privateKey: undefined, ttlMs: 1 });
@@ -216,7 +216,7 @@ describe('a JSON Web Token', () => {
     assert.equal(jwt.read(`${text}.${signature}`)?.username, 'anna');
   });
 
-  it('needs a key that fits its method', () => {
+  it('requires a key that matches its signing method', () => {
     const publicKey = Buffer.from(pairs.ES256.publicKey.export({ type: 'spki', format: 'pem' }));
     const options = { publicKey, privateKey: undefined, ttlMs: 1 };
     assert.throws(() => new Jwt({ ...options, method: 'RS256' }), /requires a key of type rsa/u);
@@ -227,7 +227,7 @@ describe('a JSON Web Token', () => {
   });
 });
 
-test('failed logins make the next ones wait, for one user at one address only', () => {
+test('failed logins trigger a backoff only for the same user and address', () => {
   let nowMs = 0;
   const failures = new FailedLogins(() => nowMs);
   const waits: number[] = [];
@@ -285,7 +285,7 @@ describe('the audit log', () => {
     assert.throws(() => new AuditLog(path.join(dir, 'missing', 'audit.jsonl'), () => {}), /ENOENT/u);
   });
 
-  it('has a transaction with one write among many reads', async (t) => {
+  it('records the single write in a transaction with many reads', async (t) => {
     const server = await runEtcd(t, { isAudited: true });
     const key = Buffer.from([0xff, 0xfe]);
     const reads = Array.from({ length: 110 }, () => ({ requestRange: { key } }));
@@ -298,7 +298,7 @@ describe('the audit log', () => {
   });
 });
 
-test('auth enable tells how a root without a password gets in, and how members join', async (t) => {
+test('`auth enable` explains how a passwordless root logs in and how members join', async (t) => {
   const { address } = await runEtcd(t);
   await quorate(['user', 'add', 'root', '--no-password', '-e', address]);
   assert.match((await quorate(['auth', 'enable', '-e', address])).out, /_CLIENT_CERT_AUTH.*\n.*QUORATE_JOIN_TOKEN/u);

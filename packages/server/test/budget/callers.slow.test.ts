@@ -45,7 +45,7 @@ async function fill(stream: WatchCall): Promise<{ count: number; reason: string 
   return assert.fail('no watch was refused');
 }
 
-test('a stream with a password gets the whole budget, and loses single watches to another user', async (t) => {
+test('a Basic auth stream can fill the memory budget, but loses individual watches to another user', async (t) => {
   const { server, tokens } = await scene(t, {});
   const first = new WatchCall(server, { authorization: basic(PASSWORD) });
   first.create({ key: bytes('shared') });
@@ -65,7 +65,7 @@ test('a stream with a password gets the whole budget, and loses single watches t
   await until(() => server.budget.memory.used === 0);
 });
 
-test('a name without its password spends the share of strangers', async (t) => {
+test('a request with a wrong password is charged to the unauthenticated budget', async (t) => {
   const { server, tokens } = await scene(t, {});
   const own = new WatchCall(server, { token: tokens.reader });
   own.create({ key: bytes('shared'.padEnd(150 * KIB, 'k')) });
@@ -78,7 +78,7 @@ test('a name without its password spends the share of strangers', async (t) => {
   own.stream.cancel();
 });
 
-test('the budget does not tell a right password from a wrong one at full speed', async (t) => {
+test('the memory budget cannot be used to bypass login throttling', async (t) => {
   const { server } = await scene(t, {});
   await call(server, KV.Range, { key: bytes('shared') }, { authorization: basic(PASSWORD) });
   const isStranger = (password: string, host = '127.0.0.1'): boolean =>
@@ -91,7 +91,7 @@ test('the budget does not tell a right password from a wrong one at full speed',
   assert.deepEqual([isStranger(PASSWORD), isStranger(PASSWORD, '127.0.0.2')], [true, false]);
 });
 
-test('a lone client fills the budget with watches, and gets lists that are larger than the budget', async (t) => {
+test('a single client can fill the memory budget with watches and still read larger ranges', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 4096 * KIB } });
   for (let count = 0; count < 10; count += 1) await server.member.kv.put(`pods/${count}`, Buffer.alloc(500 * KIB));
   const stream = new WatchCall(server);
@@ -118,7 +118,7 @@ test('a lone client fills the budget with watches, and gets lists that are large
   stream.stream.cancel();
 });
 
-test('a message that has begun has a deadline, and an idle stream has none', async (t) => {
+test('a partially received message times out, but an idle stream does not', async (t) => {
   const server = await runEtcd(t, { budget: { receiveTimeoutMs: 1 } });
   const [idle, begun] = [new JsonStream(server, '/v3/watch'), new JsonStream(server, '/v3/lease/keepalive')];
   idle.send({ create_request: { key: base64('a') } });
@@ -139,7 +139,7 @@ test('a message that has begun has a deadline, and an idle stream has none', asy
   idle.request.destroy();
 });
 
-test('an unfinished header block is charged', async (t) => {
+test('an incomplete HTTP/2 header block counts against the memory budget', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 100 * KIB } });
   const connection = await RawConnection.open(server.address);
   connection.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
@@ -149,7 +149,7 @@ test('an unfinished header block is charged', async (t) => {
   connection.socket.destroy();
 });
 
-test('events that a client leaves unread are charged, delay nobody else, and all arrive later', async (t) => {
+test('unread watch events count against the budget and arrive later without delaying other clients', async (t) => {
   const { server, tokens } = await scene(t, { unreadBytesMax: 100 * KIB });
   const slow = new WatchCall(server, { token: tokens.reader });
   slow.create({ key: bytes('shared') });
@@ -167,7 +167,7 @@ test('events that a client leaves unread are charged, delay nobody else, and all
   slow.stream.cancel();
 });
 
-test('connections are shared out, and a probe needs none', async (t) => {
+test('the connection limit is shared among users, and health probes are exempt', async (t) => {
   const { server, tokens } = await scene(t, { connectionsMax: 4 });
   await until(() => server.budget.connections.used === 0);
   const opened: RawConnection[] = [];
@@ -207,7 +207,7 @@ function rawCall(t: TestContext, address: string, path: string, message: Uint8Ar
   return [stream.on('error', () => {}), framed];
 }
 
-test('an unfinished HTTP head is charged, also after an earlier request, and trailers are not kept', async (t) => {
+test('incomplete HTTP headers on a reused connection count against the budget, but trailers do not', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 80 * KIB } });
   const { memory } = server.budget;
   const connection = await RawConnection.open(server.address);
@@ -223,7 +223,7 @@ test('an unfinished HTTP head is charged, also after an earlier request, and tra
   assert.equal(memory.used, 0);
 });
 
-test('large unread responses hold up neither the small reads nor the events of the same caller', async (t) => {
+test("large unread responses do not block the same caller's small reads or watch events", async (t) => {
   const server = await runEtcd(t, { budget: { unreadBytesMax: 1000 * KIB } });
   const { unread } = server.budget;
   // The readers stand for slow ones, which are not dropped.
@@ -251,7 +251,7 @@ test('large unread responses hold up neither the small reads nor the events of t
   watching.stream.cancel();
 });
 
-test('a steady upload outlasts the deadline of a message, and a trickle does not', async (t) => {
+test('a steady upload can exceed the receive timeout, but a very slow one times out', async (t) => {
   const server = await runEtcd(t, { budget: { receiveTimeoutMs: 1_000 } });
   const message = PutRequest.encode({ key: bytes('a'), value: Buffer.alloc(1000 * KIB) });
   const [steady, framed] = rawCall(t, server.address, KV.Put.path, message);
@@ -271,7 +271,7 @@ test('a steady upload outlasts the deadline of a message, and a trickle does not
   assert.equal((await responses[1])[0]['grpc-message'], undefined);
 });
 
-test('the ids of compacted watches are charged, and released when there is no room', async (t) => {
+test('IDs of compacted watches count against the memory budget and are freed when it is full', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 32 * KIB } });
   const { memory } = server.budget;
   for (const value of ['1', '2', '3']) await server.member.kv.put('a', value);
@@ -304,7 +304,7 @@ async function withHeldWrites(t: TestContext) {
   return { server, held };
 }
 
-test('a pipelined watch ends if its client has closed before it begins', async (t) => {
+test('a pipelined watch ends if its client disconnects before it starts', async (t) => {
   const { server, held } = await withHeldWrites(t);
   const connection = await RawConnection.open(server.address);
   t.after(() => connection.socket.destroy());
@@ -317,7 +317,7 @@ test('a pipelined watch ends if its client has closed before it begins', async (
   await until(() => connection.socket.destroyed && server.budget.memory.used === 0);
 });
 
-test('a write stays charged after its client has left, until it is decided', async (t) => {
+test('a write counts against the budget until it completes, even if its client disconnects', async (t) => {
   const { server, held } = await withHeldWrites(t);
   const { memory, connections } = server.budget;
   const value = Buffer.alloc(100 * KIB);
@@ -335,7 +335,7 @@ test('a write stays charged after its client has left, until it is decided', asy
   await until(() => memory.used === 0);
 });
 
-test('the watches of a caller leave room for its other requests', async (t) => {
+test("a caller's watches leave memory for its other requests", async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB } });
   const stream = new WatchCall(server);
   for (let count = 0; count < 1100; count += 1) stream.create({ key: bytes('a') });
@@ -356,7 +356,7 @@ test('the watches of a caller leave room for its other requests', async (t) => {
   for (const one of [stream, ...others]) one.stream.cancel();
 });
 
-test('a large value at /key is built only when its caller has room, and only for a user who may read it', async (t) => {
+test('a large /key response is built only for an authorized caller with budget available', async (t) => {
   const { server, tokens } = await scene(t, { bytesMax: 16_384 * KIB, unreadBytesMax: 100 * KIB });
   const value = Buffer.alloc(900 * KIB, 1);
   for (const key of ['shared', 'secret']) {

@@ -44,7 +44,7 @@ function scene(headroom = 0) {
   return { pool, evicted, take, fill };
 }
 
-test('[G1] a hold that is moved and released twice gives its room back once', () => {
+test('[G1] releasing a moved allocation twice frees its capacity only once', () => {
   const { pool, take } = scene();
   const hold = take('a', 30) as Allocation;
   take('b', 10);
@@ -55,7 +55,7 @@ test('[G1] a hold that is moved and released twice gives its room back once', ()
   assert.equal(pool.used, 10);
 });
 
-test('[G2] a lone caller gets everything, and gives half back to a second one, the newest first', () => {
+test('[G2] a single caller can fill the pool, and a second caller evicts the newest half', () => {
   const { evicted, fill, take } = scene();
   const annas = fill('anna');
   assert.equal(annas.length, 10);
@@ -64,14 +64,14 @@ test('[G2] a lone caller gets everything, and gives half back to a second one, t
   assert.deepEqual(evicted, annas.slice(5).toReversed());
 });
 
-test('[G2] a small caller fits into the headroom, even if nothing can be evicted', () => {
+test('[G2] a caller with low usage can use the headroom even if nothing can be evicted', () => {
   const { evicted, fill } = scene(1 / 4);
   fill('anna', 'working');
   assert.equal(fill('bert').length, 2);
   assert.deepEqual(evicted, []);
 });
 
-test('a stalled request gives way before the headroom is used, also to its own caller', () => {
+test('stalled requests are evicted before the headroom is used, even for the same caller', () => {
   const { evicted, fill, take, pool } = scene(1 / 4);
   const [first, second] = fill('anna', 'waiting') as [Allocation, Allocation];
   for (const hold of [first, second]) hold.sinceMs -= STALLED_MS;
@@ -80,7 +80,7 @@ test('a stalled request gives way before the headroom is used, also to its own c
   assert.deepEqual([evicted, pool.used], [[first, second], 100]);
 });
 
-test('strangers have a small share together, in which the oldest gives way', () => {
+test('unauthenticated callers share a small quota that evicts the oldest allocation first', () => {
   const { evicted, take, pool } = scene();
   const [first] = [take('?a', 10), take('?a', 10)];
   assert.equal(take('?b', 21), 'allows 20');
@@ -88,7 +88,7 @@ test('strangers have a small share together, in which the oldest gives way', () 
   assert.deepEqual([evicted, pool.used], [[first], 20]);
 });
 
-test('a stranger whose password has been verified is moved instead of evicted', () => {
+test('an allocation is moved to its user instead of evicted once the password is verified', () => {
   const { evicted, take } = scene();
   let name = '?a';
   const stream = take('?a', 20, 'standing', () => name) as Allocation;
@@ -97,7 +97,7 @@ test('a stranger whose password has been verified is moved instead of evicted', 
   assert.deepEqual([evicted, stream.account?.identity.name], [[], 'anna']);
 });
 
-test('a few watches outlast bursts, whoever asks for room meanwhile', () => {
+test("a caller's few watches are not evicted by bursts of requests", () => {
   for (const first of ['anna', 'carl']) {
     const { evicted, fill, take } = scene(1 / 4);
     take('anna watches', 5);
@@ -109,7 +109,7 @@ test('a few watches outlast bursts, whoever asks for room meanwhile', () => {
   }
 });
 
-test('[G3] watches that fill the pool give way only to other watches, and leave room for requests', () => {
+test('[G3] watches that fill the pool are evicted only by other watches and leave room for requests', () => {
   const { evicted, fill } = scene(1 / 4);
   fill('anna watches');
   assert.equal(fill('bert watches').length, 5);
@@ -118,7 +118,7 @@ test('[G3] watches that fill the pool give way only to other watches, and leave 
   assert.deepEqual([fill('carl', 'working'), evicted], [[], []]);
 });
 
-test('a full budget is reported once for many refusals', () => {
+test('an exhausted budget is reported once, not for every rejection', () => {
   const reasons: string[] = [];
   const budget = new Budget({
     requestsMax: 1,
@@ -133,7 +133,7 @@ test('a full budget is reported once for many refusals', () => {
   assert.deepEqual(reasons, refusals.slice(1));
 });
 
-test('the total follows the heap', () => {
+test('the memory budget scales with the heap limit', () => {
   const MIB = 1024 * 1024;
   assert.deepEqual(
     [64, 176, 4160, Infinity].map((heap) => budgetForHeap(heap * MIB) / MIB),
@@ -141,14 +141,14 @@ test('the total follows the heap', () => {
   );
 });
 
-test('a small stranger gets in beside one whose requests cannot be evicted', () => {
+test('a small unauthenticated request is admitted during a flood that cannot be evicted', () => {
   const { fill, take } = scene(1 / 4);
   fill('?flood', 'working');
   assert.notEqual(typeof take('?login', 5, 'working'), 'string');
   assert.equal(take('?another', 1), 'allows 20');
 });
 
-test('[G4] a request whose client has left stays charged until its handler has ended', () => {
+test("[G4] a disconnected client's request counts against the budget until its handler finishes", () => {
   const pool = new Pool(100, { headroom: 0, unauthenticatedMax: () => 0, refusal: () => 'full' });
   const ledgers = { requests: pool, unread: new UnreadResponses(100), scheduleTimeoutCheck: () => {} };
   const claim = Reservation.empty(

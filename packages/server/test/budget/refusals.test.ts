@@ -13,7 +13,7 @@ function clientOf(t: TestContext, servers: readonly RunningEtcd[], options: Part
   return client;
 }
 
-test('a write, a renewal and a watch wait for room, and the write is applied once', async (t) => {
+test('the client retries writes, renewals and watches while the budget is full, without duplicates', async (t) => {
   const server = await runEtcd(t);
   const { memory } = server.budget;
   const { limit } = memory;
@@ -31,21 +31,21 @@ test('a write, a renewal and a watch wait for room, and the write is applied onc
   assert.equal((await client.kv.get('a'))?.version, 1);
 });
 
-test('a write that finds no room before its deadline is unavailable', async (t) => {
+test('a write fails as unavailable if the budget stays full until its deadline', async (t) => {
   const server = await runEtcd(t);
   server.budget.memory.limit = 0;
   const { kv } = clientOf(t, [server], { backoffMs: 60_000, backoffMaxMs: 60_000 });
   await assert.rejects(kv.put('a', '1'), { kind: 'unavailable', code: 'busy', message: /^too many requests and/ });
 });
 
-test('a client leaves a member that has no connection to spare', async (t) => {
+test('a client fails over from a member that is at its connection limit', async (t) => {
   const [full, free] = [await runEtcd(t), await runEtcd(t)];
   full.budget.connections.limit = 0;
   await clientOf(t, [full, free]).kv.put('a', '1');
   assert.equal((await free.member.kv.get('a'))?.version, 1);
 });
 
-test('a stream that loses its only watch ends as unavailable, which any client resumes after', async (t) => {
+test('a stream whose only watch is evicted ends with UNAVAILABLE so that clients can resume', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 100_000 } });
   const { reader, writer } = await setUpAuth(server);
   const watch = async (token: string, keyBytes: number) => {
@@ -60,7 +60,7 @@ test('a stream that loses its only watch ends as unavailable, which any client r
   await assert.rejects(large.next(), { grpcName: 'UNAVAILABLE', refusal: 'NoRoom' });
 });
 
-test('a heap of 256 MiB has room for 3,000 connections, and for 10,000 watches of a user', async (t) => {
+test('a 256 MiB heap supports 3,000 connections and 10,000 watches for one user', async (t) => {
   // V8 adds its young generation to the heap's limit.
   const bytesMax = budgetForHeap((256 + 48) * 2 ** 20);
   const server = await runEtcd(t, { budget: { bytesMax, connectionsMax: 10_000 } });
@@ -79,7 +79,7 @@ test('a heap of 256 MiB has room for 3,000 connections, and for 10,000 watches o
   assert.ok(connections.limit >= 3_000);
 });
 
-test('the JSON gateway sends the code at each stage of a request', async (t) => {
+test('the JSON gateway sets the quorate-refusal header at every stage of a request', async (t) => {
   const server = await runEtcd(t);
   const codeFor = async (request: object): Promise<string | null> => {
     const response = await fetch(`http://${server.address}/v3/kv/put`, {

@@ -192,7 +192,7 @@ const HTTP2_CASES: Readonly<Record<string, (at: number, token: string) => Buffer
 
 for (const [name, make] of Object.entries(HTTP2_CASES)) {
   for (const isSecure of name.startsWith('a full') ? [false, true] : [false]) {
-    test(`the charges cover an idle HTTP/2 connection after ${name}${isSecure ? ', over TLS' : ''}`, async (t) => {
+    test(`the budget accounts for the memory of an idle HTTP/2 connection after ${name}${isSecure ? ', over TLS' : ''}`, async (t) => {
       const { server, send } = await scene(t, {}, isSecure);
       const { root } = await setUpAuth(server);
       await assertCovered(server, (at) => send(http2(make(at, root))));
@@ -209,13 +209,13 @@ for (const [name, request] of Object.entries({
   'a gateway call whose body never ends': `POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n${MANY_HEADERS}\r\n[`,
   'a watch': `POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: 99\r\n${MANY_HEADERS}\r\n{"create_request":{}}`,
 })) {
-  test(`the charges cover an idle HTTP/1.1 connection after ${name}`, async (t) => {
+  test(`the budget accounts for the memory of an idle HTTP/1.1 connection after ${name}`, async (t) => {
     const { server, send } = await scene(t);
     await assertCovered(server, () => send(Buffer.from(request), 'HTTP/1.1 '));
   });
 }
 
-test('the charges cover short responses that stay unread, and a caller without room gets no more', async (t) => {
+test('small unread responses count against the budget and stop when it is full', async (t) => {
   const { server, send } = await scene(t, { budget: { unreadBytesMax: 4096 * KIB } });
   const { unread } = server.budget;
   t.mock.method(unread, 'dropStalled', () => {});
@@ -231,7 +231,7 @@ async function withHeldWrites(t: TestContext, bytesMax: number) {
   return { ...(await scene(t, { door, budget: { bytesMax } })), held };
 }
 
-test('each renewal in flight is charged, also after its stream has failed, and streams pause without room', async (t) => {
+test('in-flight lease renewals count against the budget, even after their stream fails', async (t) => {
   const { server, send, held } = await withHeldWrites(t, 1024 * KIB);
   const { memory } = server.budget;
   const requests = times(1100, () => message(0x08, 7));
@@ -247,7 +247,7 @@ test('each renewal in flight is charged, also after its stream has failed, and s
   await until(() => memory.used === 0);
 });
 
-test("another caller's large share does not slow a stream of renewals", async (t) => {
+test("another caller's high memory usage does not slow a lease renewal stream", async (t) => {
   const { server, send, held } = await withHeldWrites(t, 16 * 1024 * KIB);
   const { memory } = server.budget;
   const who = { name: 'other', isUnauthenticated: false };
@@ -271,7 +271,7 @@ test("another caller's large share does not slow a stream of renewals", async (t
   for (const done of held) done({ ok: true, value: { kind: 'error', code: 'permission-denied' } });
 });
 
-test('[G4] a stream that loses its permission stays charged until its handler has ended', () => {
+test('[G4] a stream that loses its permission counts against the budget until its handler finishes', () => {
   let pins = 0;
   const pin = (): (() => void) => {
     pins += 1;
@@ -301,14 +301,14 @@ test('a gateway stream stops reading requests while their responses stay unread'
   await until(() => (calls?.streamedIn ?? 0) > stoppedAt + 2000);
 });
 
-test('the charges cover a body in chunks of one byte that waits behind a stream', async (t) => {
+test('the budget accounts for a body of one-byte chunks that is pipelined behind a stream', async (t) => {
   const { server, send } = await scene(t);
   const watch = 'POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: 21\r\n\r\n{"create_request":{}}';
   const put = `PUT /key/x HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n${'1\r\nx\r\n'.repeat(2000)}`;
   await assertCovered(server, () => send(Buffer.from(watch + put), 'HTTP/1.1 '));
 });
 
-test('the charges cover an HTTP/2 body in frames of one byte that nobody reads', async (t) => {
+test('the budget accounts for an unread HTTP/2 body of one-byte frames', async (t) => {
   const { server, send } = await scene(t, { door: (real) => doorWith(real, { read: () => {} }) }, true);
   const get = join(Buffer.of(0x82, 0x87), field(':path', '/key/x'), field(':authority', 'localhost'));
   const body = times(2000, () => frame(DATA, 0, 1, Buffer.of(32)));
@@ -319,7 +319,7 @@ test('the charges cover an HTTP/2 body in frames of one byte that nobody reads',
   });
 });
 
-test('a quiet watch keeps no old copy of the users and roles', async (t) => {
+test('an idle watch does not retain an outdated copy of the users and roles', async (t) => {
   const server = await runEtcd(t);
   const { door } = server.member;
   const watching = new WatchCall(server, { token: (await setUpAuth(server)).reader });
@@ -336,7 +336,7 @@ test('a quiet watch keeps no old copy of the users and roles', async (t) => {
   watching.stream.cancel();
 });
 
-test('callers share the records of renewals, and a stream pays for the services of its caller', async (t) => {
+test('keep-alive streams share one renewal log, and each is charged for its per-caller state', async (t) => {
   const server = await runEtcd(t);
   const tokens = await setUpAuth(server);
   const { mock } = t.mock.method(LoggedRenewals.prototype, 'ttlWithinSlack');

@@ -21,7 +21,7 @@ for (const [kibibytes, callers] of [
   [50, 10],
   [100, 10],
 ] as const) {
-  test(`unread responses of ${kibibytes} KiB to the writes of ${callers} callers are bounded`, async () => {
+  test(`memory for unread ${kibibytes} KiB write responses to ${callers} callers is bounded`, async () => {
     const unread = new UnreadResponses(1024 * KIB);
     for (let count = 0; count < 2000; count += 1) respond(unread, `user ${count % callers}`, kibibytes * KIB);
     await nextTurn();
@@ -29,7 +29,7 @@ for (const [kibibytes, callers] of [
   });
 }
 
-test('[G5] a long list costs no short response, and a pile costs no tiny one and none of another caller', async () => {
+test('[G5] a large unread response evicts neither small responses nor those of other callers', async () => {
   const unread = new UnreadResponses(1024 * KIB);
   respond(unread, 'lister', 8192 * KIB);
   for (let count = 0; count < 20; count += 1) respond(unread, 'lister', 50 * KIB);
@@ -43,7 +43,7 @@ for (const [parser, field] of [
   ['the fast parser', ''],
   ['node:http', 'Connection: close\r\n'],
 ]) {
-  test(`a steady reader of a long value at /key keeps it, with ${parser}`, async (t) => {
+  test(`a client that steadily reads a large /key value is not dropped (${parser})`, async (t) => {
     const server = await runEtcd(t, { budget: { unreadBytesMax: 100 * KIB } });
     const { unread } = server.budget;
     const sweep = unread.dropStalled.bind(unread);

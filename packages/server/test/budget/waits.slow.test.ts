@@ -81,7 +81,7 @@ function requestOf({ service, name }: Method<unknown, unknown>): object {
 }
 
 for (const hasUsers of [false, true]) {
-  test(`every method stays charged until its handler has settled, ${hasUsers ? 'with' : 'without'} users`, async (t) => {
+  test(`every method counts against the budget until its handler settles, ${hasUsers ? 'with' : 'without'} authentication`, async (t) => {
     const { server, hold, go } = await withOutage(t);
     if (hasUsers) await setUpAuth(server);
     const { memory, connections } = server.budget;
@@ -118,7 +118,7 @@ for (const hasUsers of [false, true]) {
   });
 }
 
-test('a stream whose request is malformed ends its handler and its charge', async (t) => {
+test('a malformed stream request ends its handler and releases its memory', async (t) => {
   const server = await runEtcd(t);
   for (const [path, method] of METHODS_BY_HTTP_PATH) {
     if (method.kind === 'unary') continue;
@@ -136,7 +136,7 @@ for (const [method, request, kibibytes] of [
   [Campaign, { name: bytes('a'), value: LONG }, 400],
   [Observe, { name: LONG }, 500],
 ] as const) {
-  test(`a waiting ${method.name} is charged for the copies of its request, until it ends`, async (t) => {
+  test(`a waiting ${method.name} call counts the copies of its request against the budget until it ends`, async (t) => {
     const server = await runEtcd(t);
     const { memory } = server.budget;
     await call(server, Lock, { name: request.name });
@@ -148,7 +148,7 @@ for (const [method, request, kibibytes] of [
   });
 }
 
-test('a caller that needs room ends only as many waiting locks as it needs', async (t) => {
+test('only as many lock waiters are evicted as are needed to admit a request', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB } });
   const tokens = await setUpAuth(server);
   const { memory } = server.budget;
@@ -164,7 +164,7 @@ test('a caller that needs room ends only as many waiting locks as it needs', asy
   assert.equal(memory.evictions, 2);
 });
 
-test('a sorted read stays charged after its client has left, while it waits for memory to sort in', async (t) => {
+test('a read waiting for sort memory counts against the budget after its client disconnects', async (t) => {
   const server = await runEtcd(t);
   const { memory } = server.budget;
   const held: (() => void)[] = [];
@@ -185,7 +185,7 @@ test('a sorted read stays charged after its client has left, while it waits for 
   await until(() => memory.used === 0);
 });
 
-test('the observers of an election wait for room, and all learn of the leader', async (t) => {
+test('election observers are throttled by the response budget, but all receive the leader', async (t) => {
   const server = await runEtcd(t, { budget: { unreadBytesMax: 100 * KIB } });
   const { unread } = server.budget;
   t.mock.method(unread, 'dropStalled', () => {});
@@ -222,7 +222,7 @@ async function withoutRoom(t: TestContext) {
   };
 }
 
-test('a read at /key that loses its permission while it waits for room is audited', async (t) => {
+test('a /key read that loses its permission while waiting for memory is denied and audited', async (t) => {
   const { server, tokens, get, waiting, free } = await withoutRoom(t);
   const response = get('/key/shared');
   await waiting(1);
@@ -233,7 +233,7 @@ test('a read at /key that loses its permission while it waits for room is audite
   assert.deepEqual(lines, [['reader', 'HTTP 403']]);
 });
 
-test('reads that have waited for room are refused if a quarantine has begun meanwhile', async (t) => {
+test('reads waiting for memory are rejected if the member is quarantined in the meantime', async (t) => {
   const { server, tokens, get, waiting, free, quarantine } = await withoutRoom(t);
   const response = get('/key/shared');
   const range = assert.rejects(call(server, KV.Range, { key: bytes('shared') }, { token: tokens.reader }), {
@@ -246,7 +246,7 @@ test('reads that have waited for room are refused if a quarantine has begun mean
   await range;
 });
 
-test('a long response below /cluster waits for room, and a short one does not', async (t) => {
+test('a large /cluster response waits for memory, but a small one does not', async (t) => {
   const { server, get, waiting, free } = await withoutRoom(t);
   assert.equal((await get('/cluster/status')).status, 200);
   const status = { ...server.member.cluster.status(), name: LONG.toString() };
@@ -257,7 +257,7 @@ test('a long response below /cluster waits for room, and a short one does not', 
   assert.equal(((await (await response).json()) as typeof status).name, status.name);
 });
 
-test('the oldest probe stops waiting for the leader when too many wait', async (t) => {
+test('the oldest readiness probe fails when too many are waiting for the leader', async (t) => {
   const { member } = await runEtcd(t);
   let answer: ((value: undefined) => void) | undefined;
   const read = new Promise<undefined>((resolve) => (answer = resolve));
@@ -270,7 +270,7 @@ test('the oldest probe stops waiting for the leader when too many wait', async (
   assert.equal((await probes[1])?.status, 200);
 });
 
-test('a call of the web page stays charged after its visitor has left, until it has settled', async (t) => {
+test('a web page request counts against the budget until it settles, even after a disconnect', async (t) => {
   const budget = new Budget({ requestsMax: 10, connectionsMax: 10, receiveTimeoutMs: 10_000 });
   const claims = new HttpReservations(budget);
   let settle: (() => void) | undefined;
@@ -295,7 +295,7 @@ test('a call of the web page stays charged after its visitor has left, until it 
   await until(() => budget.memory.used === 0);
 });
 
-test('a long value at /key is escaped in pieces, and reads as if it had been escaped whole', async (t) => {
+test('a large /key value is JSON-escaped in chunks without changing the result', async (t) => {
   const server = await runEtcd(t);
   const value = `€${'\u0001'.repeat(32 * KIB - 2)}😀${'"'.repeat(70 * KIB)}`;
   const expected = `{ "long" : ${JSON.stringify(value)} }`;

@@ -35,7 +35,7 @@ function problemsOf(env: Readonly<Record<string, string>>): string {
   return result.ok ? `warned: ${result.warnings.join()}` : result.errors.join();
 }
 
-test('the settings become the option backup, with the defaults of open(), and print no secret', () => {
+test('backup settings map to the backup option of open(), and their secrets are not printed', () => {
   const result = parse({
     ...S3,
     QUORATE_BACKUP_S3_ACCESS_KEY_ID: 'id',
@@ -54,7 +54,7 @@ test('the settings become the option backup, with the defaults of open(), and pr
   assert.doesNotMatch(configTable(result.entries), /hush/);
 });
 
-test('the time to keep is given in days or as a duration', () => {
+test('QUORATE_BACKUP_KEEP accepts days as well as other duration units', () => {
   const keepMs = ['30d', '36h', '0d', '1.5d'].map((QUORATE_BACKUP_KEEP) => {
     const result = parse({ ...S3, QUORATE_BACKUP_KEEP });
     return result.ok && result.config.backupKeepMs;
@@ -62,12 +62,12 @@ test('the time to keep is given in days or as a duration', () => {
   assert.deepEqual(keepMs, [30 * 86_400_000, 36 * 3_600_000, false, 36 * 3_600_000]);
 });
 
-test('the history is kept for days too', () => {
+test('QUORATE_HISTORY_KEEP accepts a duration in days', () => {
   const result = parse({ QUORATE_HISTORY_KEEP: '7d12h' });
   assert.equal(result.ok && result.config.historyRetentionMs, 7.5 * 86_400_000);
 });
 
-test('settings that cannot work are refused, and those that do nothing cause a warning', () => {
+test('invalid backup settings are rejected, and ineffective ones cause a warning', () => {
   assert.match(problemsOf({ QUORATE_BACKUP_URL: 's3://bucket' }), /^a backup to S3 requires QUORATE_BACKUP_KEY_FILE/);
   assert.match(problemsOf({ QUORATE_BACKUP_URL: '/backups' }), /^QUORATE_BACKUP_URL.*file:\/\/\/directory/);
   assert.match(problemsOf({ ...S3, QUORATE_BACKUP_S3_ACCESS_KEY_ID: 'id' }), /^set both/);
@@ -77,7 +77,7 @@ test('settings that cannot work are refused, and those that do nothing cause a w
   assert.equal(problemsOf({ ...directory, QUORATE_BACKUP_KEY_FILE: 'none' }), 'warned: ');
 });
 
-test('a secret in the place of a URL or a path is refused, and not repeated', () => {
+test('a secret passed in a URL or path setting is rejected without being echoed', () => {
   for (const [name, value] of [
     ['QUORATE_BACKUP_URL', 's3://id:hush@bucket/prefix'],
     ['QUORATE_BACKUP_URL', 's3://bucket/prefix?secret=hush'],
@@ -106,7 +106,7 @@ const FAILING: BackupStatus = {
   gaps: 0,
 };
 
-test("the status gives the leader's problem once, and names a member without settings", () => {
+test("the backup status reports the leader's failure once and lists members without backup settings", () => {
   const views = [
     { name: 'a', role: 'follower', backup: { ...FAILING, pendingMs: 1 } },
     { name: 'b', role: 'leader', backup: FAILING },
@@ -123,7 +123,7 @@ test("the status gives the leader's problem once, and names a member without set
   assert.deepEqual([backupProblems(views.slice(2)), backupSummary(views.slice(2))], [[], undefined]);
 });
 
-test('the status calls no write uploaded before the leader has seen a full backup', () => {
+test('the backup status does not claim that all writes are uploaded while it is starting', () => {
   const { problem: _problem, ...rest } = FAILING;
   assert.equal(
     backupSummary([{ name: 'a', role: 'leader', backup: { ...rest, state: 'starting', pendingMs: 0 } }]),
@@ -131,7 +131,7 @@ test('the status calls no write uploaded before the leader has seen a full backu
   );
 });
 
-test('the metrics are in seconds, and an unknown date is 0', () => {
+test('backup metrics use seconds and report an unknown time as 0', () => {
   const values = new Map(BACKUP_ROWS.map(([name, , , read]) => [name, read(FAILING)]));
   const names = ['pending_seconds', 'healthy', 'earliest_timestamp_seconds', 'verified_timestamp_seconds'];
   assert.deepEqual(

@@ -39,14 +39,14 @@ function parseWith(env: Record<string, string>, files: Record<string, string> = 
   return parseConfig({ flags: {}, env, readFile: (path) => (path === '.env' ? SEED_FILE : files[path]) });
 }
 
-test("Amazon's variables in the env file reach the backup", () => {
+test('AWS_* variables in the env file are passed to the backup options', () => {
   const result = parse({
     file: `${SEED_FILE}QUORATE_BACKUP_URL=s3://b\nQUORATE_BACKUP_KEY_FILE=none\nAWS_PROFILE="kv" # ours\n`,
   });
   assert.deepEqual(result.ok && backupOptions(result.config)?.s3?.variables, { AWS_PROFILE: 'kv' });
 });
 
-test('a secret comes from its file as written, without the end of the line, and is never printed', () => {
+test('a secret file is read verbatim except for its trailing newline, and is never printed', () => {
   const env = { QUORATE_ROOT_PASSWORD_FILE: 'root', QUORATE_JOIN_TOKEN_FILE: 'token' };
   const result = parseWith(env, { root: '"pass" #word\r\n', token: 'sixteen-characters\n' });
   assert.ok(result.ok);
@@ -55,11 +55,11 @@ test('a secret comes from its file as written, without the end of the line, and 
   assert.match(configTable(result.entries), /^QUORATE_ROOT_PASSWORD +\(secret\) +QUORATE_ROOT_PASSWORD_FILE root$/m);
 });
 
-test('quotes and # in a variable belong to the password of root', () => {
+test('quotes and # in QUORATE_ROOT_PASSWORD are part of the password', () => {
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '"pass" #word\n' } }).rootPassword, '"pass" #word');
 });
 
-test('a password of root that looks like a comment, or is empty, never leaves the cluster open', () => {
+test('an empty or comment-like root password never leaves the cluster unprotected', () => {
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '#first-character' } }).rootPassword, '#first-character');
   for (const given of [
     { file: `${SEED_FILE}QUORATE_ROOT_PASSWORD=#first-character` },
@@ -72,7 +72,7 @@ test('a password of root that looks like a comment, or is empty, never leaves th
   assert.equal(accepted({ file, env: { QUORATE_ROOT_PASSWORD: '' } }).rootPassword, '#first-character');
 });
 
-test('what a failed template leaves of a protecting setting is named', () => {
+test('unexpanded placeholders and empty values in security settings are reported', () => {
   for (const reference of ['{ROOT_PASSWORD}', '{ROOT:-}', '(ROOT)', 'ROOT_PASSWORD']) {
     const errors = refused({ file: `${SEED_FILE}QUORATE_ROOT_PASSWORD=$${reference}` });
     assert.match(errors.join(), /the value is an unexpanded variable reference/);
@@ -103,7 +103,7 @@ test('a secret in angle brackets works, with a warning that does not show it', (
   assert.match(result.warnings.join(), /^QUORATE_ROOT_PASSWORD [^<]*placeholder[^<]*$/);
 });
 
-test('a join token that begins with # never counts as not set', () => {
+test('a join token that begins with # is never treated as unset', () => {
   const token = '#sixteen-characters';
   assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: token } }).joinToken, token);
   assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: `\ufeff${token}\r\n` } }).joinToken, token);
@@ -119,7 +119,7 @@ test('a join token that begins with # never counts as not set', () => {
   }
 });
 
-test('quotes around a join token in a variable never become part of it, because other members read it without them', () => {
+test('quotes around QUORATE_JOIN_TOKEN never become part of the token', () => {
   const token = 'sixteen-characters';
   for (const text of [`"${token}"\r`, `'${token}'\n`, `\ufeff"${token}"`]) {
     assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: text } }).joinToken, token);
@@ -129,14 +129,14 @@ test('quotes around a join token in a variable never become part of it, because 
   ]);
 });
 
-test('an empty join token counts as not set, with a warning', () => {
+test('an empty join token is treated as unset, with a warning', () => {
   for (const name of ['QUORATE_JOIN_TOKEN', 'QUORATE_JOIN_TOKEN_FILE']) {
     const { ok, warnings } = parseWith({ [name]: '' });
     assert.deepEqual([ok, warnings], [true, [`${name} is empty, and counts as not set`]]);
   }
 });
 
-test('a root that could not log in is refused with the cause', () => {
+test('settings that would lock out root are rejected with the reason', () => {
   const fromFile = { QUORATE_ROOT_PASSWORD_FILE: 'root' };
   for (const [env, files, error] of [
     [fromFile, {}, /^QUORATE_ROOT_PASSWORD_FILE \(environment\): no such file$/],
@@ -168,7 +168,7 @@ function refused(given: Given): readonly string[] {
   return result.errors;
 }
 
-test('the example file gives its values, with defaults for the rest', () => {
+test('the example env file parses to its values, with defaults for the rest', () => {
   const config = accepted();
   assert.equal(config.serverAddress, 'localhost:8889');
   assert.equal(config.shutdownTimeoutMs, 5000);
@@ -186,7 +186,7 @@ test('the example file gives its values, with defaults for the rest', () => {
   assert.deepEqual([config.heartbeatIntervalMs, config.electionTimeoutMs], [100, 500]);
 });
 
-test('flags go before the environment, the environment before the file, the file before defaults', () => {
+test('the order of precedence is flags, environment, env file, defaults', () => {
   const file = `${SEED_FILE}SERVICE_RAFT_TIMEOUT=1s\nSERVER_SHUTDOWN_TIMEOUT=1s\nROUTER_REQUEST_TIMEOUT=1s\n`;
   const env = { SERVER_SHUTDOWN_TIMEOUT: '2s', ROUTER_REQUEST_TIMEOUT: '2s' };
   const result = parse({ file, env, flags: { requestTimeoutMs: '3s' } });
@@ -204,13 +204,13 @@ test('flags go before the environment, the environment before the file, the file
   assert.equal(origins.get('advertiseAddress'), 'from SERVER_ADDRESS');
 });
 
-test('an empty value in the environment or the file counts as not set', () => {
+test('an empty value in the environment or env file is treated as unset', () => {
   const config = accepted({ file: `${SEED_FILE}SERVICE_RAFT_JOIN_ADDR=\n`, env: { SERVER_SHUTDOWN_TIMEOUT: '' } });
   assert.deepEqual(config.raftJoinAddresses, []);
   assert.equal(config.shutdownTimeoutMs, 5000);
 });
 
-test('without --env-file a missing .env is no error; a named file that is missing or cannot be read is', () => {
+test('a missing .env is ignored, but a missing or unreadable --env-file is an error', () => {
   const env = { SERVER_ADDRESS: 'localhost:1', SERVICE_DEBUG: 'true' };
   assert.ok(parseConfig({ flags: {}, env, readFile: () => undefined }).ok);
   const missing = parseConfig({ flags: {}, env, envFile: '.env9', readFile: () => undefined });
@@ -226,7 +226,7 @@ test('without --env-file a missing .env is no error; a named file that is missin
   assert.deepEqual(!broken.ok && broken.errors, ['--env-file folder: cannot be read: EISDIR']);
 });
 
-test('missing settings are named with their flags, all at once', () => {
+test('all missing required settings are reported together with their flags', () => {
   const errors = refused({ file: '' });
   assert.deepEqual(
     errors.map((error) => error.split(' ')[0]),
@@ -235,7 +235,7 @@ test('missing settings are named with their flags, all at once', () => {
   assert.match(errors[0] ?? '', /^QUORATE_LISTEN is required: set it, or pass --listen; allowed: host:port/);
 });
 
-test('SERVICE_DEBUG needs none of the settings of Raft', () => {
+test('SERVICE_DEBUG requires no Raft settings', () => {
   assert.equal(accepted({ file: 'SERVER_ADDRESS=localhost:8888\nSERVICE_DEBUG=true\n' }).raftNodeId, undefined);
 });
 
@@ -269,7 +269,7 @@ const WRONG: readonly (readonly [SettingKey, string, string])[] = [
   ['bodyBytesMax', '10', 'a size from 1KiB to 64MiB'],
 ];
 
-test('a wrong value names the variable, where it came from and what is allowed', () => {
+test('the error for an invalid value names the variable, its source and the allowed values', () => {
   for (const [key, value, allowed] of WRONG) {
     const errors = refused({ flags: { [key]: value } });
     const [error = ''] = errors;
@@ -278,7 +278,7 @@ test('a wrong value names the variable, where it came from and what is allowed',
   }
 });
 
-test('all errors are reported together', () => {
+test('all configuration errors are reported together', () => {
   const file = 'SERVER_ADDRESS=nowhere\nSERVICE_RAFT_LEADER=maybe\nSERVICE_KEY_MAX_LEN=x\nQUORATE_LOG_LEVEL=loud\n';
   const errors = refused({ file });
   assert.equal(errors.length, 7);
@@ -288,7 +288,7 @@ test('all errors are reported together', () => {
   );
 });
 
-test('relations between settings are checked', () => {
+test('settings that conflict with each other are rejected', () => {
   assert.match(
     refused({ flags: { electionTimeoutMs: '400ms' } }).join(),
     /QUORATE_ELECTION_TIMEOUT 400ms is too short: it must be at least 500ms, or 5 times QUORATE_HEARTBEAT_INTERVAL/,
@@ -304,7 +304,7 @@ test('relations between settings are checked', () => {
   assert.match(refused({ flags: { raftTimeoutMs: '50ms' } }).join(), /SERVICE_RAFT_TIMEOUT 50ms is too short/);
 });
 
-test('an address for every interface cannot be announced to others', () => {
+test('a wildcard address is never advertised', () => {
   const errors = refused({ flags: { raftAddress: '0.0.0.0:21002' } });
   assert.match(errors.join(), /set QUORATE_PEER_ADVERTISE/);
   const given = { raftAddress: ':21002', raftAdvertiseAddress: '10.0.0.2:21002' };
@@ -315,7 +315,7 @@ test('an address for every interface cannot be announced to others', () => {
   assert.match(result.warnings.join(), /set QUORATE_ADVERTISE/);
 });
 
-test('unknown variables in an env file are warned of, with a suggestion', () => {
+test('unknown variables in an env file cause a warning with a suggestion', () => {
   const result = parse({
     file: `${SEED_FILE}SERVICE_KEY_MAXLEN=5\nQUORATE_UNHEARD_OF=1\nPATH_X=2\nQUORATE_ENDPOINTS=a:1\n`,
   });
@@ -326,7 +326,7 @@ test('unknown variables in an env file are warned of, with a suggestion', () => 
   ]);
 });
 
-test('a misspelt protecting variable refuses the start, unless the setting is given as well', () => {
+test('a misspelt security variable prevents startup unless the correct one is also set', () => {
   for (const [typo, name] of [
     ['QUORATE_ROOT_PASWORD', 'QUORATE_ROOT_PASSWORD'],
     ['QOURATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_PASSWORD_FILE'],
@@ -350,7 +350,7 @@ test('a misspelt protecting variable refuses the start, unless the setting is gi
   assert.ok(parse({ env: { ...own, QUORATE_TLS_SERVICE_HOST: '127.0.0.1' } }).ok);
 });
 
-test('unknown variables in the environment are warned of where they can only be meant for us', () => {
+test('unknown environment variables cause a warning only if they are clearly meant for Quorate', () => {
   const result = parse({
     env: {
       QUORATE_ELECTION_TIMOUT: '1s',
@@ -375,7 +375,7 @@ test('unknown variables in the environment are warned of where they can only be 
   ]);
 });
 
-test('a line of an env file that is malformed is an error with its number, and nothing is said to be missing', () => {
+test('a malformed env file line is reported by number and suppresses missing-setting errors', () => {
   const allowed = 'allowed: NAME=value, NAME="value", a # comment, or a blank line';
   const unclosed = (quote: string): string =>
     `.env line 2: the value of SERVER_ADDRESS begins with ${quote} but does not end with a matching quote; ${allowed}`;
@@ -396,7 +396,7 @@ test('a line of an env file that is malformed is an error with its number, and n
   assert.equal(refused({ file: 'a\nSERVICE_KEY_MAX_LEN=x\nb\n' }).length, 3);
 });
 
-test('an env file is read as Node.js reads it', () => {
+test('env files are parsed the same way as in Node.js', () => {
   const file = `\uFEFF# comment
 
  SERVER_ADDRESS = localhost:8888 # here
@@ -431,7 +431,7 @@ LAST.NAME-1=x=y`;
   });
 });
 
-test("members that bootstrap a cluster together need no designated bootstrap member, and each other's addresses", () => {
+test("--bootstrap-expect requires the other members' addresses and conflicts with --bootstrap", () => {
   const file = SEED_FILE.replace('SERVICE_RAFT_LEADER=false\n', '');
   assert.equal(accepted({ file }).raftLeader, undefined);
   const raftJoinAddresses = 'a:1,b:1,c:1';
@@ -448,7 +448,7 @@ test("members that bootstrap a cluster together need no designated bootstrap mem
   assert.match(refused({ flags: { expect: '10' } }).join(), /QUORATE_BOOTSTRAP_EXPECT .* from 1 to 9/);
 });
 
-test('join addresses may be a list', () => {
+test('--join accepts a comma-separated list', () => {
   const { raftJoinAddresses } = accepted({ flags: { raftJoinAddresses: 'localhost:8888, [::1]:8889' } });
   assert.deepEqual(raftJoinAddresses, ['localhost:8888', '[::1]:8889']);
 });
@@ -466,7 +466,7 @@ test('--print-config shows each value and where it came from, as a table and as 
   assert.ok(!configTable([secret]).includes('hush') && !configJson([secret]).includes('hush'));
 });
 
-test("durations are Go's", () => {
+test("durations are parsed with Go's syntax", () => {
   const cases: readonly (readonly [string, number | undefined])[] = [
     ['500ms', 500],
     ['5s', 5000],
@@ -494,7 +494,7 @@ test("durations are Go's", () => {
   for (const [text, expected] of cases) assert.equal(parseDurationMs(text), expected, text);
 });
 
-test('a duration that is formatted and parsed again is the same', () => {
+test('durations round-trip through formatting and parsing', () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 100_000_000 }), (durationMs) => {
       assert.equal(parseDurationMs(formatDurationMs(durationMs)), durationMs);
@@ -502,7 +502,7 @@ test('a duration that is formatted and parsed again is the same', () => {
   );
 });
 
-test('the nearest name is suggested only if it is near', () => {
+test('a name is suggested only if it is a close match', () => {
   assert.equal(editDistance('kitten', 'sitting'), 3);
   assert.equal(nearest('SERVICE_VAL_MAX', ['SERVICE_VAL_MAX_LEN', 'SERVER_ADDRESS']), 'SERVICE_VAL_MAX_LEN');
   assert.equal(nearest('QUORATE_A', ['SERVICE_RAFT_JOIN_ADDR']), undefined);
@@ -521,7 +521,7 @@ const KEPT: readonly ((value: string) => string)[] = [
   (value) => `"${value}" # a comment\r`,
 ];
 
-test('quotes, comments and line ends in the environment are no part of a value', () => {
+test('quotes, comments and line endings are stripped from environment values', () => {
   const wanted = { SERVICE_RAFT_STORE_DIR: '/data', SERVICE_RAFT_NODE_ID: 'n1', SERVICE_RAFT_ADDR: 'a:1' };
   for (const keep of KEPT) {
     const env = Object.fromEntries(Object.entries(wanted).map(([name, value]) => [name, keep(value)]));
@@ -536,7 +536,7 @@ test('quotes, comments and line ends in the environment are no part of a value',
   assert.equal(refused({ flags: { raftStoreDir: '"/data"' } }).length, 1, 'a shell has taken its quotes off');
 });
 
-test('a member that already has a directory with such a name goes on there', () => {
+test('an ambiguous data directory or member name resolves to the one that exists on disk', () => {
   const env = { SERVICE_RAFT_STORE_DIR: '"/data"', SERVICE_RAFT_NODE_ID: "'n1'" };
   const config = accepted({ env, members: { '"/data"': "'n1'" } });
   assert.deepEqual([config.raftStoreDir, config.raftNodeId], ['"/data"', "'n1'"]);
@@ -545,7 +545,7 @@ test('a member that already has a directory with such a name goes on there', () 
   assert.deepEqual([before.raftStoreDir, before.raftNodeId], ['./node', 'node']);
 });
 
-test('a value that programs read differently is taken where only one reading is allowed, and else refused', () => {
+test('an ambiguous env file value is accepted only if exactly one interpretation is valid', () => {
   const config = accepted({
     file: `${SEED_FILE}SERVICE_KEY_MAX_LEN=50#bytes\nSERVICE_RAFT_STORE_DIR="C:\\new\\data"\n`,
   });
@@ -555,14 +555,14 @@ test('a value that programs read differently is taken where only one reading is 
   assert.equal(accepted({ file: `${SEED_FILE}SERVICE_RAFT_NODE_ID="node#1"\n` }).raftNodeId, 'node#1');
 });
 
-test('names in small letters are read', () => {
+test('lowercase variable names are accepted in an env file', () => {
   assert.equal(accepted({ file: SEED_FILE.toLowerCase() }).raftNodeId, 'node2');
   assert.deepEqual(parse({ file: `${SEED_FILE}service_key_maxlen=5\n` }).warnings, [
     '.env line 10 is not a setting and is ignored; did you mean SERVICE_KEY_MAX_LEN?',
   ]);
 });
 
-test('a file is read in every encoding in which people save it', () => {
+test('an env file can be UTF-8 or UTF-16, with any line ending', () => {
   const text = SEED_FILE.replace('./node2', './nöde2');
   const little = Buffer.from(text, 'utf16le');
   const big = Buffer.from(little).swap16();
@@ -588,13 +588,13 @@ function logFormatIn(env: Record<string, string>, isTerminal: boolean): string |
   return result.ok ? result.config.logFormat : undefined;
 }
 
-test('a terminal gets text, unless a format is set', () => {
+test('the log format defaults to text in a terminal', () => {
   assert.equal(logFormatIn({}, true), 'text');
   assert.equal(logFormatIn({}, false), 'json');
   assert.equal(logFormatIn({ QUORATE_LOG_FORMAT: 'json' }, true), 'json');
 });
 
-test('a setting inside the value of another is refused, in a file and in the environment', () => {
+test("a value that contains another setting's assignment is rejected", () => {
   const joined = 'data QUORATE_ROOT_PASSWORD=hush-hush';
   for (const given of [
     { file: `${SEED_FILE}SERVICE_RAFT_STORE_DIR=${joined}` },
@@ -610,7 +610,7 @@ test('a setting inside the value of another is refused, in a file and in the env
   assert.deepEqual([ok, warnings], [true, []]);
 });
 
-test('a secret in the wrong place is refused and not shown', () => {
+test('a misplaced secret is rejected without being echoed', () => {
   for (const line of [
     'QUORATE_ROOT_PASSWORD_FILE=hush',
     'QUORATE_AUTH_TOKEN=hush',
@@ -624,12 +624,12 @@ test('a secret in the wrong place is refused and not shown', () => {
   }
 });
 
-test('a log level may be in capitals, and warn may be warning', () => {
+test('log levels are case-insensitive, and "warning" is an alias for "warn"', () => {
   const levels = ['INFO', 'Warn', 'warning'].map((logLevel) => accepted({ flags: { logLevel } }).logLevel);
   assert.deepEqual(levels, ['info', 'warn', 'warn']);
 });
 
-test('a member runs alone only if no setting speaks of a cluster', () => {
+test('a member runs standalone only if no cluster setting is present', () => {
   const flags = { raftNodeId: 'a', raftStoreDir: 'a', serverAddress: 'localhost:8888' };
   assert.equal(accepted({ file: '', flags }).raftAddress, undefined);
   const hints = [{ raftLeader: 'true' }, { raftLeader: 'false' }, { expect: '1' }, { raftJoinAddresses: 'b:1' }];
@@ -643,7 +643,7 @@ test('a member runs alone only if no setting speaks of a cluster', () => {
   assert.deepEqual([wrong?.startsWith('QUORATE_JOIN (flag --join): '), others], [true, []]);
 });
 
-test('a size is a number of bytes, or has a unit', () => {
+test('a size can be given in bytes or with a unit', () => {
   const sizes = {
     4000000000: 4e9,
     '4GiB': 4 * 2 ** 30,

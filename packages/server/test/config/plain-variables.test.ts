@@ -38,7 +38,7 @@ function accepted(given: Given) {
   return result;
 }
 
-test('both names give the same settings and the same JSON, without a warning', () => {
+test('old and new variable names produce the same configuration without warnings', () => {
   for (const source of ['env', 'file']) {
     const older = accepted({ [source]: OLDER });
     for (const variables of [PLAIN, { ...PLAIN, ...OLDER }]) {
@@ -49,7 +49,7 @@ test('both names give the same settings and the same JSON, without a warning', (
   }
 });
 
-test('the older name wins within one source, with a warning', () => {
+test('the old variable name overrides the new one in the same source, with a warning', () => {
   for (const source of ['env', 'file']) {
     const { config, warnings } = accepted({ [source]: { ...OLDER, QUORATE_NAME: 'production' } });
     assert.equal(config.raftNodeId, 'a');
@@ -57,7 +57,7 @@ test('the older name wins within one source, with a warning', () => {
   }
 });
 
-test('the older name in an env file wins over the environment, but not over the settings file', () => {
+test('an old variable name in the env file overrides a new one in the environment, but not in the settings file', () => {
   const { config, warnings } = accepted({ file: OLDER, env: { QUORATE_QUOTA: '6MB' } });
   assert.equal(config.quotaBytes, 5e6);
   assert.deepEqual(warnings, ['QUORATE_QUOTA_BYTES (.env line 10) overrides QUORATE_QUOTA (environment)']);
@@ -68,18 +68,18 @@ test('the older name in an env file wins over the environment, but not over the 
   assert.equal(forEtcd.ok && forEtcd.config.quotaBytes, 8e6);
 });
 
-test("a script's own variables do not move or rename the existing member of an env file", () => {
+test('stray environment variables do not move or rename a member configured in an env file', () => {
   const env = { QUORATE_NAME: 'production', QUORATE_DATA_DIR: '/srv', QUORATE_JOIN: 'yes' };
   const { config, warnings } = accepted({ env, file: OLDER, memberIn: (dir) => (dir === 'dir' ? 'a' : undefined) });
   assert.deepEqual([config, warnings.length], [accepted({ file: OLDER }).config, 3]);
 });
 
-test("a script's variable that names another store does not take the member of an env file there", () => {
+test('a stray QUORATE_DATA_DIR that points to another store does not override the env file', () => {
   const given = { env: { QUORATE_DATA_DIR: 'other' }, file: OLDER, memberIn: () => 'a' };
   assert.equal(accepted(given).config.raftStoreDir, 'dir');
 });
 
-test("a script's own QUORATE_BOOTSTRAP neither stops a member nor lets it bootstrap alone", () => {
+test('a stray QUORATE_BOOTSTRAP is ignored with a warning', () => {
   const flags = { ...ALONE, raftAddress: 'a:2', raftJoinAddresses: 'b:1,c:1' };
   for (const given of [
     { flags },
@@ -96,7 +96,7 @@ test("a script's own QUORATE_BOOTSTRAP neither stops a member nor lets it bootst
   assert.equal(accepted({ env }).config.raftLeader, true);
 });
 
-test("a stray QUORATE_DATA_DIR does not take an existing member out of the image's directory", () => {
+test("a stray QUORATE_DATA_DIR is rejected if the member's data is in the Docker image's default directory", () => {
   const env = { ...IMAGE, QUORATE_DATA_DIR: '/data', SERVICE_RAFT_NODE_ID: 'a' };
   const memberIn = (dir: string) => (dir === '/data/member' ? env.SERVICE_RAFT_NODE_ID : undefined);
   const result = parseConfig(sourcesOf({ env, memberIn }));
@@ -111,12 +111,12 @@ test("a stray QUORATE_DATA_DIR does not take an existing member out of the image
   }
 });
 
-test('the table of settings keeps the older name, unless the newer one gave the value', () => {
+test('--print-config shows the old variable name unless the new one supplied the value', () => {
   assert.match(configTable(accepted({ flags: ALONE }).entries), /^SERVICE_RAFT_STORE_DIR +dir /m);
   assert.match(configTable(accepted({ env: PLAIN }).entries), /^QUORATE_DATA_DIR +dir /m);
 });
 
-test('an ignored list of members prevents a lone store, unless it belongs to an etcd', () => {
+test('a member list in an unknown variable prevents a standalone start, unless it describes another etcd', () => {
   for (const [serverAddress, env, ok] of [
     ['x:1', { ETCD_INITIAL_CLUSTER: 'e1=http://x:2380,e2=http://y:2380' }, true],
     ['x:1', { ETCD_INITIAL_CLUSTER: 'b=http://y:2380,a=http://x:2380' }, false],
@@ -131,7 +131,7 @@ test('an ignored list of members prevents a lone store, unless it belongs to an 
   }
 });
 
-test("older variables override or take back the image's defaults without a warning, but an env file does not", () => {
+test("old variable names override the Docker image's defaults from the environment, but not from an env file", () => {
   const { config, warnings } = accepted({ env: { ...IMAGE, ...OLDER } });
   assert.deepEqual([config, warnings], [accepted({ env: OLDER }).config, []]);
   const inFile = { file: OLDER, memberIn: (dir: string) => (dir === 'dir' ? 'a' : undefined) };
@@ -139,7 +139,7 @@ test("older variables override or take back the image's defaults without a warni
   assert.equal(accepted({ ...inFile, env: { ...IMAGE, SERVICE_RAFT_STORE_DIR: '' } }).config.raftStoreDir, 'dir');
 });
 
-test('a member runs alone in the image, unless its user has given a setting for a cluster', () => {
+test('a member in the Docker image runs standalone unless a cluster setting is given', () => {
   assert.deepEqual(accepted({ env: IMAGE, flags: ALONE }).config, accepted({ flags: ALONE }).config);
   assert.equal(
     accepted({ env: { ...IMAGE, QUORATE_NAME: 'a', QUORATE_DATA_DIR: '/data/a' } }).config.raftAddress,

@@ -17,7 +17,7 @@ import { ETCD_METRICS } from './etcd-metrics.js';
 const SAMPLE =
   /^[a-zA-Z_:][a-zA-Z0-9_:]*(\{[a-zA-Z_][a-zA-Z0-9_]*="[^"]*"(,[a-zA-Z_][a-zA-Z0-9_]*="[^"]*")*\})? (\S+)$/;
 
-test('every line is valid, every metric has its help and type once, no sample comes twice', async () => {
+test('/metrics is well-formed, with one HELP and TYPE per metric and no duplicate samples', async () => {
   const metrics = new Metrics(() => new FakeMember());
   metrics.addHealth(new HealthChecks());
   metrics.requests.observe('GET', '/key/a', 200, 0.001);
@@ -35,7 +35,7 @@ test('every line is valid, every metric has its help and type once, no sample co
   assert.match(metrics.contentType, /^text\/plain; version=0\.0\.4/);
 });
 
-test("a member's state is there under etcd's names", async () => {
+test("member state is exported under etcd's metric names", async () => {
   const text = await new Metrics(() => new FakeMember(), { process: false }).render();
   for (const line of [
     'etcd_server_has_leader 1',
@@ -72,7 +72,7 @@ test('active alarms are listed by member', async () => {
   assert.match(text, /^etcd_debugging_server_alarms{server_id="1f",alarm_type="NOSPACE"} 1$/m);
 });
 
-test("every metric of etcd's is there, with its type", async () => {
+test('every etcd metric is exported with the same type', async () => {
   const metrics = new Metrics(() => new FakeMember());
   metrics.addHealth(new HealthChecks());
   metrics.addCalls(
@@ -91,13 +91,13 @@ test("every metric of etcd's is there, with its type", async () => {
   assert.deepEqual(missing, WITHOUT_PROC ? fromProc.map((name) => `# TYPE ${name} gauge`) : []);
 });
 
-test("the process' event loop is watched", async () => {
+test('event loop metrics are exported', async () => {
   const text = await new Metrics(() => undefined).render();
   assert.match(text, /^nodejs_eventloop_lag_p99_seconds \S+$/m);
   assert.match(text, /^nodejs_eventloop_lag_max_seconds \S+$/m);
 });
 
-test('while the server starts there are no samples of a member', async () => {
+test('member metrics have no samples while the server is starting', async () => {
   let member: Member | undefined;
   const metrics = new Metrics(() => member, { process: false });
   assert.ok(!(await metrics.render()).split('\n').some((line) => line.startsWith('etcd_server_has_leader')));
@@ -105,7 +105,7 @@ test('while the server starts there are no samples of a member', async () => {
   assert.match(await metrics.render(), /^etcd_server_has_leader 1$/m);
 });
 
-test('requests are counted by route, method and status; unknown paths do not make new routes', async () => {
+test('requests are counted by route, method and status, without new labels for unknown paths', async () => {
   const metrics = new Metrics(() => undefined, { process: false });
   metrics.requests.observe('GET', '/key/a', 200, 0.0002);
   metrics.requests.observe('GET', '/key/b?consistency=serializable', 404, 0.02);
@@ -131,7 +131,7 @@ test('requests are counted by route, method and status; unknown paths do not mak
   }
 });
 
-test('responses of /health are counted', async () => {
+test('/health responses are counted', async () => {
   const health = new HealthChecks();
   const metrics = new Metrics(() => undefined, { process: false });
   metrics.addHealth(health);

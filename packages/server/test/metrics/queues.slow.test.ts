@@ -31,7 +31,7 @@ function basic(user: string, password: string = PASSWORD): string {
   return `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`;
 }
 
-test('a queue without workers has its jobs by state, and its name stays text', async (t) => {
+test('a queue without workers exports job counts by state, with its name escaped', async (t) => {
   const { store, address } = await runPage(t);
   const queue = store.queue('a"} 1\nb\\é');
   await queue.addMany([
@@ -57,7 +57,7 @@ test('a queue without workers has its jobs by state, and its name stays text', a
   );
 });
 
-test('many delayed groups hide no unattended job', async (t) => {
+test('unattended jobs are counted even when many groups are delayed', async (t) => {
   const { store, address } = await runPage(t);
   const queue = store.queue('mail');
   await queue.addMany(Array.from({ length: 1_000 }, (_, value) => ({ value, group: `g${value}`, delayMs: 3_600_000 })));
@@ -65,7 +65,7 @@ test('many delayed groups hide no unattended job', async (t) => {
   await awaitLines(address, 'quorate_queue_unattended_jobs{queue="mail"} 200');
 });
 
-test('with users, only a caller who may monitor sees names, and every other gets the totals', async (t) => {
+test('queue names in metrics require the monitor permission, and other callers see only totals', async (t) => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-audit-'));
   const log = path.join(folder, 'audit.log');
   const users = { prometheus: {}, anna: { secret: 'readwrite' } } as const;
@@ -84,7 +84,7 @@ test('with users, only a caller who may monitor sees names, and every other gets
   await waitUntil(() => /GET \/metrics.*HTTP 401/.test(readFileSync(log, 'utf8')), 'the wrong password is audited');
 });
 
-test('queues beyond the limits are counted as omitted, and hide no other', async (t) => {
+test('queues that exceed the metrics limits are counted as omitted without affecting the rest', async (t) => {
   const { store, address } = await runPage(t);
   await store.queue('a'.repeat(257)).add(0);
   await store.kv.put(Buffer.from('quorate/queues/b\xff/', 'latin1'), '');
@@ -97,7 +97,7 @@ test('queues beyond the limits are counted as omitted, and hide no other', async
   assert.equal((await scrape(address)).length, 10 * 997 + 1);
 });
 
-test('a store without queues has no samples, and a scrape starts no read', async (t) => {
+test('scraping a store without queues returns no queue samples and performs no read', async (t) => {
   const { store, address } = await runPage(t);
   await scrape(address);
   const read = t.mock.method(directDoor(store.door), 'read');

@@ -39,7 +39,7 @@ describe('the settings file', () => {
     );
   });
 
-  it('must exist, and cannot empty the password of root', () => {
+  it('must exist and cannot clear the root password', () => {
     assert.deepEqual(read(undefined), {
       ok: false,
       errors: ['QUORATE_SETTINGS_FILE live.env: no such file'],
@@ -48,14 +48,14 @@ describe('the settings file', () => {
     assert.equal(read('QUORATE_ROOT_PASSWORD=').ok, false);
   });
 
-  it("gives a server with etcd's flags only the settings that can change", () => {
+  it("applies only reloadable settings to a server started with etcd's flags", () => {
     const result = withSettingsFile(configOf(read('')), () => 'QUORATE_LOG_LEVEL=debug\nSERVER_ADDRESS=:2');
     assert.deepEqual([configOf(result).logLevel, configOf(result).serverAddress], ['debug', 'localhost:1']);
     assert.match(result.warnings.join(), /SERVER_ADDRESS is ignored/);
   });
 });
 
-test('a reload is all or nothing, names what needs a restart, and does not repeat itself', () => {
+test('a settings reload is atomic and reports changes that need a restart only once', () => {
   const lines: string[] = [];
   const log = createLog({ level: 'info', format: 'text', write: (line) => void lines.push(line.slice(13).trim()) });
   let text = '';
@@ -90,7 +90,7 @@ test('a reload is all or nothing, names what needs a restart, and does not repea
   assert.deepEqual([applied, log.level, live.hasFailed, live.restartNeeded], [[6e6, 5e6], 'silent', false, []]);
 });
 
-test('a main thread that a disk blocks is logged by another thread, which runs only while writes are frequent', async (t) => {
+test('a watchdog thread logs when the disk blocks the main thread, and runs only while writes are frequent', async (t) => {
   const line = `${JSON.stringify({ time: new Date(0), milliseconds: DURATION_PLACEHOLDER })}\n`;
   const program = `
     const { logBlockedThread } = await import(${JSON.stringify(new URL('../../src/reload/blocked-thread.js', import.meta.url))});

@@ -6,7 +6,7 @@ import { earlyOptimization } from '../../src/runtime/early-optimization.js';
 
 const NODE_20 = '11.3.244.8-node.30';
 
-test('each version of V8 gets the options that it knows', () => {
+test('each V8 version gets only the optimization flags that it supports', () => {
   assert.ok(earlyOptimization(NODE_20, []).includes('--interrupt-budget=8192'));
   assert.deepEqual(earlyOptimization('12.4.254.21-node.57', []), ['--invocation-count-for-turbofan=1000']);
   assert.deepEqual(earlyOptimization('12.4.254.21-node.57', ['--interrupt-budget=5']), [
@@ -14,7 +14,7 @@ test('each version of V8 gets the options that it knows', () => {
   ]);
 });
 
-test('a flag given at the start of the process wins, however it is spelled', () => {
+test('a V8 flag on the command line takes precedence, however it is spelled', () => {
   const given = ['--interrupt_budget=5', '--max_inlined_bytecode_size_cumulative=5'];
   assert.deepEqual(earlyOptimization(NODE_20, given), ['--no-turbo-loop-peeling']);
   assert.deepEqual(earlyOptimization('12.4.254.21-node.57', ['--invocation-count-for-turbofan=5']), []);
@@ -22,13 +22,13 @@ test('a flag given at the start of the process wins, however it is spelled', () 
   assert.deepEqual(earlyOptimization(NODE_20, rare), []);
 });
 
-test('the running V8 knows the options', () => {
+test('the running V8 version accepts the optimization flags', () => {
   const flags = earlyOptimization(process.versions.v8, []);
   const { status, stderr } = spawnSync(process.execPath, [...flags, '--eval', ''], { encoding: 'utf8' });
   assert.deepEqual({ status, stderr }, { status: 0, stderr: '' });
 });
 
-test('a future V8 gets only the flags that it lists, and prints nothing', () => {
+test('unsupported flags are silently skipped on a future V8 version', () => {
   const program = `import { setFlag } from '${new URL('../../src/runtime/v8-flags.js', import.meta.url).href}';
     import { runInNewContext } from 'node:vm';
     for (const flag of ['--removed-long-ago=1', '--expose-gc']) setFlag(flag, '99.0.1');
@@ -39,7 +39,7 @@ test('a future V8 gets only the flags that it lists, and prints nothing', () => 
   assert.deepEqual({ stdout, stderr }, { stdout: 'function', stderr: '' });
 });
 
-test('Deno is not asked for its flags', () => {
+test('V8 flags are not probed on Deno', () => {
   const program = `import { setFlag } from '${new URL('../../src/runtime/v8-flags.js', import.meta.url).href}';
     import children from 'node:child_process';
     children.execFileSync = () => process.exit(1);

@@ -8,14 +8,14 @@ import { connectionsWithin, handleLimit } from '../../src/runtime/handle-limit.j
 
 const MODULE = fileURLToPath(new URL('../../src/runtime/handle-limit.js', import.meta.url));
 
-test('connections get the file handles that the log and the program leave', () => {
+test('the connection limit reserves file descriptors for the log and the rest of the process', () => {
   assert.equal(connectionsWithin(10_000, Infinity), 10_000);
   assert.equal(connectionsWithin(10_000, 1024), 768);
   assert.equal(connectionsWithin(500, 1024), 500);
   assert.equal(connectionsWithin(10_000, 100), 50);
 });
 
-test('the limit is the one of this process', {
+test('handleLimit() returns the open file limit of the current process', {
   skip: process.platform === 'win32' ? 'Windows has no such limit' : false,
 }, () => {
   const program = `import(${JSON.stringify(MODULE)}).then(({ handleLimit }) => console.log(handleLimit()))`;
@@ -24,7 +24,7 @@ test('the limit is the one of this process', {
   assert.ok(handleLimit() > 0);
 });
 
-test('without /proc, only the first call makes a process report', () => {
+test('without /proc, handleLimit() generates a process report only once', () => {
   const flags = WITHOUT_PROC ? [] : [`--import=${import.meta.resolve('@quorate/testkit/systems/as-macos')}`];
   const program = `let reports = 0;
     process.report.getReport = () => ({ userLimits: { open_files: { soft: ++reports } } });

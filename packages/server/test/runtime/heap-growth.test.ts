@@ -13,7 +13,7 @@ function looks(flags: readonly string[], ...usedBytes: readonly number[]): reado
   return set;
 }
 
-test('a small heap may grow by as much whatever its size, a large one as V8 thinks fit', () => {
+test("a small heap grows by a fixed amount, and a large heap uses V8's default", () => {
   assert.deepEqual(looks([], GROWTH_BYTES / 5, GROWTH_BYTES / 2 - 1, GROWTH_BYTES, GROWTH_BYTES + 1, GROWTH_BYTES), [
     '--heap-growing-percent=500',
     '--heap-growing-percent=200',
@@ -23,16 +23,16 @@ test('a small heap may grow by as much whatever its size, a large one as V8 thin
   ]);
 });
 
-test('V8 gets the option only when its value changes', () => {
+test('the heap growth flag is set only when its value changes', () => {
   assert.deepEqual(looks([], GROWTH_BYTES / 2, GROWTH_BYTES / 2.5), ['--heap-growing-percent=200']);
   assert.deepEqual(looks([], 2 * GROWTH_BYTES, 3 * GROWTH_BYTES), []);
 });
 
-test('a flag given at the start of the process wins', () => {
+test('a heap growth flag on the command line takes precedence', () => {
   assert.deepEqual(looks(['--heap-growing-percent=50'], 1, GROWTH_BYTES), []);
 });
 
-test('in a small container a heap grows by less', () => {
+test('the heap grows more slowly in a small container', () => {
   const set: string[] = [];
   const engine = { flags: [], usedBytes: () => 8_000_000, setFlag: (flag: string) => void set.push(flag) };
   new HeapGrowth(engine, 256_000_000).adjust();

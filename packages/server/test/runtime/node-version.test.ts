@@ -10,7 +10,7 @@ import { NODE_VERSIONS, serverProblem, versionProblem } from '../../src/runtime/
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 
-test('unsupported versions of Node.js are refused with a sentence', () => {
+test('unsupported Node.js versions are rejected with an explanation', () => {
   for (const good of ['20.19.0', '20.20.2', '22.2.0', '22.24.0', '23.0.0', '24.1.0', '26.0.0']) {
     assert.equal(versionProblem(good), undefined, good);
   }
@@ -19,7 +19,7 @@ test('unsupported versions of Node.js are refused with a sentence', () => {
   }
 });
 
-test('a server refuses Bun, where writes would happen twice', () => {
+test('the server refuses to run on Bun, which would execute writes twice', () => {
   assert.equal(serverProblem(process.versions), undefined);
   assert.match(
     serverProblem({ ...process.versions, bun: '1.5.0' }) ?? '',
@@ -27,7 +27,7 @@ test('a server refuses Bun, where writes would happen twice', () => {
   );
 });
 
-test('every package declares them', () => {
+test('every package declares the supported Node.js versions', () => {
   for (const folder of ['.', ...WORKSPACES]) {
     const { engines } = JSON.parse(readFileSync(path.join(ROOT, folder, 'package.json'), 'utf8')) as {
       readonly engines?: { readonly node?: string };

@@ -46,14 +46,14 @@ class Scene {
   }
 }
 
-test('a member that is silent for long enough is removed, and one that was heard meanwhile is not', async () => {
+test('a member is removed only after being unresponsive for the whole absence timeout', async () => {
   const scene = new Scene(5);
   assert.deepEqual(await scene.pass(50, 2, 3, 4), [1, 2, 3, 4, 5]);
   assert.deepEqual(await scene.pass(30, 2, 3), [1, 2, 3, 4]);
   assert.deepEqual(await scene.pass(60, 2, 3), [1, 2, 3]);
 });
 
-test('the expected members stay, however long they are silent', async () => {
+test('absent members are not removed below the expected cluster size', async () => {
   const scene = new Scene(3);
   assert.deepEqual(await scene.pass(600, 2), [1, 2, 3]);
 });
@@ -62,21 +62,21 @@ test('a cluster that has grown from one or two members keeps three voters', asyn
   for (const expected of [1, 2]) assert.deepEqual(await new Scene(4, expected).pass(200, 2), [1, 2, 4]);
 });
 
-test('a learner does not stand in for a silent voter, and is itself removed when it is silent', async () => {
+test('a learner does not count towards the minimum voters and is removed when absent', async () => {
   const scene = new Scene(4);
   scene.member.members = scene.member.members.map((member) => ({ ...member, voter: member.id !== 4 }));
   assert.deepEqual(await scene.pass(600, 2, 4), [1, 2, 3, 4]);
   assert.deepEqual(await scene.pass(600, 2), [1, 2, 3]);
 });
 
-test('a member that is removed for its absence may rejoin', async () => {
+test('a member removed for being absent is allowed to rejoin', async () => {
   const scene = new Scene(4);
   const remove = mock.method(scene.member.cluster, 'remove');
   await scene.pass(70, 2, 3);
   assert.deepEqual(remove.mock.calls[0]?.arguments, [4, { mayRejoin: true }]);
 });
 
-test('time in which this member stood still or did not lead counts for nothing', async () => {
+test('the absence timeout excludes time when this member was paused or not the leader', async () => {
   const scene = new Scene(4);
   await scene.pass(50, 2, 3);
   scene.standStill(600);

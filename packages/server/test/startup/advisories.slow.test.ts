@@ -24,14 +24,14 @@ const KV = SERVICES['etcdserverpb.KV'];
 const LEASES = SERVICES['etcdserverpb.Lease'];
 const MINE = bytes('mine');
 
-test('advisories of etcd', async (t) => {
+test('etcd security advisories', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   const tokens = await setUpAuth(server);
   const [root, reader, writer] = [{ token: tokens.root }, { token: tokens.reader }, { token: tokens.writer }];
   const transact = (operation: MessageInit<RequestOp>): Promise<unknown> =>
     call(server, KV.Txn, { success: [operation] }, writer);
 
-  await t.test('GHSA-rfx7-8w68-q57q: each operation of a nested transaction needs its right', async () => {
+  await t.test('GHSA-rfx7-8w68-q57q: every operation in a nested transaction is authorized', async () => {
     for (const kind of ['requestPut', 'requestRange', 'requestDeleteRange']) {
       const nested = (key: string, depth: number): MessageInit<RequestOp> =>
         depth === 0
@@ -55,7 +55,7 @@ test('advisories of etcd', async (t) => {
     },
   );
 
-  await t.test('GHSA-xg4h-6gfc-h4m8: the reader of one key may not watch from that key to the end', async (t) => {
+  await t.test('GHSA-xg4h-6gfc-h4m8: read permission on one key does not allow an open-ended watch', async (t) => {
     const watching = new WatchCall(server, reader);
     t.after(() => watching.stream.cancel());
     watching.create({ key: MINE });
@@ -64,14 +64,14 @@ test('advisories of etcd', async (t) => {
     assert.match((await watching.next()).cancelReason, /permission denied$/u);
   });
 
-  await t.test('GHSA-3p4g-rcw5-8298: a lease shows its keys only to their readers', async () => {
+  await t.test("GHSA-3p4g-rcw5-8298: a lease's keys are listed only for users who can read them", async () => {
     const request = { ID: LEASE, keys: true };
     assert.deepEqual((await call(server, LEASES.LeaseTimeToLive, request, reader)).keys.map(text), ['mine']);
     await assertEtcdError(call(server, LEASES.LeaseTimeToLive, request, writer), 'PermissionDenied');
     assert.deepEqual((await call(server, LEASES.LeaseTimeToLive, { ID: LEASE }, writer)).keys, []);
   });
 
-  await t.test('GHSA-vjg6-93fv-qv64: a user without a password cannot log in, and each try is audited', async () => {
+  await t.test('GHSA-vjg6-93fv-qv64: a user without a password cannot log in, and each attempt is audited', async () => {
     await call(server, AUTH.UserAdd, { name: 'robot', password: PASSWORD, options: { noPassword: true } }, root);
     for (const password of ['', PASSWORD]) {
       const before = server.entries.length;
@@ -93,7 +93,7 @@ test('advisories of etcd', async (t) => {
     await call(server, AUTH.UserAdd, { name: 'anna', password: '12345678' }, root);
   });
 
-  await t.test('etcd#22065: the response to one user is not repeated to the next', async () => {
+  await t.test("etcd#22065: one user's response is not replayed to another user", async () => {
     for (const serializable of [true, false]) {
       for (const range of [{ key: MINE }, { key: MINE, rangeEnd: bytes('n'), sortTarget: 'MOD' }] as const) {
         assert.equal((await call(server, KV.Range, { ...range, serializable }, root)).kvs.length, 1);

@@ -5,7 +5,7 @@ import { readBootstrapList } from '../../src/startup/bootstrap-list.js';
 
 const one = { name: 'one', peerAddress: '10.0.0.1:7000', instance: 'a' };
 
-test('the response of another member about bootstrap members is a list of them, or nothing', () => {
+test('readBootstrapList() returns valid member lists and rejects malformed ones', () => {
   assert.deepEqual(readBootstrapList([one, { ...one, more: 1 }]), [one, one]);
   for (const wrong of [undefined, null, 'x', {}, [null], [{ ...one, instance: 5 }]]) {
     assert.equal(readBootstrapList(wrong), undefined);

@@ -47,7 +47,7 @@ async function expectSetAside(dir: string, id: number): Promise<void> {
 }
 
 for (const file of ['member/snap/db', 'snap/db', 'member/wal/0000000000000000-0000000000000000.wal']) {
-  test(`no member starts empty beside etcd's ${file}`, async (t) => {
+  test(`a member refuses to create an empty store next to etcd's ${file}`, async (t) => {
     const dir = newDirectory(t);
     mkdirSync(path.dirname(path.join(dir, file)), { recursive: true });
     writeFileSync(path.join(dir, file), 'of etcd');
@@ -56,13 +56,13 @@ for (const file of ['member/snap/db', 'snap/db', 'member/wal/0000000000000000-00
   });
 }
 
-test('a plain file named member is not taken for data of etcd', async (t) => {
+test('a regular file named "member" is not mistaken for etcd data', async (t) => {
   const dir = newDirectory(t);
   writeFileSync(path.join(dir, 'member'), '');
   assert.ok((await fill(dir)) > 0);
 });
 
-test('data is set aside from a path with a trailing slash, and files of the operator stay', async (t) => {
+test('moving data aside handles a trailing slash and leaves unrelated files in place', async (t) => {
   const dir = newDirectory(t);
   const id = await fill(dir);
   writeFileSync(path.join(dir, 'server.pem'), '');
@@ -71,7 +71,7 @@ test('data is set aside from a path with a trailing slash, and files of the oper
   await expectSetAside(dir, id);
 });
 
-test('a symbolic link still leads to its disk after the data was set aside', async (t) => {
+test('a symlinked data directory keeps its target after the data is moved aside', async (t) => {
   const dir = newDirectory(t);
   const link = `${dir}-link`;
   symlinkSync(dir, link);
@@ -81,7 +81,7 @@ test('a symbolic link still leads to its disk after the data was set aside', asy
   await expectSetAside(dir, id);
 });
 
-test('a start completes a move that a crash has interrupted', async (t) => {
+test('startup finishes moving data aside if a crash interrupted the move', async (t) => {
   const dir = newDirectory(t);
   const id = await fill(dir);
   completeSettingAside(dir, log);
@@ -93,7 +93,7 @@ test('a start completes a move that a crash has interrupted', async (t) => {
 });
 
 for (const parent of ['rw', 'ro']) {
-  test(`data is set aside inside a mount point whose parent is mounted ${parent}`, async (t) => {
+  test(`data is moved aside within a mount point whose parent is mounted ${parent}`, async (t) => {
     const dir = newDirectory(t);
     const id = await fill(dir);
     const root = `${dir}-root`;

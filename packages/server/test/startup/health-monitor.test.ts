@@ -62,13 +62,13 @@ class Scene {
   }
 }
 
-test('nothing is said of a cluster that is well', () => {
+test('nothing is logged for a healthy cluster', () => {
   const scene = new Scene();
   scene.pass(300, 2, 3);
   assert.deepEqual(scene.said(), []);
 });
 
-test('a slow disk is reported once with its sync time, and again after a fast minute', () => {
+test('a slow disk is logged once, and its recovery is logged after a minute of fast syncs', () => {
   const scene = new Scene();
   const fast = scene.member.cluster.status();
   for (const status of [{ ...fast, slowSyncMs: 600 }, fast, { ...fast, slowSyncMs: 700 }, fast]) {
@@ -80,7 +80,7 @@ test('a slow disk is reported once with its sync time, and again after a fast mi
   assert.deepEqual(scene.said(), ['info: the disk is fast again']);
 });
 
-test('a full store is reported once, and again when it has free space', () => {
+test('a full store is logged once, and so is its recovery', () => {
   const scene = new Scene();
   scene.pass(9, 2, 3);
   scene.member.quotaBytes = 1001;
@@ -97,7 +97,7 @@ test('a full store is reported once, and again when it has free space', () => {
   assert.match(String(scene.lines[0]?.['advice']), /increase the JavaScript heap/);
 });
 
-test('the leader reports a follower that does not answer, and its return', () => {
+test('the leader logs when a follower stops responding and when it recovers', () => {
   const scene = new Scene();
   scene.pass(9, 2, 3);
   scene.pass(30, 2);
@@ -141,7 +141,7 @@ test('a missing leader is reported with the reason and advice', async () => {
   assert.match(await adviceWithout(puzzled, 2), /the members can reach each other but cannot elect a leader/);
 });
 
-test('a member that has no leader although the others have one gets the reason', async () => {
+test('a member logs why it has no leader when the other members have one', async () => {
   const cases = [
     ['a:1', /^the other members have a leader and do not reach this member: check that this address is correct/],
     [
@@ -158,14 +158,14 @@ test('a member that has no leader although the others have one gets the reason',
   }
 });
 
-test('the leader reports a follower that sends, but acknowledges nothing', () => {
+test('the leader reports a follower that sends messages but acknowledges nothing', () => {
   const scene = new Scene();
   scene.unacknowledged = { 3: 0 };
   scene.pass(30, 2, 3);
   assert.deepEqual(scene.said(), ['warn: a member does not answer']);
 });
 
-test('a member that reaches the others one way only blames neither disks nor a lost majority', async () => {
+test('a one-way partition is not misreported as a slow disk or a lost majority', async () => {
   for (const hears of [[], [2]]) {
     const scene = new Scene();
     scene.reached = [2, 3];
@@ -175,7 +175,7 @@ test('a member that reaches the others one way only blames neither disks nor a l
   }
 });
 
-test('the other members report a copied directory that is started under the same name', () => {
+test('a member that reappears at another peer address is logged as moved', () => {
   const scene = new Scene();
   scene.pass(9, 2, 3);
   scene.member.members = scene.member.members.map((one) => (one.id === 3 ? { ...one, peerAddress: 'x:1' } : one));

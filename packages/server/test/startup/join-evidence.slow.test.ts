@@ -74,19 +74,19 @@ async function outcome(
   }
 }
 
-test('[M9] a member that has answered once still counts while it restarts', async (t) => {
+test('[M9] a member that responded once still blocks bootstrap while it restarts', async (t) => {
   assert.equal(await outcome(t, memberThatStops()), 'waits');
   assert.equal(await outcome(t, memberThatStops(), { found: true }), 'waits');
 });
 
-test('[M9] a refusal in plain text may hide a cluster', async (t) => {
+test('[M9] a plain-text rejection blocks bootstrap because a cluster may exist behind it', async (t) => {
   for (const status of [401, 403, 429]) {
     assert.equal(await outcome(t, createServer(responding(status, 'no'))), 'waits', String(status));
   }
   assert.equal(await outcome(t, createServer(responding(400, HTTPS_ONLY_TEXT))), 'waits');
 });
 
-test('[M9] a live member counts although its join request fails', async (t) => {
+test('[M9] a live member blocks bootstrap even if the join request to it fails', async (t) => {
   const failures: readonly RequestListener[] = [responding(504, 'timed out'), ({ socket }) => socket.destroy()];
   for (const fail of failures) {
     const live = createServer((request, response) =>
@@ -96,7 +96,7 @@ test('[M9] a live member counts although its join request fails', async (t) => {
   }
 });
 
-test('a bootstrap member finds its list at a member that holds the join request for lack of a leader', async (t) => {
+test('a bootstrapping member gets the initial member list from a leaderless member', async (t) => {
   const founders = [SELF, NO_CLUSTER].map(({ name, peerAddress, instance }) => ({ name, peerAddress, instance }));
   const leaderless = createServer((request, response) => {
     const isJoin = request.url === '/register-follower';
@@ -142,7 +142,7 @@ test('a member with SERVICE_RAFT_LEADER does not restore while another member is
   assert.equal(await outcome(t, empty, { found: true, readBackup: findsBackup }), 'bootstraps');
 });
 
-test('a member that may have restored says what to do about members without a leader', async (t) => {
+test('a member configured to restore logs recovery advice when the others have no leader', async (t) => {
   const warnings: string[] = [];
   const options = { expect: 3, readBackup: findsBackup, waitForOthersMs: 0, log: keeping(warnings) };
   assert.equal(await outcome(t, createServer(responding(503, NO_LEADER)), options), 'waits');
@@ -150,7 +150,7 @@ test('a member that may have restored says what to do about members without a le
   assert.match(warnings.join(), /move their data directories aside/);
 });
 
-test('a load balancer without members does not hold up a bootstrap', async (t) => {
+test('a load balancer without backends does not block bootstrap', async (t) => {
   for (const status of [404, 502, 503]) {
     assert.equal(await outcome(t, createServer(responding(status, 'no server'))), 'bootstraps', String(status));
   }
@@ -158,7 +158,7 @@ test('a load balancer without members does not hold up a bootstrap', async (t) =
   assert.equal(await outcome(t, closing), 'bootstraps');
 });
 
-test('[M9] a server with which TLS fails may hide a cluster, unless it only closes the connection', async (t) => {
+test('[M9] a TLS failure blocks bootstrap unless the server simply closes the connection', async (t) => {
   const ca = new TestCa(t);
   const security = secureCalls(() => ({ ca: ca.pair.cert, checkServerIdentity: () => undefined }));
   const beside = (last: Server): Promise<string> => outcome(t, last, { expect: 2, security }, serverOf(ca));
@@ -167,7 +167,7 @@ test('[M9] a server with which TLS fails may hide a cluster, unless it only clos
   assert.equal(await beside(createServer(responding(503, NO_LEADER))), 'waits');
 });
 
-test('with QUORATE_RESTORE, a member outwaits its timeout while another member may be restoring', async (t) => {
+test('with QUORATE_RESTORE, the join timeout is extended while another member may be restoring', async (t) => {
   const joined = { clusterId: 7, memberId: 8, members: [] };
   const joinAfter = async (refusal: object, restores: boolean): Promise<unknown> => {
     const readBackup = restores ? findsBackup : undefined;
@@ -193,7 +193,7 @@ test('with QUORATE_RESTORE, a member outwaits its timeout while another member m
 const candidate = (name: string): Server =>
   createServer(responding(503, JSON.stringify({ ...NO_CLUSTER, name, instance: 'i3', isCandidate: true })));
 
-test('[M9] no member bootstraps beside a candidate, and the candidate with the later name withdraws', async (t) => {
+test('[M9] competing bootstrap candidates wait, and the one whose name sorts last withdraws', async (t) => {
   for (const [name, withdraws] of [
     ['a', true],
     ['one', false],
@@ -206,7 +206,7 @@ test('[M9] no member bootstraps beside a candidate, and the candidate with the l
   assert.equal(await outcome(t, candidate('z'), { expect: 2 }), 'waits');
 });
 
-test('a member that finds only a cluster without a leader says how to recover it or start over', async (t) => {
+test('a failure to join a leaderless cluster explains how to recover or start over', async (t) => {
   const addresses = [await listen(t, createServer(responding(503, NO_LEADER)))];
   const joining = joinCluster(SELF, { addresses, found: false, timeoutMs: 500, log });
   await assert.rejects(joining, /lost-majority\.md.*empty every data directory/);

@@ -27,7 +27,7 @@ async function start(t: TestContext, flags: Partial<Record<SettingKey, string>>,
   return server.address;
 }
 
-test('a newcomer joins only with the join token of the cluster', async (t) => {
+test("a new member can join only with the cluster's join token", async (t) => {
   const leader = new FakeMember();
   const joins = t.mock.method(leader.cluster, 'join');
   const address = await start(t, { raftLeader: 'true', joinToken: TOKEN }, leader);
@@ -40,7 +40,7 @@ test('a newcomer joins only with the join token of the cluster', async (t) => {
   assert.equal(joins.mock.callCount(), 1);
 });
 
-test('a cluster without a join token refuses newcomers once authentication is enabled', async (t) => {
+test('a cluster without a join token rejects new members once authentication is enabled', async (t) => {
   const server = await runEtcd(t);
   const join = async (headers: Readonly<Record<string, string>>): Promise<unknown> =>
     (await postJson(server, '/register-follower', {}, { accept: 'application/json', ...headers })).body.error;

@@ -92,7 +92,7 @@ async function said(child: ChildProcess): Promise<string> {
 }
 
 for (const format of ['json', 'text']) {
-  test(`a pipe that nobody reads holds nobody up (${format})`, { skip: POSIX }, async (t) => {
+  test(`logging to a full pipe does not block the process (${format})`, { skip: POSIX }, async (t) => {
     const { writer } = pipe(t, true);
     const child = logging(t, writer, 2000, format);
     const lost = Number((await said(child)).replace('goes on ', ''));
@@ -103,7 +103,7 @@ for (const format of ['json', 'text']) {
   });
 }
 
-test('a reader that comes back gets whole lines, and the number of those that were lost', {
+test('a log reader that resumes gets complete lines and a count of the dropped ones', {
   skip: POSIX,
 }, async (t) => {
   const { reader, writer } = pipe(t, true);
@@ -146,7 +146,7 @@ function everythingIn(reader: number): string {
   }
 }
 
-test('a log whose reader has gone does not end the program', async (t) => {
+test('the process keeps running after its log pipe is closed', async (t) => {
   const child = logging(t, 'pipe', 1);
   child.stderr?.destroy();
   assert.match(await said(child), /^goes on /);
@@ -155,7 +155,7 @@ test('a log whose reader has gone does not end the program', async (t) => {
   assert.deepEqual(await once(child, 'exit'), [7, null]);
 });
 
-test('a full disk ends nobody', { skip: existsSync('/dev/full') ? false : 'there is no /dev/full' }, async (t) => {
+test('the process keeps running when its log disk is full', { skip: existsSync('/dev/full') ? false : 'there is no /dev/full' }, async (t) => {
   const full = openSync('/dev/full', 'w');
   const child = logging(t, full, 20, 'json', [], 20);
   assert.equal(await said(child), 'goes on 20\n');
@@ -164,7 +164,7 @@ test('a full disk ends nobody', { skip: existsSync('/dev/full') ? false : 'there
   closeSync(full);
 });
 
-test('the last lines of a process are in the file that it logs to', async (t) => {
+test('the last log lines are flushed to the file before the process exits', async (t) => {
   const file = path.join(folder(t), 'log');
   const descriptor = openSync(file, 'w');
   const child = logging(t, descriptor, 300);
@@ -178,7 +178,7 @@ test('the last lines of a process are in the file that it logs to', async (t) =>
   );
 });
 
-test('after a line that was cut off the next one begins anew', { skip: POSIX }, async (t) => {
+test('logging resumes on a new line after a partial write', { skip: POSIX }, async (t) => {
   const file = path.join(folder(t), 'log');
   const descriptor = openSync(file, 'a');
   // `ulimit -f` caps the file at a few kilobytes, so writes fail until the file is truncated.

@@ -13,7 +13,7 @@ function lines(
   return { log, written };
 }
 
-test('a JSON line has time, level by name, message and fields', () => {
+test('a JSON log line contains the time, level name, message and fields', () => {
   const { log, written } = lines('json');
   log.info({ port: 1 }, 'listening');
   const { time, ...rest } = JSON.parse(written[0] ?? '') as Record<string, unknown>;
@@ -21,14 +21,14 @@ test('a JSON line has time, level by name, message and fields', () => {
   assert.deepEqual(rest, { level: 'info', member: 'node1', port: 1, msg: 'listening' });
 });
 
-test('ids are hexadecimal, as in commands and metrics', () => {
+test('IDs are logged in hexadecimal, as in commands and metrics', () => {
   const { log, written } = lines('json');
   log.info({ id: 1720785456898623, leaderId: 0, index: 255 }, 'ready');
   const { id, leaderId, index } = JSON.parse(written[0] ?? '') as Record<string, unknown>;
   assert.deepEqual([id, leaderId, index], ['61d0b95e4a23f', '0', 255]);
 });
 
-test('a text line is short; errors come below with their stack', () => {
+test('the text log format prints one line per event, followed by any stack trace', () => {
   const { log, written } = lines('text');
   log.warn({ reason: 'no route', port: 1, nothing: '' }, 'refused');
   log.error({ err: new Error('broken') }, 'fault');
@@ -39,19 +39,19 @@ test('a text line is short; errors come below with their stack', () => {
   assert.match(written[1] ?? '', /^\S+ ERROR fault member=node1\n {4}Error: broken\n {4}at /);
 });
 
-test('names from outside cannot break out of a text line', () => {
+test('control characters are escaped in text log lines', () => {
   const { log, written } = lines('text');
   log.warn({ name: '\x1b[31mred', peer: 'a\nb' }, 'x\ny');
   assert.match(written[0] ?? '', /WARN {2}x\\ny member=node1 name="?\\+(?:u001b|x1b)\[31mred"? peer="a\\+nb"\n$/);
 });
 
-test('lines below the level are not written', () => {
+test('messages below the log level are not written', () => {
   const { log, written } = lines('json');
   log.debug('quiet');
   assert.deepEqual(written, []);
 });
 
-test("a member's trace is debug, except for what an operator wants to know", () => {
+test('trace events are logged at debug level unless they matter to operators', () => {
   const { log, written } = lines('text');
   const trace = traceToLog(log);
   trace.event('configuration', { index: 1 });
@@ -63,7 +63,7 @@ test("a member's trace is debug, except for what an operator wants to know", () 
   assert.match(written[1] ?? '', /WARN {2}log-torn-tail/);
 });
 
-test('the members of a snapshot or a handover are hexadecimal, and versions stay numbers', () => {
+test('the from and to log fields are hexadecimal for member IDs and numeric for versions', () => {
   const { log, written } = lines('json');
   const trace = traceToLog(log);
   trace.event('snapshot-installed', { from: 0xabc });

@@ -17,7 +17,7 @@ function setUp(t: TestContext): { readonly dir: string; readonly log: Log; reado
   return { dir, log, warnings };
 }
 
-test('a member with a damaged record gives way until it has checked', (t) => {
+test('a corrupt split-brain marker makes the member refuse clients until the next check', (t) => {
   const { dir, log } = setUp(t);
   for (const text of ['', '{"clusterId":8,"rea', 'null', '{}']) {
     writeFileSync(path.join(dir, 'giving-way.json'), text);
@@ -29,7 +29,7 @@ test('a member with a damaged record gives way until it has checked', (t) => {
   }
 });
 
-test('a record that could not be written is written in a later round, after one warning', (t) => {
+test('a failed write of the split-brain marker logs one warning and is retried', (t) => {
   const { dir: parent, log, warnings } = setUp(t);
   const dir = path.join(parent, 'late');
   const givingWay = new SplitBrainMarker(dir, log);

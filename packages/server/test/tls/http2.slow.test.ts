@@ -79,7 +79,7 @@ test('one connection serves gRPC, the key API and JSON, with bodies beyond the f
   assert.equal(trailers['grpc-status'], '0');
 });
 
-test("a request has its client's certificate and address", async (t) => {
+test("an HTTP/2 request carries its client's certificate and address", async (t) => {
   const { server, session } = await scene(t);
   for (const [path, body] of [
     ['user/add', { name: 'root', options: { no_password: true } }],
@@ -97,7 +97,7 @@ test("a request has its client's certificate and address", async (t) => {
   assert.ok(entry.includes(`:${session.socket.localPort}"`), entry);
 });
 
-test('origins, sizes and malformed requests are refused as over HTTP/1.1', async (t) => {
+test('HTTP/2 rejects disallowed origins and oversized or malformed requests just like HTTP/1.1', async (t) => {
   const { session } = await scene(t);
   assert.equal(await statusOf(post(session, '/v3/kv/put', { origin: 'https://other.test' }).end('{}')), 403);
   assert.equal(await statusOf(post(session, '/key').end('x'.repeat(3000))), 413);
@@ -112,7 +112,7 @@ test('origins, sizes and malformed requests are refused as over HTTP/1.1', async
   assert.equal(await statusOf(expecting.end(JSON.stringify({ key: base64('k') }))), 200);
 });
 
-test('open requests are charged to the budget, and a reset or a lost connection ends them', async (t) => {
+test('HTTP/2 requests count against the budget until they are reset or disconnected', async (t) => {
   const { server, session } = await scene(t);
   const watchers = (count: number): Promise<unknown> => until(() => server.member.metrics().watchers === count);
   const [first] = Array.from({ length: 100 }, () => watch(session));
@@ -134,7 +134,7 @@ test('open requests are charged to the budget, and a reset or a lost connection 
   await until(() => server.budget.memory.used === 0);
 });
 
-test('a watch that is not read blocks no other request, and loses nothing', async (t) => {
+test('an unread watch neither blocks other requests nor loses events', async (t) => {
   const { server, session } = await scene(t);
   const stream = watch(session);
   await until(() => server.member.metrics().watchers === 1);
@@ -148,7 +148,7 @@ test('a watch that is not read blocks no other request, and loses nothing', asyn
   assert.equal(events, 8);
 });
 
-test('a member that serves no gRPC ends its streams, prefers HTTP/1.1, and makes a proxy reconnect', async (t) => {
+test('a member that stops serving gRPC closes its streams and makes proxies reconnect with HTTP/1.1', async (t) => {
   const { server, session, dial } = await scene(t);
   const response = responseOf(watch(session));
   await until(() => server.member.metrics().watchers === 1);

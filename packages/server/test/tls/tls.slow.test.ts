@@ -81,7 +81,7 @@ function presenting({ cert, key }: IssuedFiles, ca: TestCa): ConnectionOptions {
   return { cert, key, ca: ca.pair.cert };
 }
 
-test('a request shows the common name of its certificate, through both readers of HTTP', async (t) => {
+test('both HTTP parsers expose the common name of the client certificate', async (t) => {
   const ca = new TestCa(t);
   const { address, requests } = await secured(t, { ...ca.issue('n1', 'server'), caFile: ca.caFile });
   const alice = presenting(ca.issue('alice', 'client'), ca);
@@ -96,7 +96,7 @@ test('a request shows the common name of its certificate, through both readers o
   );
 });
 
-test('a client without a certificate, or with one of another CA, is refused', async (t) => {
+test('a client with no certificate or one from another CA is rejected', async (t) => {
   const [ca, other] = [new TestCa(t), new TestCa(t, 'other CA')];
   const { address, requests, refusals } = await secured(t, { ...ca.issue('n1', 'server'), caFile: ca.caFile });
   await assert.rejects(get(address, '/key/a', { ca: ca.pair.cert }));
@@ -114,7 +114,7 @@ const RULES: readonly (readonly [rule: Partial<TlsOptions>, refusal: RegExp])[] 
 ];
 
 for (const [rule, refusal] of RULES) {
-  test(`a certificate of the right CA must also satisfy ${JSON.stringify(rule)}`, async (t) => {
+  test(`a certificate from the trusted CA must also satisfy ${JSON.stringify(rule)}`, async (t) => {
     const ca = new TestCa(t);
     const { address, requests, refusals } = await secured(t, {
       ...ca.issue('n1', 'server'),
@@ -132,7 +132,7 @@ for (const [rule, refusal] of RULES) {
   });
 }
 
-test('without TLS, a client gets the advice to use it', async (t) => {
+test('a plaintext request to a TLS port gets an error that points to HTTPS', async (t) => {
   const ca = new TestCa(t);
   const { address, requests } = await secured(t, ca.issue('n1', 'server'), {
     servesPlainly: (path) => path === '/livez',
@@ -143,7 +143,7 @@ test('without TLS, a client gets the advice to use it', async (t) => {
   assert.deepEqual([refused.status, requests.length], [400, 1]);
 });
 
-test('members prove themselves with the certificate of their own port', async (t) => {
+test('members authenticate on the client port with their peer certificates', async (t) => {
   const [ca, peerCa] = [new TestCa(t), new TestCa(t, 'CA of members')];
   const members = await TlsCredentials.load({ ...peerCa.issue('n1', 'server'), caFile: peerCa.caFile });
   t.after(() => members.close());
@@ -159,7 +159,7 @@ test('members prove themselves with the certificate of their own port', async (t
   );
 });
 
-test('where one CA signs everything, a certificate for clients proves no member', async (t) => {
+test('a client certificate does not authenticate a member, even with a shared CA', async (t) => {
   const ca = new TestCa(t);
   const files = { ...ca.issue('n1', 'server'), caFile: ca.caFile };
   const members = await TlsCredentials.load(files);
@@ -176,7 +176,7 @@ test('where one CA signs everything, a certificate for clients proves no member'
   );
 });
 
-test('clients that say nothing, or stop within the handshake, do not keep others waiting', async (t) => {
+test('idle clients and stalled TLS handshakes do not block other clients', async (t) => {
   const ca = new TestCa(t);
   const { address } = await secured(t, ca.issue('n1', 'server'), { handshakesMax: 2 });
   const sockets = Array.from({ length: 4 }, (_, index) => {
@@ -201,7 +201,7 @@ test('a port that serves no gRPC prefers HTTP/1.1', async (t) => {
   assert.deepEqual(protocols, ['h2', 'http/1.1', 'http/1.1', false]);
 });
 
-test('GHSA-3wh4-j44w-pg92: a revoked certificate is refused over every protocol, also after a session was resumed', async (t) => {
+test('GHSA-3wh4-j44w-pg92: a revoked certificate is rejected on every protocol, even on session resumption', async (t) => {
   const ca = new TestCa(t);
   const crlFile = ca.write('revoked.pem', ca.revoke());
   const { address, credentials } = await secured(t, { ...ca.issue('n1', 'server'), caFile: ca.caFile, crlFile });

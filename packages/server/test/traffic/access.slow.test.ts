@@ -11,7 +11,7 @@ import { createLog } from '../../src/startup/log.js';
 import { startServer } from '../../src/startup/serve.js';
 import { MEASUREMENTS_MAX } from '../../src/traffic/measurements.js';
 
-test('a member that may have missed `auth enable` shows its status, but no names of keys and users', async (t) => {
+test('a member that may have missed `auth enable` serves its status but hides key and user names', async (t) => {
   const store = openStandalone();
   const noLeader = failure('no-leader', 'rejected', 'no leader');
   const door = doorWith(directDoor(store.door), {
@@ -52,7 +52,7 @@ test('a member that may have missed `auth enable` shows its status, but no names
   );
 });
 
-test('a member leads a bounded number of measurements', async (t) => {
+test('a member limits the number of concurrent traffic measurements', async (t) => {
   const store = openStandalone();
   // A measurement's timer does not keep the process alive.
   const alive = setInterval(() => {}, 1000);
