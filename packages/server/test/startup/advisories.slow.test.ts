@@ -71,17 +71,20 @@ test('etcd security advisories', async (t) => {
     assert.deepEqual((await call(server, LEASES.LeaseTimeToLive, { ID: LEASE }, writer)).keys, []);
   });
 
-  await t.test('GHSA-vjg6-93fv-qv64: a user without a password cannot log in, and each attempt is audited', async () => {
-    await call(server, AUTH.UserAdd, { name: 'robot', password: PASSWORD, options: { noPassword: true } }, root);
-    for (const password of ['', PASSWORD]) {
-      const before = server.entries.length;
-      await assertEtcdError(call(server, AUTH.Authenticate, { name: 'robot', password }), 'AuthFailed');
-      assert.deepEqual(
-        server.entries.slice(before).map((entry) => [entry.call, entry.about, entry.outcome]),
-        [['Authenticate', { name: 'robot' }, 'etcdserver: authentication failed, invalid user ID or password']],
-      );
-    }
-  });
+  await t.test(
+    'GHSA-vjg6-93fv-qv64: a user without a password cannot log in, and each attempt is audited',
+    async () => {
+      await call(server, AUTH.UserAdd, { name: 'robot', password: PASSWORD, options: { noPassword: true } }, root);
+      for (const password of ['', PASSWORD]) {
+        const before = server.entries.length;
+        await assertEtcdError(call(server, AUTH.Authenticate, { name: 'robot', password }), 'AuthFailed');
+        assert.deepEqual(
+          server.entries.slice(before).map((entry) => [entry.call, entry.about, entry.outcome]),
+          [['Authenticate', { name: 'robot' }, 'etcdserver: authentication failed, invalid user ID or password']],
+        );
+      }
+    },
+  );
 
   await t.test('GHSA-4993-m7g5-r9hh: a new password needs eight characters by default', async () => {
     assert.equal(authSettings.passwordBytesMin.default, 8);

@@ -155,7 +155,9 @@ test('the process keeps running after its log pipe is closed', async (t) => {
   assert.deepEqual(await once(child, 'exit'), [7, null]);
 });
 
-test('the process keeps running when its log disk is full', { skip: existsSync('/dev/full') ? false : 'there is no /dev/full' }, async (t) => {
+test('the process keeps running when its log disk is full', {
+  skip: existsSync('/dev/full') ? false : 'there is no /dev/full',
+}, async (t) => {
   const full = openSync('/dev/full', 'w');
   const child = logging(t, full, 20, 'json', [], 20);
   assert.equal(await said(child), 'goes on 20\n');
