@@ -1,7 +1,8 @@
 /**
  * The key-value state machine: commands in, responses and events out.
  *
- *     apply(command)     txn.ts validates and chooses the branch -> writer.ts runs it -> keyspace.ts changes tree, slabs, leases and counts
+ *     apply(command)     txn.ts validates and chooses the branch -> writer.ts runs it
+ *                          -> keyspace.ts changes tree, slabs, leases and counts
  *                        control.ts: cluster time, leases, alarms; deduplicator.ts: retried commands
  *     range(operation)   range.ts
  *     lease(), leases()  lease-queries.ts
@@ -130,6 +131,7 @@ export class Store extends LeaseQueries {
     const authStore = new AuthStore(platform, keyspace.leasesForAuth, () => this.clusterVersion, loaded?.auth);
     const control = new Control(platform, keyspace.leases, state, authStore);
     super(control);
+
     this.#control = control;
     if (options.sharesKeyLeases === true) control.sharedKeyLeasesSince = 0;
     this.#platform = platform;
@@ -137,10 +139,12 @@ export class Store extends LeaseQueries {
     this.keyspace = keyspace;
     this.#pastRevisionCounts = new PastRevisionCounts(keyspace);
     this.#deletions = new PendingDeletions(keyspace);
+
     this.#revision = state.revision;
     this.#compactRevision = state.compactRevision;
     this.dates = this.#control.revisionDates;
     this.deduplicator = new Deduplicator(platform, this.#control);
+
     this.readers = new Readers(this.keyspace, options.slowReadersBytesMax, (from) => {
       this.#sweeper.onReaderReleased(from < this.#compactRevision);
       if (from < this.#compactRevision) this.#trimChanges();
@@ -149,6 +153,7 @@ export class Store extends LeaseQueries {
     // Tell the Sweeper, which frees old versions, that its work is done up to the compacted revision. A snapshot
     // contains no compacted versions.
     this.#sweeper = new Sweeper(this.keyspace, this.readers, this.#compactRevision);
+
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
     this.collectEvents = options.collectEvents ?? true;
     this.#lazyDeletionKeysMin = options.markedKeysMin ?? LAZY_DELETION_KEYS_MIN;
@@ -322,10 +327,12 @@ export class Store extends LeaseQueries {
         const startWalk = mayPostpone && canPostponeReads(operation) ? this.#startWalk : undefined;
         return this.#write(operation, this.#writer(limits, resultsMax, startWalk, cachedReads));
       }
+
       case 'auth': {
         const denied = this.#control.applyAuthChange(operation, this.#revision);
         return denied ? refused(denied) : { response: { kind: 'auth', revision: this.#revision }, events: NO_EVENTS };
       }
+
       case 'compact':
         return { response: this.#compact(operation), events: NO_EVENTS };
       case 'raise-revision':
@@ -350,12 +357,15 @@ export class Store extends LeaseQueries {
     const put = this.#plainPut.read(bytes, start, end);
     const control = this.#control;
     if (put === undefined || !passesAllChecks(this.keyspace, control, put)) return undefined;
+
     const { operation, ticket: requestId, author } = put;
     const session = requestId && this.deduplicator.beginFirstAttempt(author, requestId);
     if (requestId !== undefined && session === undefined) return undefined;
+
     control.advanceTime(put);
     const isRead = isAwaited || session !== undefined;
     const applied = runPlainPut(this.keyspace, control, operation, ++this.#revision, isRead, this.collectEvents);
+
     if (control.authStore.state.isEnabled) control.authStore.authors.record(this.#revision, author);
     if (requestId !== undefined && session !== undefined) {
       this.deduplicator.cacheResult(session, requestId, applied.response);
@@ -366,6 +376,7 @@ export class Store extends LeaseQueries {
   #write(operation: PutOperation | DeleteOperation | TxnOperation, writer: KeyspaceWriter): ApplyResult {
     const invalid = validateOperation(operation, this.#txnOperationsMax) ?? this.#control.blockingAlarm(operation);
     if (invalid !== undefined) return refused(invalid);
+
     let response: Response;
     switch (operation.kind) {
       case 'put':
@@ -378,8 +389,10 @@ export class Store extends LeaseQueries {
         response = this.#transaction(writer, operation);
         break;
     }
+
     this.#revision = writer.revisionNow;
     if (this.keyspace.leases.detachedFrom.length > 0) this.keyspace.endEmptyLeases();
+
     const { changedEvents: events, deletions, deferred, hasTooManyResults, hasTooManyEvents, walks } = writer;
     const isPartial = deletions.length > 0;
     if (!isPartial && !hasTooManyResults && !hasTooManyEvents && walks === undefined) return { response, events };
@@ -414,13 +427,16 @@ export class Store extends LeaseQueries {
   #applyControl(operation: ControlOperation, author: Author | undefined): ApplyResult {
     const control = this.#control;
     control.advanceTime(operation);
+
     if (operation.kind === 'alarm') {
       const alarms = control.setAlarm(operation);
       return { response: { kind: 'alarm', revision: this.#revision, alarms }, events: NO_EVENTS };
     }
     if (operation.kind === 'lease-renew') return this.#leaseResponse(control.renew(operation.lease));
+
     if (operation.kind === 'lease-expire' && operation.date !== undefined) control.syncWallClock(operation.date);
     if (control.hasAlarm('corrupt')) return refused('corrupt');
+
     switch (operation.kind) {
       case 'lease-grant':
         return control.hasAlarm('no-space') && !usesReserve(operation)
@@ -451,17 +467,20 @@ export class Store extends LeaseQueries {
     const deferred: KeyRange[] = [];
     let isPartial = false;
     let hasTooManyEvents = false;
+
     for (const lease of leases) {
       const writer = this.#writer(undefined);
       writer.deleteLeased(lease);
       this.#revision = writer.revisionNow;
       this.#control.leases.end(lease);
+
       this.#deletions.add(writer.deletions);
       isPartial ||= writer.deletions.length > 0;
       deferred.push(...writer.deferred);
       hasTooManyEvents ||= writer.hasTooManyEvents;
       for (const event of writer.changedEvents) events.push(event);
     }
+
     this.keyspace.endEmptyLeases();
     const response = { kind: 'lease-end', revision: this.#revision, ended: leases } as const;
     return { response, events, isPartial, deferred, hasTooManyEvents };

@@ -108,6 +108,7 @@ export class Authorizer {
     // flight at the moment when authentication is turned on.
     if (!state.isEnabled || author === SYSTEM || request.kind === 'lease-expire') return undefined;
     if (author === undefined || author.user === '') return 'user-empty';
+
     const user = state.users.get(author.user);
     if (request.kind === 'backup' || request.kind === 'monitor') {
       const isGranted = user && this.#permissionsOf(user).some((one) => clusterPermissionOf(one) === request.kind);
@@ -119,8 +120,10 @@ export class Authorizer {
         (request.kind === 'show-role' && user?.roles.includes(request.role) === true);
       return isOwn ? undefined : checkRootRole(user);
     }
+
     if (author.revision < state.revision) return 'auth-old';
     if (user === undefined) return 'permission-denied';
+
     this.#resultIfCostly = ifCostly;
     this.#charsLeft = ifCostly === undefined ? Number.POSITIVE_INFINITY : COSTLY_CHECK_CHARS;
     return user.roles.includes(ROOT) || this.#hasKeyPermissions(this.#rangesOf(user), request)
@@ -200,16 +203,19 @@ export class Authorizer {
           (lease === 0n || this.#mayAttachCached(ranges.write, at, lease, checked))
         );
       }
+
       case 'delete':
         return (
           this.#covers(ranges.write, operation) && (!operation.returnPrevious || this.#covers(ranges.read, operation))
         );
+
       case 'range': {
         const mayReadExclusions =
           operation.unlessUnder?.every((prefix) => this.#covers(ranges.read, keyRangeOf(prefixInterval(prefix)))) ??
           true;
         return mayReadExclusions && this.#covers(ranges.read, operation);
       }
+
       case 'txn': {
         const { compares, success, failure } = operation;
         const shared = checked ?? new Set<string>();
@@ -218,6 +224,7 @@ export class Authorizer {
           compares.every((compare) => this.#covers(ranges.read, compare)) && success.every(may) && failure.every(may)
         );
       }
+
       default:
         return unreachable(operation);
     }

@@ -61,6 +61,7 @@ export class Authors {
     const user = author === undefined || author === SYSTEM ? NO_USER : author.user;
     if (user === this.#user) return;
     if (this.#newestBlock !== undefined && this.#newestBlock.bytes.length >= BLOCK_BYTES) this.#startBlock();
+
     const number = this.#userNumbers.get(user);
     const writer = new ByteWriter(this.#platform, 3 * VARINT_BYTES_MAX + user.length);
     writer.varint(this.#newestBlock === undefined ? revision : revision - this.#revision);
@@ -69,6 +70,7 @@ export class Authors {
       writer.latin1(user);
       this.#userNumbers.set(user, this.#userNumbers.size);
     }
+
     this.#append(revision, writer.finish());
     this.#revision = revision;
     this.#user = user;
@@ -142,6 +144,7 @@ export class Authors {
     const { starts, numbers, users } = decodeEntries(this.#platform, block);
     const [first] = starts;
     if (first === undefined) throw new StoreCodecError('author block is empty');
+
     for (const [index, revision] of starts.entries()) {
       const number = numbers[index] as number;
       const user = users[number] as string;
@@ -150,10 +153,12 @@ export class Authors {
       if (!isOrdered || number !== (this.#userNumbers.get(user) ?? this.#userNumbers.size)) {
         throw new StoreCodecError('author entries are out of order');
       }
+
       this.#revision = revision;
       this.#user = user;
       this.#userNumbers.set(user, number);
     }
+
     this.#buffer = Uint8Array.from(block);
     this.#newestBlock = { revision: first, bytes: this.#buffer };
   }
@@ -174,6 +179,7 @@ function decodeEntries(platform: Platform, bytes: Uint8Array): Entries {
   const starts: number[] = [];
   const numbers: number[] = [];
   const users: string[] = [];
+
   for (let revision = 0; reader.remaining > 0; ) {
     revision += reader.varint();
     const number = reader.varint();
@@ -183,5 +189,6 @@ function decodeEntries(platform: Platform, bytes: Uint8Array): Entries {
     starts.push(revision);
     numbers.push(number);
   }
+
   return { starts, numbers, users };
 }

@@ -62,6 +62,7 @@ function everyRangeInMarker(marker: Key, predicate: (owner: KeyRange) => boolean
   // A marker that is named after its id ends with a slash and a digest. Such a name has no key ranges to inherit
   // permissions from.
   if (idAt <= ONCE_MARKER_PREFIX.length || marker.includes('/', idAt)) return false;
+
   for (let from = ONCE_MARKER_PREFIX.length; from <= idAt; ) {
     const comma = marker.indexOf(',', from);
     const end = comma < 0 || comma > idAt ? idAt : comma;

@@ -23,6 +23,7 @@ export class RoleUnionCache {
   cover(roles: RoleRanges, range: KeyRange): boolean {
     const known = roles.length === 1 ? roles[0] : this.#cache.get(roles);
     if (known !== undefined) return known.covers(range);
+
     let left = this.#searchesLeft.get(roles) ?? roles.reduce((sum, { size }) => sum + size, 0);
     for (let from = range.key; left > 0; ) {
       let reach = from;
@@ -30,12 +31,14 @@ export class RoleUnionCache {
         const end = role.endAt(from);
         if (end > reach) reach = end;
       }
+
       left -= roles.length;
       this.#searchesLeft.set(roles, left);
       if (reach === from) return false;
       if (range.rangeEnd === undefined || intervalOf(range).end <= reach) return true;
       from = reach;
     }
+
     this.#searchesLeft.delete(roles);
     return this.#buildUnion(roles).covers(range);
   }

@@ -56,6 +56,7 @@ export function* changesOfKey(
 ): IncrementalTask<Changes> {
   const { versions } = view.keyspace;
   const revisions: ChangedRevision[] = [];
+
   const { head } = view.walk(view.visibleIntervals([keyInterval(key)]), 0);
   let version = versions.visible(head, view.compactRevision);
   for (; version !== NO_VERSION; version = versions.visibleBelow(version, view.compactRevision)) {
@@ -64,6 +65,7 @@ export function* changesOfKey(
     if (revision <= after) break;
     // A transaction can change a key twice, and only its last change can be read.
     if (revision > through || revision === revisions.at(-1)?.revision) continue;
+
     const isFull = revisions.length === limit || revisions.length * key.length >= RESULT_KEY_BYTES_MAX;
     if (isFull) return { revisions, next: revision };
     revisions.push(changedRevision(view, revision, 1, [changedKey(view, version)]));
@@ -77,6 +79,7 @@ export function* changesUnderPrefix(view: BrowseView, prefix: Key, query: Change
   const interval = prefixInterval(prefix);
   const range = keyRangeOf(interval);
   const shown = new KeyRanges(view.visibleIntervals([interval]).map(keyRangeOf));
+
   const revisions: ChangedRevision[] = [];
   const newest = Math.min(query.through, view.revision);
   let keyBytes = 0;
@@ -87,6 +90,7 @@ export function* changesUnderPrefix(view: BrowseView, prefix: Key, query: Change
     if (revisions.length === query.limit || keyBytes >= RESULT_KEY_BYTES_MAX || isOver) {
       return { revisions, next: revision };
     }
+
     if (view.spend(LOOKUP_WORK)) yield;
     const keys: ChangedKey[] = [];
     let count = 0;
@@ -100,6 +104,7 @@ export function* changesUnderPrefix(view: BrowseView, prefix: Key, query: Change
       }
       if (view.spend(1)) yield;
     }
+
     if (count > 0) revisions.push(changedRevision(view, revision, count, keys));
   }
   return { revisions, next: undefined };
@@ -170,6 +175,7 @@ export function* visitDifferences(
   const { versions } = view.keyspace;
   const older = Math.min(query.left, query.right);
   const walk = view.walk(view.visibleIntervals(query.intervals, query.from), older);
+
   while (walk.head !== NO_VERSION) {
     if (view.spend(1 / 4)) yield;
     if (versions.modRevision(walk.head) > older) {

@@ -40,6 +40,7 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Incremental
   const { prefix, revision } = query;
   const children: (Folder | KeyValue)[] = [];
   let keyBytes = 0;
+
   const walk = view.walk(view.visibleIntervals([prefixInterval(prefix)], query.from), revision);
   while (walk.head !== NO_VERSION) {
     if (view.spend(1)) yield;
@@ -54,6 +55,7 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Incremental
       const folder = folderOf(keyValue.key, query);
       // Count the whole key even for a folder, because a substring keeps the whole string in memory.
       keyBytes += keyValue.key.length;
+
       if (folder === undefined) {
         children.push(keyValue);
         walk.next();
@@ -65,6 +67,7 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Incremental
         walk.seek(prefixInterval(folder).end);
       }
     }
+
     if (keyBytes >= RESULT_KEY_BYTES_MAX || view.isOverBudget(query.workMax)) break;
   }
   return { children, next: walk.key };
@@ -118,6 +121,7 @@ export function* measureFolders(
   const { record, versions, keys } = view.keyspace;
   const sizes: FolderSize[] = [];
   let hasAdvanced = false;
+
   for (const prefix of prefixes) {
     if (view.spend(1)) yield;
     const size = { keys: 0, bytes: 0 };
@@ -129,6 +133,7 @@ export function* measureFolders(
     ) {
       if (hasAdvanced && view.isOverBudget(workMax)) return { sizes, next: walk.key };
       hasAdvanced = true;
+
       if (view.spend(1 / 2)) yield;
       const version = view.headAt(walk.head, revision) ?? (yield* view.versionAt(walk.head, revision));
       if (version === NO_VERSION) continue;

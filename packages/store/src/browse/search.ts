@@ -57,6 +57,7 @@ export function* search(view: BrowseView, query: SearchQuery): IncrementalTask<H
   const finder = new TextMatcher(view, query.text);
   const hits: Hit[] = [];
   let [searched, keyBytes] = [0, 0];
+
   const walk = view.walk(view.visibleIntervals([prefixInterval(prefix)], query.from), revision);
   while (walk.head !== NO_VERSION) {
     if (view.spend(1)) yield;
@@ -69,6 +70,7 @@ export function* search(view: BrowseView, query: SearchQuery): IncrementalTask<H
         inKey =
           key.length <= WINDOW_BYTES ? finder.find(key, prefix.length) : yield* finder.findInLong(key, prefix.length);
       }
+
       if (inValues) {
         record.read(version);
         const { slabBytes, valueOffset, valueLength } = record;
@@ -77,6 +79,7 @@ export function* search(view: BrowseView, query: SearchQuery): IncrementalTask<H
             ? finder.find(view.platform.latin1(slabBytes, valueOffset, valueOffset + valueLength), 0)
             : yield* finder.findInLong(record.value(version), 0);
       }
+
       searched++;
       if (inKey !== undefined || inValue !== undefined) {
         const keyValue = view.keyValue(version);
@@ -84,6 +87,7 @@ export function* search(view: BrowseView, query: SearchQuery): IncrementalTask<H
         keyBytes += keyValue.key.length;
       }
     }
+
     walk.next();
     if (hits.length === query.limit || keyBytes >= RESULT_KEY_BYTES_MAX || view.isOverBudget(query.workMax)) break;
   }

@@ -3,8 +3,9 @@
  *
  *     author  user | auth revision varint
  *     change  number u8 | the change's fields, in the order of writeChange()
- *     state   enabled u8 | revision varint | token key | users: count varint, each: name | hash | password's revision varint
- *             | roles: count varint and names | roles: count varint, each: name | permissions: count varint, each: type u8 | key | range end
+ *     state   enabled u8 | revision varint | token key
+ *             | users: count varint, each: name | hash | password's revision varint | roles: count varint and names
+ *             | roles: count varint, each: name | permissions: count varint, each: type u8 | key | range end
  *
  * Names, hashes and keys are stored as a length (varint) followed by the bytes. A range end is the byte 1 followed by a
  * key, or just the byte 0 if there is no range end. Users and roles are sorted by name.
@@ -68,6 +69,7 @@ export function changeBytesMax(change: AuthChange): number {
 
 export function writeChange(writer: ByteWriter, change: AuthChange): void {
   writer.byte(codeOf(CHANGES, change.change, 'the change'));
+
   switch (change.change) {
     case 'enable':
     case 'rotate-key':
@@ -110,6 +112,7 @@ export function writeChange(writer: ByteWriter, change: AuthChange): void {
 export function readChange(reader: FieldReader): AuthOperation {
   const kind = 'auth';
   const change = CHANGES[reader.byte()];
+
   switch (change) {
     case 'enable':
     case 'rotate-key':
@@ -163,6 +166,7 @@ function readRangeEnd(reader: FieldReader): string | undefined {
 export function encodeAuthState(platform: Platform, state: AuthState): Uint8Array {
   const users = byName(state.users);
   const roles = byName(state.roles);
+
   let bytesMax = 1 + 4 * VARINT_BYTES_MAX + state.tokenKey.length;
   for (const user of users) {
     bytesMax += textBytes(user.name) + textBytes(user.passwordHash) + 2 * VARINT_BYTES_MAX;
@@ -172,20 +176,24 @@ export function encodeAuthState(platform: Platform, state: AuthState): Uint8Arra
     bytesMax += textBytes(name) + VARINT_BYTES_MAX;
     for (const { key, rangeEnd } of permissions) bytesMax += 2 + textBytes(key) + textBytes(rangeEnd);
   }
+
   const writer = new ByteWriter(platform, bytesMax);
   writer.byte(state.isEnabled ? 1 : 0);
   writer.varint(state.revision);
   writer.bytes(state.tokenKey);
+
   writer.list(users, (user) => {
     writer.latin1(user.name);
     writer.latin1(user.passwordHash);
     writer.varint(user.passwordRevision);
     writer.list(user.roles, (role) => writer.latin1(role));
   });
+
   writer.list(roles, ({ name, permissions }) => {
     writer.latin1(name);
     writer.list(permissions, (permission) => writePermission(writer, permission));
   });
+
   return writer.finish();
 }
 
@@ -215,6 +223,7 @@ export function decodeAuthState(platform: Platform, bytes: Uint8Array): AuthStat
   const isEnabled = reader.boolean();
   const revision = reader.varint();
   const tokenKey = Uint8Array.from(reader.bytes());
+
   const users = readNamed(reader, (): User => {
     const name = reader.latin1();
     const passwordHash = reader.latin1();
@@ -226,10 +235,12 @@ export function decodeAuthState(platform: Platform, bytes: Uint8Array): AuthStat
     );
     return { name, passwordHash, passwordRevision, roles };
   });
+
   const roles = readNamed(reader, (): Role => {
     const name = reader.latin1();
     return { name, permissions: readSorted(reader, readPermission, comparePermissions) };
   });
+
   reader.finish();
   return { isEnabled, revision, tokenKey, users, roles };
 }

@@ -96,6 +96,7 @@ export function encodeCommand(platform: Platform, command: Command): Uint8Array 
 function encode(platform: Platform, command: Command): Uint8Array {
   const { operation, limits, author, ticket: requestId, timeMs = 0 } = command;
   checkLimits(command);
+
   const isLimited = limits !== undefined;
   const isTimed = classifyPuts(operation) === 'timed';
   const named = author === SYSTEM ? undefined : author;
@@ -103,10 +104,12 @@ function encode(platform: Platform, command: Command): Uint8Array {
   const tailBytes =
     (requestId === undefined ? 0 : REQUEST_ID_BYTES_MAX) + (named === undefined ? 0 : authorBytesMax(named));
   const writer = new ByteWriter(platform, headBytes + bytesMaxOf(operation) + tailBytes);
+
   writer.byte(versionOf(command));
   const by = author === SYSTEM ? BY_SYSTEM : named === undefined ? 0 : AUTHOR;
   const parts = (isLimited ? LIMITS : 0) | (isTimed ? TIMED : 0) | (requestId === undefined ? 0 : REQUEST_ID);
   writer.byte(parts | (usesReserve(operation) ? USE_RESERVE : 0) | by);
+
   if (isTimed) writeTime(writer, timeMs);
   if (isLimited) writeLimits(writer, limits);
   writeOperation(writer, operation);
@@ -255,6 +258,7 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   if (version < COMMAND_FORMAT_VERSION || version > LATEST_CLUSTER_VERSION) {
     throw new StoreVersionError('a command of version', version);
   }
+
   const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED | USE_RESERVE | REQUEST_ID);
   const timeMs = (flags & TIMED) === 0 ? undefined : readTime(reader);
   const limits = (flags & LIMITS) === 0 ? undefined : readLimits(reader);
@@ -262,10 +266,12 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const requestId = (flags & REQUEST_ID) === 0 ? undefined : readRequestId(reader);
   const author = readAnyAuthor(reader, flags);
   reader.finish();
+
   const command: { -readonly [Field in keyof Command]: Command[Field] } = { operation, limits };
   if (author !== undefined) command.author = author;
   if (timeMs !== undefined) command.timeMs = timeMs;
   if (requestId !== undefined) command.ticket = requestId;
+
   checkLimits(command);
   if (versionOf(command) !== version)
     throw new StoreCodecError(`${operation.kind} command does not match its declared version ${version}`);

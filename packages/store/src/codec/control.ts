@@ -132,10 +132,12 @@ export function writeControl(writer: ByteWriter, operation: ControlOperation): v
       writer.int64(operation.lease);
       writer.signed(operation.ttlSeconds);
       break;
+
     case 'lease-renew':
       writeTimed(writer, KIND_LEASE_RENEW, operation.timeMs);
       writer.int64(operation.lease);
       break;
+
     case 'lease-expire':
       writeTimed(
         writer,
@@ -145,15 +147,18 @@ export function writeControl(writer: ByteWriter, operation: ControlOperation): v
       writeLeases(writer, operation.leases);
       if (operation.date !== undefined) writeWallClockSync(writer, operation.date);
       break;
+
     case 'lease-revoke':
       writer.byte(KIND_LEASE_REVOKE);
       writer.int64(operation.lease);
       break;
+
     case 'alarm':
       writer.byte(KIND_ALARM);
       writer.byte(codeOf(ALARM_ACTIONS, operation.action, 'the alarm action'));
       writeAlarm(writer, operation);
       break;
+
     default:
       unreachable(operation);
   }

@@ -1,7 +1,8 @@
 /**
  * Operations on keys as bytes: a part of the command format (codec/command.ts).
  *
- *     put      kind u8 | flags u8 | key | value | lease int64, if LEASE | if UPDATE: computation u8, 0 for none | time to live varint
+ *     put      kind u8 | flags u8 | key | value | lease int64, if LEASE
+ *              | if UPDATE: computation u8, 0 for none | time to live varint
  *              | number of slots or tokens varint, if the computation is TAKE_SLOT or TAKE_TOKEN
  *              | min signed | max signed, if the computation is BOUNDED_INCREMENT
  *     delete   kind u8 | flags u8 | key | rangeEnd, if RANGE_END
@@ -102,6 +103,7 @@ export function operationBytesMax(operation: Operation | CompactOperation): numb
       return OPERATION_BYTES_MAX + rangeBytes(operation);
     case 'compact':
       return OPERATION_BYTES_MAX;
+
     case 'txn': {
       let bytes = OPERATION_BYTES_MAX;
       for (const compare of operation.compares) {
@@ -113,6 +115,7 @@ export function operationBytesMax(operation: Operation | CompactOperation): numb
       }
       return bytes;
     }
+
     default:
       return unreachable(operation);
   }
@@ -182,10 +185,12 @@ function writePut(writer: ByteWriter, operation: PutOperation): void {
       (lease === NO_LEASE ? 0 : LEASE) |
       (update === undefined ? 0 : UPDATE),
   );
+
   writer.latin1(operation.key);
   writer.bytes(operation.value);
   if (lease !== NO_LEASE) writer.int64(lease);
   if (update === undefined) return;
+
   checkUpdate(operation, update);
   const { computation, ttlMs, slots, tokens, bounds } = update;
   const count = slots ?? tokens;
@@ -211,6 +216,7 @@ function checkUpdate(
   if (slots !== undefined && (slots === 0 || computation !== undefined)) {
     throw new StoreCodecError('a rate limit requires at least one slot, and cannot have a computed value');
   }
+
   if (ignoreValue || ignoreLease)
     throw new StoreCodecError('a put with an update cannot use ignoreValue or ignoreLease');
   if ((lease === NO_LEASE) !== (ttlMs === 0))
@@ -242,6 +248,7 @@ function boundsOf(operation: RangeOperation): readonly number[] {
 function writeRange(writer: ByteWriter, operation: RangeOperation): void {
   const bounds = boundsOf(operation);
   const hasBounds = bounds.some((bound) => bound !== 0);
+
   writer.byte(KIND_RANGE);
   writer.byte(
     rangeFlag(operation) |
@@ -249,6 +256,7 @@ function writeRange(writer: ByteWriter, operation: RangeOperation): void {
       flagBit('countOnly', operation.countOnly, COUNT_ONLY) |
       (hasBounds ? BOUNDS : 0),
   );
+
   writeRangeKeys(writer, operation);
   const order = codeOf(SORT_ORDERS, operation.sortOrder, 'sortOrder');
   writer.byte(order + SORT_ORDERS.length * codeOf(SORT_TARGETS, operation.sortTarget, 'sortTarget'));
@@ -279,6 +287,7 @@ function writeCompare(writer: ByteWriter, compare: Compare): void {
   const target = codeOf(COMPARE_TARGETS, compare.target, 'the comparison target');
   writer.byte(rangeFlag(compare) | result | (target * COMPARE_TARGET_FACTOR));
   writeRangeKeys(writer, compare);
+
   switch (compare.target) {
     case 'version':
     case 'create':
@@ -321,11 +330,13 @@ function readPut(reader: FieldReader): PutOperation {
   const flags = readFlags(reader, RETURN_PREVIOUS | IGNORE_VALUE | IGNORE_LEASE | LEASE | UPDATE);
   const key = reader.latin1();
   const value = reader.bytes();
+
   let lease = NO_LEASE;
   if ((flags & LEASE) !== 0) {
     lease = reader.int64();
     if (lease === NO_LEASE) throw new StoreCodecError('invalid encoding: a lease id of 0 must be omitted');
   }
+
   const operation: PutOperation = {
     kind: 'put',
     key,
@@ -342,6 +353,7 @@ function withUpdate(reader: FieldReader, operation: PutOperation): PutOperation 
   const code = reader.byte();
   const computation = COMPUTATIONS[code - 1];
   if (code > BOUNDED_INCREMENT) throw new StoreCodecError(`unknown computation ${code}`);
+
   const ttlMs = reader.varint();
   let update: PutUpdate = { computation, ttlMs };
   if (code === TAKE_SLOT) update = { computation, ttlMs, slots: reader.varint() };
@@ -350,6 +362,7 @@ function withUpdate(reader: FieldReader, operation: PutOperation): PutOperation 
     update = { computation: 'increment', ttlMs, bounds: { min: reader.signed(), max: reader.signed() } };
   }
   checkUpdate(operation, update);
+
   // A literal is several times faster than a spread that adds a field.
   const { key, value, lease, returnPrevious, ignoreValue, ignoreLease } = operation;
   return { kind: 'put', key, value, lease, returnPrevious, ignoreValue, ignoreLease, update };
@@ -407,10 +420,12 @@ function readRange(reader: FieldReader): RangeOperation {
   const flags = readFlags(reader, RANGE_END | KEYS_ONLY | COUNT_ONLY | BOUNDS);
   const key = reader.latin1();
   const rangeEnd = readRangeEnd(reader, flags);
+
   const sort = reader.byte();
   const sortOrder = SORT_ORDERS[sort % SORT_ORDERS.length];
   const sortTarget = SORT_TARGETS[Math.floor(sort / SORT_ORDERS.length)];
   if (sortOrder === undefined || sortTarget === undefined) throw new StoreCodecError(`unknown sort option ${sort}`);
+
   const hasBounds = (flags & BOUNDS) !== 0;
   const bound = (): number => (hasBounds ? reader.signed() : 0);
   const operation: RangeOperation = {
@@ -428,6 +443,7 @@ function readRange(reader: FieldReader): RangeOperation {
     minCreateRevision: bound(),
     maxCreateRevision: bound(),
   };
+
   if (hasBounds && boundsOf(operation).every((value) => value === 0)) {
     throw new StoreCodecError('invalid encoding: limit and revision fields must be omitted if they are all 0');
   }
@@ -455,6 +471,7 @@ function readCompare(reader: FieldReader): Compare {
   if (result === undefined || target === undefined || (flags & 12) !== 0) {
     throw new StoreCodecError(`unknown comparison flags ${flags}`);
   }
+
   const key = reader.latin1();
   const rangeEnd = readRangeEnd(reader, flags);
   switch (target) {

@@ -42,6 +42,7 @@ export class PlainPutReader {
     if (bytes[kindAt] !== KIND_PUT || bytes[start] !== versionForFlags(flags)) return undefined;
     const putFlags = bytes[kindAt + 1] ?? 0;
     if ((putFlags & ~RETURN_PREVIOUS) !== (isTimed ? LEASE | UPDATE : 0)) return undefined;
+
     this.#offset = kindAt + 2;
     this.#end = end;
     const keyStart = this.#skip(this.#varint(bytes));
@@ -52,9 +53,11 @@ export class PlainPutReader {
     const requestId = (flags & REQUEST_ID) === 0 ? undefined : this.#readRequestId(bytes);
     const author = this.#readAuthor(bytes, flags);
     if (this.#offset !== end || (requestId !== undefined && !isValidRequestId(requestId))) return undefined;
+
     const timeMs = isTimed ? readU64(bytes, start + 2) : undefined;
     const lease = isTimed ? readInt64(bytes, valueEnd) : NO_LEASE;
     if (timeMs !== undefined && (!isTime(timeMs) || lease === NO_LEASE)) return undefined;
+
     const operation: PutOperation = {
       kind: 'put',
       key: this.#platform.latin1(bytes, keyStart, keyEnd),

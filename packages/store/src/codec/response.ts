@@ -3,7 +3,8 @@
  * varints.
  *
  *     format version u8 | response
- *     put      kind u8 | revision | flags u8: PREVIOUS, VALUE | the previous key-value, if PREVIOUS | the new value, if VALUE
+ *     put      kind u8 | revision | flags u8: PREVIOUS, VALUE | the previous key-value, if PREVIOUS
+ *              | the new value, if VALUE
  *     delete   kind u8 | revision | deleted | count of previous | previous
  *     range    kind u8 | revision | more u8 | count | number of key-values | key-values
  *     txn      kind u8 | revision | succeeded u8 | number of responses | responses
@@ -180,43 +181,53 @@ function writeKeyValues(writer: ByteWriter, keyValues: readonly KeyValue[]): voi
 function writeResponse(writer: ByteWriter, response: Response, depth: number): void {
   writer.byte(1 + codeOf(KINDS, response.kind, 'the response kind'));
   if (response.kind !== 'error') writer.varint(response.revision);
+
   switch (response.kind) {
     case 'put':
       writer.byte((response.previous === undefined ? 0 : PREVIOUS) | (response.value === undefined ? 0 : VALUE));
       if (response.previous !== undefined) writeKeyValue(writer, response.previous);
       if (response.value !== undefined) writer.bytes(response.value);
       break;
+
     case 'delete':
       writer.varint(response.deleted);
       writeKeyValues(writer, response.previous);
       break;
+
     case 'range':
       writer.byte(flagBit('more', response.more, 1));
       writer.varint(response.count);
       writeKeyValues(writer, response.keyValues);
       break;
+
     case 'txn':
       checkDepth(depth);
       writer.byte(flagBit('succeeded', response.succeeded, 1));
       writer.list(response.responses, (nested) => writeResponse(writer, nested, depth + 1));
       break;
+
     case 'compact':
     case 'auth':
       break;
+
     case 'lease':
       writer.int64(response.lease);
       writer.varint(response.ttlSeconds);
       break;
+
     case 'lease-end':
       writeLeases(writer, response.ended);
       break;
+
     case 'alarm':
       writeAlarms(writer, response.alarms);
       break;
+
     case 'error':
       writer.byte(errorNumber(response.code) | flagBit('isFinal', response.isFinal, FINAL));
       if (response.code === 'out-of-bounds') writer.varint(response.position ?? 0);
       break;
+
     default:
       unreachable(response);
   }
@@ -253,6 +264,7 @@ function readResponse(reader: FieldReader, depth: number): Response {
   const kind = KINDS[code - 1];
   if (kind === undefined) throw new StoreCodecError(`unknown response kind ${code}`);
   if (kind === 'error') return readError(reader);
+
   const revision = reader.varint();
   switch (kind) {
     case 'put': {
@@ -261,19 +273,23 @@ function readResponse(reader: FieldReader, depth: number): Response {
       const previous = (flags & PREVIOUS) === 0 ? undefined : readKeyValue(reader);
       return { kind, revision, previous, ...((flags & VALUE) !== 0 && { value: reader.bytes() }) };
     }
+
     case 'delete':
       return { kind, revision, deleted: reader.varint(), previous: readKeyValues(reader) };
+
     case 'range': {
       const more = reader.boolean();
       const count = reader.varint();
       return { kind, revision, keyValues: readKeyValues(reader), more, count };
     }
+
     case 'txn': {
       checkDepth(depth);
       const succeeded = reader.boolean();
       const responses = reader.items(reader.count(RESPONSE_BYTES_MIN), () => readResponse(reader, depth + 1));
       return { kind, revision, succeeded, responses };
     }
+
     case 'compact':
     case 'auth':
       return { kind, revision };

@@ -125,6 +125,7 @@ export class Sweeper {
         pass.position = versions.key(head);
         return false;
       }
+
       if (isTombstone(head) && versions.modRevision(head) < compactRevision) {
         const revision = versions.modRevision(head);
         if (versions.previous(head) === NO_VERSION && !this.#readers.canRead(revision, revision)) {
@@ -135,6 +136,7 @@ export class Sweeper {
         }
         this.#keyspace.pin(head, true);
       }
+
       if (keys.isInSparsePage(versions.keyHandle(head))) this.#budget -= this.#keyspace.moveKey(head);
       cursor.next();
     }
@@ -152,6 +154,7 @@ export class Sweeper {
       if (this.#budget <= 0) return false;
       this.#keepVersion(pass, head);
     }
+
     for (
       let version = versions.previous(pass.visited);
       version !== NO_VERSION;
@@ -170,6 +173,7 @@ export class Sweeper {
         this.#free(version, false);
       }
     }
+
     pass.visited = NO_VERSION;
     return true;
   }
@@ -187,11 +191,13 @@ export class Sweeper {
     this.#budget -= REMOVAL_COST_KEYS;
     keyspace.tree.locate(key);
     keyspace.tree.remove();
+
     const revision = keyspace.versions.modRevision(tombstone);
     if (!this.#readers.canRead(revision, Number.POSITIVE_INFINITY)) {
       this.#free(tombstone, true);
       return;
     }
+
     keyspace.pin(tombstone, true);
     const { openedTotal } = this.#readers;
     if (this.#awaitingReaders.at(-1)?.openedTotal !== openedTotal) {
@@ -214,6 +220,7 @@ export class Sweeper {
         );
       }
     }
+
     for (
       let removed = this.#freeable.at(-1);
       removed !== undefined && this.#budget > 0;

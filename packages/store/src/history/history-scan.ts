@@ -65,6 +65,7 @@ export function* revisionInSlices(
 ): Generator<readonly StoreEvent[], void> {
   const reader = new EventReader(history, range, options);
   const cursor = history.keyspace.changes.cursor(revision, range, revision);
+
   let events: StoreEvent[] = [];
   for (let seen = 1; cursor.version !== NO_VERSION; seen++, cursor.next()) {
     const event = reader.eventAt(cursor);
@@ -105,6 +106,7 @@ class Scan implements HistoryScan {
   next(versionsMax: number): readonly StoreEvent[] | undefined {
     const toRevision = Math.min(this.#toRevision, this.#history.revision);
     if (this.#revision >= toRevision || this.isCompacted || this.isAtOversized) return undefined;
+
     const events: StoreEvent[] = [];
     const cursor = this.#history.keyspace.changes.cursor(this.#revision + 1, this.#range, toRevision);
     let seen = 0;
@@ -112,9 +114,11 @@ class Scan implements HistoryScan {
     for (; cursor.version !== NO_VERSION; cursor.next()) {
       const { revision } = cursor;
       if (seen >= versionsMax && revision > this.#revision) return events;
+
       if (revision > this.#revision) earlierEvents = events.length;
       this.#revision = revision;
       seen++;
+
       const event = this.#reader.eventAt(cursor);
       if (event === undefined) continue;
       if (events.length - earlierEvents === this.#eventsMax) {
@@ -125,6 +129,7 @@ class Scan implements HistoryScan {
       }
       events.push(event);
     }
+
     this.#revision = toRevision;
     return events;
   }

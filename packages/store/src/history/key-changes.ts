@@ -23,6 +23,7 @@ export function changesOf(
   changesMax: number,
 ): readonly KeyChange[] {
   const { tree, versions, record } = keyspace;
+
   const changes: Pick<KeyChange, 'revision' | 'version'>[] = [];
   let version = versions.visible(tree.find(key), compactRevision);
   while (version !== NO_VERSION && changes.length < changesMax) {
@@ -30,6 +31,7 @@ export function changesOf(
     changes.push({ revision: record.modRevision, version: isTombstone(version) ? 0 : record.version });
     version = versions.visibleBelow(version, compactRevision);
   }
+
   const users = authors.usersOf(changes.map(({ revision }) => revision));
   return changes.map((change, index) => ({ ...change, user: users[index], dateMs: dates.dateOf(change.revision) }));
 }

@@ -30,10 +30,12 @@ export class InitialSlots {
     const { length } = numbers;
     this.size = length;
     this.numbers = numbers;
+
     // A copy is the fastest way to get an array of the right length. The loops below overwrite the items.
     this.#revisions = numbers.slice();
     this.#orders = numbers.slice();
     this.#winners = numbers.concat(numbers);
+
     for (let at = 0; at < length; at++) {
       record.read(heads[at] as Version);
       this.#revisions[at] = record.modRevision;

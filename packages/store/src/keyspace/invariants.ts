@@ -30,6 +30,7 @@ export function checkKeyspace(
   removed: readonly Version[],
 ): void {
   assert(revision >= 1 && compactRevision >= 0 && compactRevision <= revision, 'revisions');
+
   const { versions } = keyspace;
   const record = new RecordReader(versions);
   const totals: MemoryTotals = { bytes: 0, historyBytes: 0, liveBytes: new Map(), record, versions: [] };
@@ -37,6 +38,7 @@ export function checkKeyspace(
   const attached = keyspace.leases.attached();
   const marked: Node[] = [];
   const keys: KeyHandle[] = removed.map((tombstone) => versions.keyHandle(tombstone));
+
   checkNode(keyspace.tree.root, versions, undefined, undefined, marked, (key, head) => {
     keys.push(versions.keyHandle(head));
     // A lazily deleted key may still name a lease that has already ended. Treat the key as attached to that lease, so
@@ -46,12 +48,14 @@ export function checkKeyspace(
     checkLease(key, head, attached, totals.record);
     gatherChanges(key, head, indexedRevision, changes, totals.record);
   });
+
   assert(attached.size === 0, 'every key attached to a lease must refer to that lease');
   keyspace.leases.check();
   // Skip this check while lazy deletions are pending. Reading the change index would write their tombstones, which
   // modifies the tree.
   if (marked.length === 0) checkChanges(keyspace, indexedRevision, changes);
   for (const tombstone of removed) checkChain(versions.key(tombstone), tombstone, revision, compactRevision, totals);
+
   assert(
     keyspace.pins.bytes >= 0 && keyspace.pins.bytes <= totals.historyBytes,
     'pinned bytes must be between 0 and the history size',
@@ -68,6 +72,7 @@ export function checkKeyspace(
     totals.historyBytes === keyspace.historyBytes,
     `history size mismatch: counted ${totals.historyBytes} bytes, recorded ${keyspace.historyBytes}`,
   );
+
   versions.check(totals.versions);
   checkSlabs(keyspace, totals);
 }
@@ -91,6 +96,7 @@ function checkNode(
     assert(node.live >= 0 && node.live < source.live, 'invalid live key count in a partially deleted node');
     return checkNode(source, versions, low, high, marked, visit);
   }
+
   let before: Key | undefined;
   const keys = node.children === undefined ? node.versions.map((version) => versions.key(version)) : node.separators;
   for (const key of keys) {
@@ -101,6 +107,7 @@ function checkNode(
     );
     before = key;
   }
+
   if (node.children === undefined) {
     keys.forEach((key, index) => visit(key, node.versions[index] as Version));
     assert(
@@ -109,6 +116,7 @@ function checkNode(
     );
     return 0;
   }
+
   assert(node.children.length === keys.length + 1, 'an inner node must have one separator between adjacent children');
   let live = 0;
   const heights = new Set<number>();
@@ -117,6 +125,7 @@ function checkNode(
     heights.add(checkNode(child, versions, keys[index - 1] ?? low, keys[index] ?? high, marked, visit));
     live += child.live;
   });
+
   assert(node.live === live, 'live key count mismatch in an inner node');
   assert(heights.size === 1, 'all leaves must be at the same depth');
   return 1 + Math.max(...heights);
@@ -125,10 +134,12 @@ function checkNode(
 function checkChain(key: Key, head: Version, revision: number, compactRevision: number, totals: MemoryTotals): void {
   const { versions } = totals.record;
   assert(versions.modRevision(head) <= revision, "a version must not be newer than the store's revision");
+
   const keyBytes = KEY_OVERHEAD_BYTES + key.length;
   totals.bytes += keyBytes;
   totals.historyBytes += isTombstone(head) ? keyBytes + VERSION_OVERHEAD_BYTES : 0;
   countVersion(head, totals);
+
   let newer = head;
   for (let version = versions.previous(head); version !== NO_VERSION; version = versions.previous(version)) {
     const newerBy = versions.modRevision(newer) - versions.modRevision(version);
@@ -138,6 +149,7 @@ function checkChain(key: Key, head: Version, revision: number, compactRevision: 
     assert(newerBy > 0 || (newerBy === 0 && isAlternating), 'a version chain must be ordered from newest to oldest');
     assert(versions.keyHandle(version) === versions.keyHandle(head), 'all versions of a key must share one key handle');
     assert(isAlternating || !isTombstone(version), 'a tombstone must not follow another tombstone');
+
     countVersion(version, totals);
     totals.historyBytes += versionBytes(version, totals);
     newer = version;
@@ -186,6 +198,7 @@ function gatherChanges(
 function checkChanges(keyspace: Keyspace, compactRevision: number, changes: Change[]): void {
   changes.sort(compareChanges);
   const expected = changes.values();
+
   let count = 0;
   const cursor = keyspace.changes.cursor(compactRevision);
   for (let version = cursor.version; version !== NO_VERSION; cursor.next(), version = cursor.version) {
@@ -196,6 +209,7 @@ function checkChanges(keyspace: Keyspace, compactRevision: number, changes: Chan
       assert(isEqual, 'the revision index must match the version chains');
     }
   }
+
   assert(expected.next().done === true, 'the revision index must contain every change');
   assert(
     keyspace.changes.bytes === (count + keyspace.changes.deletions) * CHANGE_BYTES,
@@ -233,6 +247,7 @@ function checkSlabs(keyspace: Keyspace, totals: MemoryTotals): void {
   let allocatedBytes = 0;
   let liveBytes = 0;
   const known = new Set<Slab>(keyspace.slabs.all());
+
   keyspace.slabs.all().forEach((slab) => {
     assert(keyspace.slabs.byNumber[slab.number] === slab, 'a slab must be registered under its own number');
     assert(slab.liveBytes === (totals.liveBytes.get(slab) ?? 0), 'live byte count mismatch in a slab');
@@ -243,6 +258,7 @@ function checkSlabs(keyspace: Keyspace, totals: MemoryTotals): void {
     allocatedBytes += slab.bytes.length;
     liveBytes += slab.liveBytes;
   });
+
   for (const slab of totals.liveBytes.keys()) assert(known.has(slab), 'a slab in use must be in the slab list');
   assert(keyspace.slabs.allocatedBytes === allocatedBytes, 'allocated byte count mismatch across all slabs');
   assert(keyspace.slabs.liveBytes === liveBytes, 'live byte count mismatch across all slabs');

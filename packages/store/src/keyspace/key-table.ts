@@ -108,6 +108,7 @@ export class KeyTable {
   free(handle: KeyHandle): void {
     const page = this.#pageOf(handle);
     if (page.used === 0) throw new Error('cannot free a key that is not allocated');
+
     if (page.keyBytes === STRING_PAGE) {
       this.stringBytes -= this.length(handle);
       page.strings[slotOf(handle)] = '';
@@ -115,10 +116,12 @@ export class KeyTable {
     page.freed.push(slotOf(handle));
     page.used--;
     this.count--;
+
     const group = this.#groups.get(page.keyBytes) as PageGroup;
     if (page === group.current) return;
     if (page.used === page.slots - 1) group.partialPages.push(page);
     if (page.used > 0) return;
+
     group.partialPages.splice(group.partialPages.lastIndexOf(page), 1);
     group.slots -= page.slots;
     this.#pages[page.number] = NO_PAGE;
@@ -184,12 +187,14 @@ export class KeyTable {
       if (stored < key) return -1;
       return stored === key ? 0 : 1;
     }
+
     const start = slotOf(handle) * keyBytes;
     const length = Math.min(keyBytes, key.length);
     for (let at = equalBytes; at < length; at++) {
       const difference = (bytes[start + at] as number) - key.charCodeAt(at);
       if (difference !== 0) return difference < 0 ? -1 - at : 1 + at;
     }
+
     if (keyBytes === key.length) return 0;
     return keyBytes < key.length ? -1 - length : 1 + length;
   }
@@ -229,6 +234,7 @@ export class KeyTable {
     if (group.current.used === group.current.slots) {
       group.current = group.partialPages.pop() ?? this.#newPage(group, keyBytes);
     }
+
     const page = group.current;
     // Without freed slots, the used slots are the first ones.
     const slot = page.freed.pop() ?? page.used;

@@ -106,6 +106,7 @@ export class Keyspace {
   put(key: Key, head: Version, value: Uint8Array, lease: LeaseId, revision: number, order: number): Version {
     const { record, versions } = this;
     const handle = head === NO_VERSION ? this.keys.add(key) : versions.keyHandle(head);
+
     let createRevision = revision;
     let version = 1;
     let leaseBefore = NO_LEASE;
@@ -116,6 +117,7 @@ export class Keyspace {
       leaseBefore = record.lease;
       this.historyBytes += VERSION_OVERHEAD_BYTES + record.recordBytes;
     }
+
     const slabs = this.slabs;
     const slab = slabs.reserve(RECORD_HEADER_BYTES_MAX + value.length);
     const offset = slab.usedBytes;
@@ -123,6 +125,7 @@ export class Keyspace {
     slabs.commit(slab, end);
     this.bytes += VERSION_OVERHEAD_BYTES + end - offset;
     this.writtenBytes += VERSION_OVERHEAD_BYTES + end - offset + key.length;
+
     const next = versions.add(handle, revision, slab, offset, head);
     if (head === NO_VERSION) {
       this.bytes += KEY_OVERHEAD_BYTES + key.length;
@@ -134,6 +137,7 @@ export class Keyspace {
       }
       this.tree.replace(next);
     }
+
     this.changes.push(next, revision);
     this.slots.onKeyChanged(key, 'written');
     if (lease !== NO_LEASE || leaseBefore !== NO_LEASE) this.leases.move(handle, leaseBefore, lease, end - offset);

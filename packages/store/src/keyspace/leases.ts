@@ -344,15 +344,18 @@ export class LeaseTable {
   clear(id: LeaseId): void {
     const row = this.#rows.find(id);
     if (row === NO_ROW || this.#keyCountOf(row) === 0) return;
+
     const set = this.#rows.extra(row);
     if (set === undefined) {
       this.#detach(this.#handleIn(row), row);
       return;
     }
+
     set.markers?.clear();
     this.#dropSet(row, set);
     // Release the keys, because a frozen view may still reference the set for its `user` field.
     set.keys.clear();
+
     this.#rows.setField(row, KEYS_FIELD, NO_KEY);
     if (this.#rows.isKeyTtlLease(row)) this.#abandoned.add(row, 0);
     else this.#addSet(row, set.user);
@@ -421,11 +424,13 @@ export class LeaseTable {
       this.#abandoned.add(row, 0);
       return;
     }
+
     const key = this.#keys.text(handle);
     if (!set.keys.delete(key)) return;
     this.#toggleHandle(row, handle);
     this.#countInSet(set, key, -1);
     this.#markerTrackerOf(set, key)?.remove(key);
+
     if (set.keys.size > 1 || !this.#rows.isKeyTtlLease(row)) return;
     this.#dropSet(row, set);
     this.#countPacked(this.#handleIn(row), 1);
@@ -503,6 +508,7 @@ export class LeaseTable {
       heap.check((row, deadlineMs) => this.#heapOf(row) === heap && rows.info(row).deadlineMs === deadlineMs);
     }
     this.#abandoned.check((row) => rows.isKeyTtlLease(row) && this.#isAbandoned(row));
+
     let sets = 0;
     for (const row of rows) {
       const isPacked = rows.extra(row) === undefined;
@@ -512,6 +518,7 @@ export class LeaseTable {
       );
       if (!isPacked) sets++;
     }
+
     assert(sets === this.#keySetTotals.count, 'key set count mismatch');
     assert(this.#abandoned.size === this.size - sets - this.#packedTotals.keys, 'abandoned lease count mismatch');
     assert(this.#grantedDeadlines.size + this.#keyTtlDeadlines.size === this.size, 'every lease must have a deadline');
@@ -529,6 +536,7 @@ export class LeaseTable {
         shortBytes += shortBytesOf(key.length);
       }
     }
+
     assert(attached.size === this.#keySetTotals.keys + this.#packedTotals.keys, 'attached key count mismatch');
     assert(
       shortBytes === this.#keySetTotals.copiedBytes + this.#packedTotals.shortBytes,

@@ -248,6 +248,7 @@ export class SlotIndexes {
   #build(prefix: Key, visitsMax: number): SlotIndex | undefined {
     const { tree, record } = this.#deps;
     const finder = new SlotCollector(record, prefix.length);
+
     let [visited, deleted] = [0, 0];
     const cursor = new Cursor(tree.root, record.versions, slotRange(prefix), true);
     for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
@@ -258,9 +259,11 @@ export class SlotIndexes {
     }
     this.#deps.workBytes += (VISITED_MAX + visited + Math.ceil(deleted / DELETED_PER_VISIT)) * INDEXING_WORK_BYTES;
     if (cursor.version !== NO_VERSION) return undefined;
+
     const index = new SlotIndex(finder.finish());
     index.isCrowded = visited - index.size > VISITED_MAX / 2;
     if (visited <= VISITED_MAX || !mayCacheIndex(prefix)) return index;
+
     if (this.#byPrefix.size >= INDEXES_MAX) this.invalidate({ key: LIMITS_PREFIX, rangeEnd: '\0' });
     if (index.isCrowded) this.#trackCrowdedIndex(prefix);
     this.#byPrefix.set(prefix, index);
@@ -292,14 +295,17 @@ export class SlotIndexes {
     if (!key.startsWith(LIMITS_PREFIX)) return;
     this.#keyCount = undefined;
     if (this.#byPrefix.size === 0) return;
+
     const prefix = key.slice(0, key.lastIndexOf('/') + 1);
     // A key below `NAME/@1000ms/` belongs to another period of the limit `NAME/`.
     const plain = prefix.endsWith('ms/') ? this.getCached(prefix.slice(0, prefix.lastIndexOf('@'))) : undefined;
     if (plain !== undefined) plain.hasPeriods = undefined;
+
     const index = this.#byPrefix.get(prefix);
     const slot = index && slotOf(key, prefix.length);
     if (index === undefined || slot === undefined) return;
     if (index.periodMs !== undefined && slot === index.oldest) index.periodMs = undefined;
+
     this.bytes -= index.bytes;
     if (change !== 'undone') index[change](slot);
     this.bytes += index.bytes;

@@ -97,6 +97,7 @@ export class Readers {
       if (this.#readers.delete(reader)) this.#notifyReleased(reader.from);
     };
     const reader: Reader = { from, to, onAbort: undefined, isOverLimit: false, release };
+
     this.#readers.set(reader, {
       number: ++this.openedTotal,
       bytes: to === Number.POSITIVE_INFINITY ? to : bytes - pins.bytes,
@@ -149,17 +150,20 @@ export class Readers {
   enforceLimits(compactRevision: number): boolean {
     const { size } = this;
     if (size === 0) return false;
+
     const { pins } = this.#keyspace;
     const limits = this.limits();
     const costs = this.#costs(compactRevision);
     let pinnedBytes = costs.reduce((sum, cost) => sum + cost.pinnedBytes, 0);
     let treeBytes = costs.reduce((sum, cost) => sum + cost.treeBytes, 0);
+
     // Use the lower of two estimates. `pins` is exact, but drops only at the next garbage collection pass. The sum of
     // the readers' costs drops at once, but counts shared versions repeatedly.
     const isOver = (): boolean =>
       Math.min(pins.bytes + pins.indexBytes, pinnedBytes) + treeBytes > limits.bytes ||
       Math.min(pins.heapBytes, pinnedBytes) + treeBytes > limits.heapBytes;
     if (!isOver()) return false;
+
     costs.sort((left, right) => right.pinnedBytes + right.treeBytes - left.pinnedBytes - left.treeBytes);
     for (const cost of costs) {
       if (!isOver()) break;

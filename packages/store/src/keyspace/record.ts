@@ -59,6 +59,7 @@ export function writeRecord(
     position = writeVarint(bytes, position, order);
   }
   bytes[offset] = flags;
+
   position = writeVarint(bytes, position, age);
   position = writeVarint(bytes, position, version);
   position = writeVarint(bytes, position, value.length);
@@ -96,6 +97,7 @@ export class RecordReader {
     const modRevision = versions.modRevision(version);
     this.modRevision = modRevision;
     this.#leaseOffset = -1;
+
     if (isTombstone(version)) {
       this.createRevision = 0;
       this.version = 0;
@@ -105,9 +107,11 @@ export class RecordReader {
       this.recordBytes = 0;
       return;
     }
+
     const { bytes } = versions.slab(version);
     this.recordOffset = start;
     this.slabBytes = bytes;
+
     const flags = bytes[start] ?? 0;
     this.#position = start + 1;
     this.order = 0;
@@ -118,6 +122,7 @@ export class RecordReader {
       }
       if ((flags & RECORD_ORDER) !== 0) this.order = this.#varint(bytes);
     }
+
     this.createRevision = modRevision - this.#varint(bytes);
     this.version = this.#varint(bytes);
     this.valueLength = this.#varint(bytes);

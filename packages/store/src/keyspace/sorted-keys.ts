@@ -35,6 +35,7 @@ export class SortedKeys {
   add(key: Key): void {
     this.size++;
     this.changes++;
+
     const at = this.#blockIndex(key);
     const block = this.#blocks[at];
     if (block === undefined) {
@@ -42,9 +43,11 @@ export class SortedKeys {
       this.#blocks = [[key]];
       return;
     }
+
     // For a short block, insert by copying. splice() would grow the array's capacity by 16 items, which wastes memory.
     if (block.length < COPIED_KEYS_MAX) this.#blocks[at] = block.toSpliced(lowerBound(block, key), 0, key);
     else block.splice(lowerBound(block, key), 0, key);
+
     if (block.length <= BLOCK_KEYS_MAX) return;
     const middle = BLOCK_KEYS_MAX >> 1;
     this.#blocks.splice(at, 1, block.slice(0, middle), block.slice(middle));

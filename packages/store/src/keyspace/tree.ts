@@ -7,9 +7,10 @@
  *
  *                     [ m ]                 inner: children[i] has the keys in [separators[i-1], separators[i])
  *                    /     \
- *            [ d  h ]       [ q ]           live: number of keys below the node whose newest version is not a tombstone,
- *           /   |    \      /    \                so that counting a range is O(log n)
- *        abc   dfg   hkl  mnp    qrs        leaves: each key's newest version, which may be a tombstone. A version knows its key.
+ *            [ d  h ]       [ q ]           live: number of keys below the node whose newest version is not a
+ *           /   |    \      /    \                tombstone, so that counting a range is O(log n)
+ *        abc   dfg   hkl  mnp    qrs        leaves: each key's newest version, which may be a tombstone.
+ *                                                   A version knows its key.
  *
  * To modify the tree, call locate(), which saves the path, and then replace(), insert() or remove(). A node with more
  * than NODE_ITEMS_MAX items is split. A node with fewer than NODE_ITEMS_MIN is merged with a neighbour if both fit into
@@ -173,6 +174,7 @@ export function rank(root: Node, versions: Versions, key: Key): number {
     node = children[index] as Node;
   }
   if (node.live === 0) return before;
+
   const index = versions.lowerBound(node.versions, key);
   for (let position = 0; position < index; position++) {
     if (!isTombstone(node.versions[position] as Version)) before++;
@@ -262,6 +264,7 @@ export class Tree {
       children = node.children;
     }
     this.#depth = depth;
+
     // Ascending keys, as in an import or a queue, follow the last located key at the end of its leaf. One comparison
     // finds their position.
     const isAtEnd = node === this.#leaf && this.#index === node.versions.length - 1;
@@ -388,6 +391,7 @@ export class Tree {
     leaf.versions = leaf.versions.slice(0, at);
     leaf.live -= right.live;
     let separator = this.#versions.key(versions[0] as Version);
+
     for (let depth = this.#depth - 1; depth >= 0; depth--) {
       const parent = this.#pathNodes[depth] as Node;
       const index = this.#pathIndexes[depth] as number;
@@ -395,6 +399,7 @@ export class Tree {
       insertAt(parent.separators, index, separator);
       insertAt(children, index + 1, right);
       if (children.length <= NODE_ITEMS_MAX) return;
+
       const middle = ascending ? NODE_ITEMS_MAX - 1 : NODE_ITEMS_MAX >> 1;
       const moved = children.slice(middle);
       right = Node.inner(this.#generation, sumLiveKeys(moved), parent.separators.slice(middle), moved);
@@ -403,6 +408,7 @@ export class Tree {
       parent.children = children.slice(0, middle);
       parent.live -= right.live;
     }
+
     const left = this.#root;
     this.#root = Node.inner(this.#generation, left.live + right.live, [separator], [left, right]);
   }
@@ -424,6 +430,7 @@ export class Tree {
       }
       node = parent;
     }
+
     while (this.#root.children !== undefined && this.#root.children.length < 2) {
       this.#root = this.#root.children[0] ?? Node.leaf(this.#generation, 0, []);
     }
@@ -471,6 +478,7 @@ export class TreeBuilder {
 
   finish(): Tree {
     this.#closeLeaf();
+
     let nodes = this.#leaves;
     let firstKeys = this.#separators;
     while (nodes.length > 1) {
@@ -485,6 +493,7 @@ export class TreeBuilder {
       nodes = parents;
       firstKeys = parentKeys;
     }
+
     return new Tree(this.#versions, nodes[0]);
   }
 

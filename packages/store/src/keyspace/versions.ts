@@ -5,7 +5,8 @@
  * A Version is a handle: a small integer that names a row of the table. Rows are grouped in pages.
  *
  *     handle    number of the page | row in the page, 12 bits | 1 if it is a tombstone
- *     row       modRevision | key (key-table.ts) | number of the record's slab | offset of the record there | previous, each an i32
+ *     row       modRevision | key (key-table.ts) | number of the record's slab
+ *               | offset of the record there | previous, each an i32
  *
  * A key's versions are linked through `previous`, newest first. A read at revision r uses the first version at or below
  * r. A version's other fields are in its record (record.ts). A delete leaves a tombstone, which has no record and
@@ -164,6 +165,7 @@ export class Versions {
     // bounds share with `key`, so the comparisons skip those bytes.
     let lowBytes = 0;
     let highBytes = 0;
+
     for (let middle = guess >= 0 && guess < high ? guess : high >>> 1; low < high; middle = (low + high) >>> 1) {
       const order = this.keys.compare(this.keyHandle(sorted[middle] as Version), key, Math.min(lowBytes, highBytes));
       if (order === 0) return middle;
@@ -247,6 +249,7 @@ export class Versions {
    */
   free(version: Version): void {
     if (!this.#isUsed(version)) throw new Error('cannot free a version that is not allocated');
+
     const page = this.#pages[version >>> PAGE_SHIFT] as Page;
     const start = rowOffsetOf(version);
     page.ints[start + REVISION] = 0;
@@ -254,6 +257,7 @@ export class Versions {
     page.free = start / ROW_INTS;
     page.used--;
     this.count--;
+
     if (page === this.#current) return;
     if (page.partialIndex < 0) {
       page.partialIndex = this.#partialPages.length;
@@ -308,6 +312,7 @@ export class Versions {
       assert(!rows.has(row), 'a version must be reachable only once');
       rows.add(row);
     }
+
     let used = 0;
     this.#pages.forEach((page, number) => {
       if (page !== NO_PAGE) {
@@ -325,6 +330,7 @@ export class Versions {
         used += page.used;
       }
     });
+
     assert(used === this.count, 'allocated row count mismatch');
     assert(used === rows.size, `${used} versions are allocated, but ${rows.size} are reachable`);
   }
@@ -342,6 +348,7 @@ export class Versions {
     const { ints } = page;
     const row = page.take();
     this.count++;
+
     const start = row * ROW_INTS;
     if (modRevision < LARGE_REVISION) {
       ints[start + REVISION] = modRevision;
@@ -350,6 +357,7 @@ export class Versions {
       page.revisionHighBits ??= new Int32Array(PAGE_ROWS);
       page.revisionHighBits[row] = modRevision / LARGE_REVISION;
     }
+
     ints[start + KEY] = key;
     ints[start + SLAB] = slab;
     ints[start + OFFSET] = offset;

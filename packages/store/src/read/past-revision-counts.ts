@@ -49,13 +49,16 @@ export class PastRevisionCounts {
   count(operation: RangeOperation): number | undefined {
     const known = this.#pageCounts.get(pageCacheKey(operation));
     if (known !== undefined) return known;
+
     const { revision } = operation;
     const differences = this.#differences.get(revision) ?? new KeySetDelta(this.#keyspace, revision);
     this.#differences.delete(revision);
     this.#differences.set(revision, differences);
+
     const keysBefore = differences.keys;
     const isComplete = differences.update(CHANGES_PER_READ);
     this.#keys += differences.keys - keysBefore;
+
     for (const oldest of this.#differences.keys()) {
       if (this.#keys <= KEYS_MAX && this.#differences.size <= REVISIONS_MAX) break;
       this.#evict(oldest);
@@ -122,6 +125,7 @@ class KeySetDelta {
     // Processing a change twice is harmless.
     this.#next ??= changes.cursor(this.#seenRevision);
     const next = this.#next;
+
     for (let seen = 0; next.version !== NO_VERSION; seen++) {
       if (seen >= changesMax) return false;
       this.#seenRevision = next.revision;

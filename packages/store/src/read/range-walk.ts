@@ -102,11 +102,13 @@ export class RangeWalk {
     this.record = view.record;
     this.#view = view;
     this.#register = register;
+
     this.#isLatest = revision <= 0 || revision === view.revision;
     this.#limit = countOnly ? 0 : limit > 0 ? limit : Number.POSITIVE_INFINITY;
     this.#hasFilters = !countOnly && hasFilters(operation);
     this.#cursor = this.#newCursor();
     if (!this.#isLatest && (countOnly || limit > 0)) this.#knownCount = view.earlier?.count(operation);
+
     this.#isSelecting = !countOnly && sortTarget !== 'key';
     // Match etcd for a request that has a `sortTarget` but no `sortOrder`: take only the first `limit` + 1 keys in key
     // order, and then sort those keys by the target.
@@ -114,6 +116,7 @@ export class RangeWalk {
     this.#sortCandidatesMax = isCutFirst ? this.#limit + 1 : Number.POSITIVE_INFINITY;
     const selectedMax = isCutFirst ? this.#sortCandidatesMax : this.#limit;
     this.#selection = this.#isSelecting ? new TopResults(operation, selectedMax, view) : undefined;
+
     if (countOnly && this.#canCount) this.#end();
   }
 
@@ -260,15 +263,18 @@ export class RangeWalk {
       this.#isAtEnd = true;
       return false;
     }
+
     const { record } = this;
     const version = this.#isLatest ? newest : this.#versionAt(newest);
     if (version === undefined) return false;
     this.#cursor.next();
     if (version === NO_VERSION || isTombstone(version)) return false;
+
     this.#visited++;
     record.read(version);
     if (this.#hasFilters && !passesFilters(this.operation, record.modRevision, record.createRevision)) return false;
     if (this.#hasFilters && this.#isExcluded(version)) return false;
+
     this.#passed++;
     this.#setVersion(version);
     return true;

@@ -25,6 +25,7 @@ export function readRange(
 ): RangeResponse | ErrorResponse {
   const refusal = checkRevision(operation.revision, view.revision, view.compactRevision);
   if (refusal !== undefined) return refusal;
+
   const keyValues: KeyValue[] = [];
   const { key, countOnly, keysOnly } = operation;
   if (isPointLookup(operation) && (countOnly || !hasFilters(operation))) {
@@ -33,6 +34,7 @@ export function readRange(
     if (count > 0 && !countOnly) keyValues.push(view.record.keyValue(key, version, keysOnly));
     return { kind: 'range', revision: view.revision, keyValues, more: false, count };
   }
+
   const walk = new RangeWalk(view, operation);
   while (!walk.isDone && keyValues.length < resultsMax) if (walk.step()) keyValues.push(walk.keyValue());
   onScan?.(walk.work - keyValues.length);

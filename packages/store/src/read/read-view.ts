@@ -46,6 +46,7 @@ export function countEntries(root: Node, versions: Versions, range: KeyRange): n
       const last = end === undefined ? entries.length : versions.lowerBound(entries, end);
       return last - (start === undefined ? 0 : versions.lowerBound(entries, start));
     }
+
     const first = start === undefined ? 0 : childIndex(separators, start);
     const last = end === undefined ? children.length - 1 : childIndex(separators, end);
     let sum = 0;
@@ -54,5 +55,6 @@ export function countEntries(root: Node, versions: Versions, range: KeyRange): n
     }
     return sum;
   };
+
   return Math.max(0, count(root, range.key, endOf(range)));
 }

@@ -65,6 +65,7 @@ export class TopResults {
     this.#versions[slot] = version;
     this.#sortValues[slot] = this.#sortValue(position);
     this.#positions[slot] = position;
+
     const heap = this.#heap;
     if (this.size < this.#sizeMax) {
       heap[this.size] = slot;

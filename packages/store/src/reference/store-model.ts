@@ -124,9 +124,11 @@ export class StoreModel {
         const known = this.log.length;
         return { response: this.#applyControl(operation), events: this.log.slice(known) };
       }
+
       this.#checkShape(operation, this.#operationsMax);
       this.#checkWrites(operation);
       this.#checkAlarms(operation);
+
       const run = new CommandExecution(this, limits);
       const response = run.execute(operation);
       this.#commit(run);
@@ -168,17 +170,21 @@ export class StoreModel {
     if ('timeMs' in operation) {
       this.timeMs = Math.max(this.timeMs, operation.timeMs);
     }
+
     const skippedMs =
       operation.kind === 'lease-expire' && this.clusterVersion >= 5 ? (operation.date?.skippedMs ?? 0) : 0;
     for (const [lease, info] of skippedMs === 0 ? [] : this.leases) {
       if (info.ttlMs !== undefined) this.leases.set(lease, { ...info, deadlineMs: info.deadlineMs - skippedMs });
     }
+
     if (this.#hasAlarm('corrupt') && operation.kind !== 'alarm' && operation.kind !== 'lease-renew') {
       throw new Refusal('corrupt');
     }
+
     switch (operation.kind) {
       case 'alarm':
         return { kind: 'alarm', revision, alarms: this.#setAlarm(operation.action, operation) };
+
       case 'lease-grant':
         if (this.#hasAlarm('no-space') && operation.useReserve !== true) {
           throw new Refusal('no-space');
@@ -193,6 +199,7 @@ export class StoreModel {
           throw new Refusal('lease-exists');
         }
         return this.#extendLease(operation.lease, Math.max(1, operation.ttlSeconds));
+
       case 'lease-renew': {
         const { ttlSeconds, ttlMs } = this.#lease(operation.lease);
         // From cluster version 3 on, a renewal grants extra time on top of the TTL: 10% of the TTL, but at most one
@@ -200,9 +207,11 @@ export class StoreModel {
         const slackMs = this.clusterVersion < 3 ? 0 : Math.min(1_000, 100 * ttlSeconds);
         return this.#extendLease(operation.lease, ttlSeconds, slackMs, ttlMs);
       }
+
       case 'lease-revoke':
         this.#lease(operation.lease);
         return this.#endLeases([operation.lease]);
+
       case 'lease-expire': {
         const due = operation.leases.filter((lease) => {
           const { deadlineMs = Infinity, ttlMs } = this.leases.get(lease) ?? {};
@@ -211,6 +220,7 @@ export class StoreModel {
         });
         return this.#endLeases([...new Set(due)]);
       }
+
       default:
         return operation satisfies never;
     }
@@ -268,6 +278,7 @@ export class StoreModel {
     if (operation.countOnly) {
       return { kind: 'range', revision, keyValues: [], more: false, count: all.length };
     }
+
     const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = operation;
     const filtered = minModRevision + maxModRevision + minCreateRevision + maxCreateRevision !== 0;
     // etcd normally sorts before applying the limit. But if a request has no sort order and no revision filter, etcd
@@ -278,6 +289,7 @@ export class StoreModel {
       .filter(([, { mod }]) => minModRevision === 0 || mod >= minModRevision)
       .filter(([, { create }]) => maxCreateRevision === 0 || create <= maxCreateRevision)
       .filter(([, { create }]) => minCreateRevision === 0 || create >= minCreateRevision);
+
     const field = ([key, item]: [string, ModelValue]): string | number =>
       operation.sortTarget === 'key' ? key : item[operation.sortTarget];
     const sign = operation.sortOrder === 'descending' ? -1 : 1;
@@ -285,6 +297,7 @@ export class StoreModel {
       const [a, b] = [field(left), field(right)];
       return a === b ? 0 : sign * (a < b ? -1 : 1);
     });
+
     const cut = operation.limit > 0 ? chosen.slice(0, operation.limit) : chosen;
     const keyValues = cut.map(([key, item]) => showModelValue(key, operation.keysOnly ? { ...item, value: '' } : item));
     return { kind: 'range', revision, keyValues, more: cut.length < chosen.length, count: all.length };
@@ -332,6 +345,7 @@ export class StoreModel {
     if (revision > this.revision) {
       throw new Refusal('future-revision');
     }
+
     // Discard states that can no longer be read.
     for (let at = this.compactRevision; at < revision; at += 1) {
       this.states[at] = COMPACTED_STATE;
@@ -348,6 +362,7 @@ export class StoreModel {
       if (left < 0) {
         throw new Refusal('too-many-operations');
       }
+
       for (const compare of compares) {
         if (compare.key === '') {
           throw new Refusal('key-empty');
@@ -358,6 +373,7 @@ export class StoreModel {
       }
       return;
     }
+
     if (operation.key === '') {
       throw new Refusal('key-empty');
     }
@@ -385,6 +401,7 @@ export class StoreModel {
     const deletes: KeyRange[] = branch
       .filter((operation) => operation.kind === 'delete')
       .filter(({ rangeEnd }) => rangeEnd !== '\0');
+
     const puts: string[] = [];
     const add = (key: string): void => {
       if (puts.includes(key) || deletes.some((deleted) => inRange(key, deleted))) {
@@ -392,6 +409,7 @@ export class StoreModel {
       }
       puts.push(key);
     };
+
     for (const nested of branch.filter((operation) => operation.kind === 'txn')) {
       const success = this.#writes(nested.success);
       const failure = this.#writes(nested.failure);
@@ -400,6 +418,7 @@ export class StoreModel {
       }
       deletes.push(...success.deletes, ...failure.deletes);
     }
+
     for (const operation of branch.filter((nested) => nested.kind === 'put')) {
       add(operation.key);
     }
@@ -473,6 +492,7 @@ class CommandExecution {
     if (this.#limits !== undefined && operation.value.length > this.#limits.valueBytesMax) {
       throw new Refusal('value-too-long');
     }
+
     const { update } = operation;
     const hasLease = this.#model.leases.has(operation.lease);
     const lacksLease = update === undefined && operation.lease !== 0n && !hasLease;
@@ -488,6 +508,7 @@ class CommandExecution {
     if (update !== undefined && hasLease) {
       throw new Refusal('lease-exists');
     }
+
     if (update?.computation !== undefined) {
       const value = this.#computeValue(operation, this.#model.latest.get(operation.key));
       if (this.#limits !== undefined && value.length > this.#limits.valueBytesMax) {
@@ -518,11 +539,13 @@ class CommandExecution {
     if (update === undefined || update.ttlMs === 0) {
       return lease;
     }
+
     const { ttlMs } = update;
     const { timeMs, leases } = this.#model;
     const ttlLease = (id: LeaseId): LeaseInfo => {
       return { lease: id, ttlSeconds: Math.ceil(ttlMs / 1000), ttlMs, deadlineMs: timeMs + ttlMs };
     };
+
     const own = before && (this.leases.get(before.lease) ?? leases.get(before.lease));
     const isAlone = [...this.state].every(([other, item]) => other === key || item.lease !== own?.lease);
     const isShared = this.#model.clusterVersion >= 8 && this.#newLeases.filter((id) => id === lease).length > 1;
@@ -530,6 +553,7 @@ class CommandExecution {
       this.leases.set(own.lease, ttlLease(own.lease));
       return own.lease;
     }
+
     if (!this.leases.has(lease)) {
       this.leases.set(lease, ttlLease(lease));
     }
@@ -565,6 +589,7 @@ class CommandExecution {
         return operation.update?.slots === undefined
           ? this.#put(operation)
           : this.#takeSlot(operation, operation.update);
+
       case 'delete': {
         const keys = [...this.state].filter(([key]) => inRange(key, operation)).toSorted(byKey);
         this.deleteKeys(keys.map(([key]) => key));
@@ -572,14 +597,17 @@ class CommandExecution {
         const previous = operation.returnPrevious ? keys.map(([key, item]) => showModelValue(key, item)) : [];
         return { kind: 'delete', revision: this.#revision, deleted: keys.length, previous };
       }
+
       case 'range':
         return this.#model.rangeIn(operation, this.state, this.#revision);
+
       case 'txn': {
         const branch = this.#chosenBranch(operation);
         const responses = branch.map((nested) => this.#run(nested, depth + 1));
         const succeeded = operation.compares.every((compare) => this.#isTrue(compare));
         return { kind: 'txn', revision: depth === 0 ? this.#revision : 0, succeeded, responses };
       }
+
       default:
         return operation satisfies never;
     }
@@ -593,17 +621,20 @@ class CommandExecution {
       previous: undefined,
       value: `${value}`,
     });
+
     const taken = [...this.state].filter(
       ([key]) => key.startsWith(prefix) && /^(0|[1-9]\d*)$/.test(key.slice(prefix.length)),
     );
     let slot = 0;
     while (this.state.has(`${prefix}${slot}`)) slot++;
+
     const [oldest, held] = taken[0] ?? [];
     if (taken.length >= slots && oldest !== undefined && held !== undefined) {
       const leftMs = ((this.leases.get(held.lease) ?? leases.get(held.lease))?.deadlineMs ?? timeMs + ttlMs) - timeMs;
       slot = Number(oldest.slice(prefix.length));
       if (leftMs > 0 || taken.length > slots || slot >= slots) return respond(-Math.max(1, leftMs));
     }
+
     const value = Uint8Array.from(`${ttlMs}`, (digit) => digit.charCodeAt(0));
     const put = putOf(`${prefix}${slot}`, value, { lease, update: { computation: undefined, ttlMs } });
     this.#checkPut(put, 0);
@@ -616,6 +647,7 @@ class CommandExecution {
       throw new Refusal('duplicate-key');
     }
     this.#putKeys.add(operation.key);
+
     const before = this.state.get(operation.key);
     if (before === undefined && (operation.ignoreValue || operation.ignoreLease)) {
       throw new Refusal('key-not-found');
@@ -623,12 +655,14 @@ class CommandExecution {
     if (before === undefined && this.#limits !== undefined && this.state.size >= this.#limits.keysMax) {
       throw new Refusal('too-many-keys');
     }
+
     const revision = this.#model.revision + 1;
     const value = operation.ignoreValue ? (before?.value ?? '') : this.#computeValue(operation, before);
     const { min = -Infinity, max = Infinity } = operation.update?.bounds ?? {};
     if (Number(value) < min || Number(value) > max) {
       throw new Refusal('out-of-bounds', this.#boundedIncrements.indexOf(operation));
     }
+
     const lease = this.#leaseOf(operation, before);
     if (before !== undefined && before.lease !== lease) this.detachedFrom.add(before.lease);
     // The map keeps its keys in the order of their last writes, which identifies the oldest slot of a rate limit.
@@ -641,6 +675,7 @@ class CommandExecution {
       lease,
     });
     this.#event('put', operation.key);
+
     const previous =
       operation.returnPrevious && before !== undefined ? showModelValue(operation.key, before) : undefined;
     return { kind: 'put', revision, previous, ...(operation.update?.computation !== undefined && { value }) };

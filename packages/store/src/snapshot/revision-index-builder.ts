@@ -130,10 +130,12 @@ class RevisionSpan {
       grown.set(this.#ints);
       this.#ints = grown;
     }
+
     // Read the record's `order` field now rather than during the sort. Records lie in memory in key order, which is
     // also the current visiting order. Reading them later in revision order would miss the CPU cache.
     this.#record.read(version);
     const { order } = this.#record;
+
     this.#listLength++;
     this.#ints[at + VERSION] = version;
     this.#ints[at + SLOT] = slot;
@@ -183,6 +185,7 @@ export class RevisionIndexBuilder {
         const revision = versions.modRevision(version);
         work++;
         if (revision < this.#compactRevision) break;
+
         const number = Math.floor((revision - this.#compactRevision) / CHUNK_CHANGES);
         let span = this.#spans.get(number);
         if (span === undefined) {
@@ -194,6 +197,7 @@ export class RevisionIndexBuilder {
       }
       cursor.next();
     }
+
     this.#sortTask = this.#order();
   }
 

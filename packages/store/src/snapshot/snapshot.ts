@@ -1,7 +1,8 @@
 /**
  * Frozen views of the store, and the stream of bytes that a snapshot consists of.
  *
- *     header    "QSTR" | format version u8 | cluster version varint, from format 3 on | revision varint | compacted revision varint
+ *     header    "QSTR" | format version u8 | cluster version varint, from format 3 on
+ *               | revision varint | compacted revision varint
  *               | cluster time varint | from format 6 on: epoch signed, skipped time varint
  *               | alarms: count varint, each as in codec/control.ts | number of leases varint
  *               | from format 4 on: users and roles, as length varint and the bytes of codec/auth.ts
@@ -9,8 +10,10 @@
  *               | from format 7 on: the dates of revisions, as length varint and the bytes of write/revision-dates.ts
  *               | from format 8 on: the clients' sessions, as length varint and the bytes of write/sessions.ts
  *     leases    in the order of their grants, each: id int64 | TTL in seconds varint | deadline varint
- *               a lease that was made for a key has 0 as its TTL, then the TTL in milliseconds varint, and a deadline in key time
- *               from format 5 on, a lease that a user asked for has 0 | 0 | length of the name varint | name before its TTL in seconds
+ *               a lease that was made for a key has 0 as its TTL, then the TTL in milliseconds varint,
+ *                 and a deadline in key time
+ *               from format 5 on, a lease that a user asked for has 0 | 0 | length of the name varint | name
+ *                 before its TTL in seconds
  *     entries   in ascending order of keys: length of the key varint, not 0 | key | its visible versions, newest first,
  *               each: modRevision varint | record as in record.ts, with the flags TOMBSTONE and MORE set as they apply
  *     trailer   0 | entries varint | live keys varint | CRC-32 of all bytes before, u32
@@ -161,6 +164,7 @@ class EntryStream {
     const more = next === NO_VERSION ? 0 : RECORD_MORE;
     // There is no need to read the version's record here: nextItemBytesMax() has just loaded it into #record.
     const { modRevision, order, recordBytes } = this.#record;
+
     let position = writeVarint(into, offset, modRevision);
     if (isTombstone(version)) {
       into[position++] = RECORD_TOMBSTONE | more | (order === 0 ? 0 : RECORD_ORDER);
@@ -170,6 +174,7 @@ class EntryStream {
       into[position] = (into[position] ?? 0) | more;
       position += recordBytes;
     }
+
     this.#version = next;
     if (next === NO_VERSION) this.#cursor.next();
     return position;
@@ -185,6 +190,7 @@ class EntryStream {
       this.isDone = true;
       return;
     }
+
     const candidate = this.#resumeVersion === NO_VERSION ? this.#cursor.version : this.#resumeVersion;
     this.#resumeVersion = NO_VERSION;
     let version = NO_VERSION;
@@ -194,10 +200,12 @@ class EntryStream {
       this.#resumeVersion = versions.previous(candidate);
       if (this.#resumeVersion !== NO_VERSION) return;
     }
+
     if (version === NO_VERSION) {
       this.#cursor.next();
       return;
     }
+
     this.#isAtKey = true;
     this.#version = version;
     this.entries++;
@@ -235,6 +243,7 @@ export function encodeStateHeader(
   const sessions = header.clusterVersion >= SINCE.sessions ? header.sessions : undefined;
   const lastBytes = 2 * VARINT_BYTES_MAX + (dates?.length ?? 0) + (sessions?.length ?? 0);
   const writer = new ByteWriter(platform, HEADER_BYTES_MAX + alarmsBytesMax(header.alarms) + authBytes + lastBytes);
+
   for (const byte of SNAPSHOT_MAGIC) writer.byte(byte);
   if (auth === undefined && header.clusterVersion === INITIAL_CLUSTER_VERSION) {
     writer.byte(SNAPSHOT_FORMATS.initial);
@@ -246,12 +255,14 @@ export function encodeStateHeader(
     else writer.byte(auth === undefined ? SNAPSHOT_FORMATS.clusterVersion : SNAPSHOT_FORMATS.users);
     writer.varint(header.clusterVersion);
   }
+
   writer.varint(header.revision);
   writer.varint(header.compactRevision);
   writer.varint(header.timeMs);
   if (header.clusterVersion >= SINCE.dateMarks) writeWallClockSync(writer, header.date);
   writeAlarms(writer, header.alarms);
   writer.varint(header.leases);
+
   if (auth !== undefined) {
     writer.bytes(auth);
     writer.list(authors, ({ bytes }) => writer.bytes(bytes));
@@ -310,6 +321,7 @@ export class SnapshotChunks {
   next(maxBytes: number, into?: Uint8Array): Uint8Array | undefined {
     if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) throw new Error(`invalid chunk size: ${maxBytes} bytes`);
     this.lastChecksum = undefined;
+
     for (;;) {
       if (this.#largeItem !== undefined) return this.#nextChunkOfLargeItem(this.#largeItem, maxBytes);
       switch (this.#phase) {
@@ -353,12 +365,14 @@ export class SnapshotChunks {
       this.#largeItem = this.#trailer();
       return undefined;
     }
+
     const itemBytesMax = this.#entries.nextItemBytesMax();
     if (itemBytesMax > maxBytes) {
       const item = this.#platform.allocate(itemBytesMax);
       this.#largeItem = this.#addToChecksum(view(item, 0, this.#entries.fill(item, 0)));
       return undefined;
     }
+
     const chunk = view(into ?? this.#platform.allocate(maxBytes), 0, maxBytes);
     const seed = this.#checksum;
     const filled = this.#addToChecksum(view(chunk, 0, this.#entries.fill(chunk, 0)));
@@ -399,6 +413,7 @@ export class SnapshotChunks {
       bytesMax += LEASE_BYTES_MAX + (value.user?.length ?? 0);
     }
     if (leases.length === 0) return undefined;
+
     const writer = new ByteWriter(this.#platform, bytesMax);
     for (const { lease, ttlSeconds, ttlMs, deadlineMs, user } of leases) {
       writer.int64(lease);

@@ -54,10 +54,12 @@ abstract class EntrySink implements StateSink {
   version(item: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void {
     const isDropped = this.isCompacting && (!item.isNewest || (item.isDelete && item.modRevision < this.revision));
     if (isDropped) return;
+
     if (item.isNewest) {
       this.entries++;
       this.keys += item.isDelete ? 0 : 1;
     }
+
     const flags = source[recordStart] as number;
     if (!this.isCompacting || (flags & RECORD_MORE) === 0) {
       this.forward(source, start, end);
@@ -141,11 +143,13 @@ export class StateCopy extends EntrySink {
     this.compactRevision = this.#raiseBy === 0 ? header.compactRevision : revision;
     const alarms = header.alarms.filter(({ alarm }) => alarm !== 'corrupt');
     this.hadAlarm = alarms.length < header.alarms.length;
+
     if (this.#isVerbatimCopy) {
       // Copy the header verbatim: an earlier release may have encoded it differently.
       this.forward(source, start, end);
       return;
     }
+
     const revisionDates = this.#raiseBy === 0 ? header.revisionDates : NO_DATE_ENTRIES;
     const changed = { ...header, alarms, revision, compactRevision: this.compactRevision, revisionDates };
     const authors = auth?.authors.blocks() ?? [];

@@ -137,14 +137,17 @@ export class StateReader {
    */
   push(chunk: Uint8Array, checksum?: number): void {
     if (chunk.length === 0) return;
+
     this.#checksum =
       checksum === undefined
         ? this.#platform.crc32(chunk, this.#checksum)
         : withSeed(checksum, this.#checksum, chunk.length);
+
     if (this.#partialEnd === 0) {
       this.#bufferRemainder(chunk, this.#parse(chunk, chunk.length));
       return;
     }
+
     this.#appendPartial(chunk);
     if (this.#partialEnd >= this.#neededBytes) {
       const rest = this.#partial;
@@ -189,6 +192,7 @@ export class StateReader {
           parsed = plain;
           continue;
         }
+
         this.#updateKey(bytes);
         reader.position = parsed;
         this.#item(reader, end);
@@ -198,6 +202,7 @@ export class StateReader {
       if (!(error instanceof StoreTruncatedError)) throw error;
       this.#neededBytes = end - parsed + error.missingBytes;
     }
+
     this.#updateKey(bytes);
     this.#sink.flush();
     return parsed;
@@ -250,6 +255,7 @@ export class StateReader {
     for (const byte of SNAPSHOT_MAGIC) {
       if (reader.byte() !== byte) throw new StoreCodecError('not a store snapshot');
     }
+
     const format = reader.byte();
     if (format > SNAPSHOT_FORMAT) throw new StoreVersionError('a snapshot of format', format);
     if (format < SNAPSHOT_FORMATS.initial) {
@@ -257,6 +263,7 @@ export class StateReader {
         `unsupported snapshot format ${format}: the oldest supported format is ${SNAPSHOT_FORMATS.initial}`,
       );
     }
+
     const clusterVersion = format === SNAPSHOT_FORMATS.initial ? INITIAL_CLUSTER_VERSION : reader.varint();
     const isTooEarly =
       (format === SNAPSHOT_FORMATS.clusterVersion && clusterVersion <= INITIAL_CLUSTER_VERSION) ||
@@ -267,6 +274,7 @@ export class StateReader {
     if (isTooEarly) {
       throw new StoreCodecError(`cluster version ${clusterVersion} is not valid in snapshot format ${format}`);
     }
+
     const revision = reader.varint();
     const compactRevision = reader.varint();
     if (revision < 1 || compactRevision > revision) {
@@ -274,12 +282,14 @@ export class StateReader {
         `invalid revisions in snapshot header: current ${revision}, compacted ${compactRevision}`,
       );
     }
+
     const timeMs = reader.varint();
     const date = format >= SNAPSHOT_FORMATS.dateMarks ? readWallClockSync(reader) : NO_WALL_CLOCK_SYNC;
     const alarmCount = reader.varint();
     if (alarmCount > ALARMS_MAX) throw new StoreCodecError(`too many alarms in snapshot: ${alarmCount}`);
     const alarms = reader.items(alarmCount, readAlarm);
     const leases = reader.varint();
+
     const auth = format >= SNAPSHOT_FORMATS.users ? readPermissions(reader, revision) : undefined;
     const revisionDates =
       format >= SNAPSHOT_FORMATS.revisionDates
@@ -289,6 +299,7 @@ export class StateReader {
       format === SNAPSHOT_FORMATS.sessions
         ? Sessions.decode(this.#platform, reader.bytes()).encode(this.#platform)
         : NO_SESSIONS;
+
     const isOrdered = alarms.every(
       (alarm, index) => index === 0 || compareAlarms(alarms[index - 1] as Alarm, alarm) < 0,
     );
@@ -298,12 +309,14 @@ export class StateReader {
         `invalid snapshot header: bad timestamp (${timeMs}), alarm order or lease count (${leases})`,
       );
     }
+
     this.#format = format;
     this.#revision = revision;
     this.#compactRevision = compactRevision;
     this.#timeMs = timeMs;
     this.#skippedMs = date.skippedMs;
     this.#leasesLeft = leases;
+
     const header = { clusterVersion, timeMs, date, alarms, revision, compactRevision, leases, revisionDates, sessions };
     this.#sink.header(header, auth, reader.source, start, reader.position);
     this.#expected = leases > 0 ? 'lease' : 'key';
@@ -319,12 +332,14 @@ export class StateReader {
     const ttlMs = exactMs + 1000 * (user === undefined ? wholeSeconds : reader.varint());
     const ttlSeconds = Math.ceil(ttlMs / 1000);
     const deadlineMs = reader.varint();
+
     const isValidTtl = ttlMs >= 1 && ttlSeconds <= LEASE_TTL_SECONDS_MAX;
     const latestMs = this.#timeMs + (exactMs > 0 ? this.#skippedMs : 0) + ttlMs + renewalSlackMs(ttlSeconds);
     if (lease === NO_LEASE || !isValidTtl || deadlineMs < ttlMs || deadlineMs > latestMs) {
       throw new StoreCodecError(`invalid lease ${lease} in snapshot: TTL ${ttlMs} ms, deadline ${deadlineMs}`);
     }
     if (this.#sink.hasLease(lease)) throw new StoreCodecError(`duplicate lease ${lease} in snapshot`);
+
     const info = { lease, ttlSeconds, deadlineMs, ...(exactMs > 0 && { ttlMs }), ...(user !== undefined && { user }) };
     this.#sink.lease(info, reader.source, start, reader.position);
     this.#leasesLeft--;
@@ -350,12 +365,14 @@ export class StateReader {
     const keyStart = at + varintBytes(keyLength);
     const keyEnd = keyStart + keyLength;
     if (keyLength <= 0 || keyEnd >= end) return -1;
+
     const modRevision = readVarint(bytes, keyEnd, end);
     const start = keyEnd + varintBytes(modRevision);
     const hasOrder = bytes[start] === RECORD_ORDER;
     if (modRevision < 0 || !(hasOrder || bytes[start] === 0)) return -1;
     const order = hasOrder ? readVarint(bytes, start + 1, end) : 0;
     if (hasOrder && (order < 1 || order > ORDER_MAX)) return -1;
+
     const ageStart = start + 1 + (hasOrder ? varintBytes(order) : 0);
     const age = readVarint(bytes, ageStart, end);
     const numberStart = ageStart + varintBytes(age);
@@ -364,9 +381,11 @@ export class StateReader {
     const valueLength = readVarint(bytes, lengthStart, end);
     const valueEnd = lengthStart + varintBytes(valueLength) + valueLength;
     if (age < 0 || number < 1 || valueLength < 0 || valueEnd > end) return -1;
+
     const isPossible =
       modRevision <= this.#revision && modRevision - age >= 2 && number - 1 <= age && (number === 1) === (age === 0);
     if (!isPossible || !this.#isAfterLastKey(bytes, keyStart, keyEnd)) return -1;
+
     const plain = this.#plain;
     plain.keyStart = keyStart;
     plain.keyEnd = keyEnd;
@@ -385,6 +404,7 @@ export class StateReader {
     const live = reader.varint();
     reader.need(CRC_BYTES);
     reader.position += CRC_BYTES;
+
     if (reader.position < end) throw new StoreCodecError('unexpected bytes after the end of the snapshot');
     if (this.#checksum !== CRC_RESIDUE) {
       throw new StoreCodecError('snapshot checksum mismatch');
@@ -394,6 +414,7 @@ export class StateReader {
         `snapshot has ${this.#entries} entries (${this.#liveKeys} live), but declares ${entries} (${live} live)`,
       );
     }
+
     this.#sink.end(view(reader.source, start, reader.position));
     this.#expected = 'nothing';
   }
@@ -407,6 +428,7 @@ export class StateReader {
     if (flags >= RECORD_MORE * 2 || (isDelete && (flags & RECORD_LEASE) !== 0)) {
       throw new StoreCodecError(`unknown flags ${flags}`);
     }
+
     const lease = (flags & RECORD_LEASE) === 0 ? NO_LEASE : reader.int64();
     if (lease === NO_LEASE && (flags & RECORD_LEASE) !== 0)
       throw new StoreCodecError('invalid encoding: a lease id of 0 must be omitted');
@@ -414,6 +436,7 @@ export class StateReader {
     if (order === 0 && (flags & RECORD_ORDER) !== 0)
       throw new StoreCodecError('invalid encoding: a sub-revision of 0 must be omitted');
     if (order > ORDER_MAX) throw new StoreCodecError(`sub-revision ${order} is out of range`);
+
     let age = 0;
     let number = 0;
     if (!isDelete) {
@@ -426,14 +449,17 @@ export class StateReader {
         throw new StoreCodecError(`invalid version ${number} for a key modified ${age} revisions after its creation`);
       }
     }
+
     this.#checkOrder(modRevision, modRevision - age, number, order, isNewest);
     this.#checkVisible(modRevision, isDelete, (flags & RECORD_MORE) !== 0);
     if (isNewest && lease !== NO_LEASE && !this.#sink.hasLease(lease)) {
       throw new StoreCodecError(`a key refers to lease ${lease}, which does not exist`);
     }
+
     if (isNewest && !isDelete) this.#liveKeys++;
     const item = { key, modRevision, isNewest, isDelete, lease, order };
     this.#sink.version(item, reader.source, from, start, reader.position);
+
     this.#newerModRevision = modRevision;
     this.#newerCreateRevision = modRevision - age;
     this.#newerNumber = number;
@@ -453,6 +479,7 @@ export class StateReader {
       );
     }
     if (isNewest) return;
+
     const newerModRevision = this.#newerModRevision;
     const isBelow =
       modRevision < newerModRevision ||

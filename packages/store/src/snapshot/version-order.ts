@@ -59,6 +59,7 @@ export function* orderVersions(state: FrozenStoreState): Generator<void, Ordered
   // The first walk only counts, because growing the arrays would copy them without yielding.
   let count = 0;
   yield* walk(state, () => void count++);
+
   const versions = new Int32Array(count);
   const revisions = new Float64Array(count);
   const orders = new Uint32Array(count);
@@ -72,6 +73,7 @@ export function* orderVersions(state: FrozenStoreState): Generator<void, Ordered
     orderMax = Math.max(orderMax, record.order);
     at++;
   });
+
   // The walk is in the order of keys, and the sort is stable.
   const indexes = yield* sortRowIndexes(count, [
     [orders, orderMax],
@@ -93,6 +95,7 @@ export function* sortRowIndexes(
     if (index % SLICE_STEPS === 0) yield;
     indexes[index] = index;
   }
+
   for (const [values, max] of columns) {
     for (let unit = 1; unit <= max; unit *= RADIX) {
       yield* sortByDigit(indexes, spare, values, unit);
@@ -123,12 +126,14 @@ function* sortByDigit(
   unit: number,
 ): Generator<void, void> {
   const digitAt = (index: number): number => Math.floor((values[index] as number) / unit) % RADIX;
+
   const starts = new Uint32Array(RADIX + 1);
   for (let index = 0; index < from.length; index++) {
     if (index % SLICE_STEPS === 0) yield;
     (starts[digitAt(index) + 1] as number)++;
   }
   for (let digit = 1; digit < RADIX; digit++) (starts[digit] as number) += starts[digit - 1] as number;
+
   for (let at = 0; at < from.length; at++) {
     if (at % SLICE_STEPS === 0) yield;
     const index = from[at] as number;

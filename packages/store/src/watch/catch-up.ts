@@ -151,11 +151,13 @@ export class CatchUp {
       this.#compactedWatchers.add(watcher);
       return;
     }
+
     const joined = this.#findCohortToJoin(watcher.next, undefined);
     if (joined !== undefined) {
       joined.set.add(watcher);
       return;
     }
+
     // Round the start of the new cohort (a group of lagging watchers) down to a multiple of cohortRevisions. A watcher
     // that arrives later with a slightly earlier start revision can then still join. Each watcher skips the events
     // before its own start revision.
@@ -249,6 +251,7 @@ export class CatchUp {
     let left =
       steps + STEPS_PER_REVISION * Math.min(frontier - (this.#polledRevision ?? frontier), CREDITED_REVISIONS_MAX);
     this.#heldEvents = 0;
+
     do {
       left -= this.#endCompactedWatchers(sliceSteps);
       const [cohort] = this.#cohorts;
@@ -261,6 +264,7 @@ export class CatchUp {
         else this.#release(cohort);
       }
     } while (left > 0 && this.hasWork);
+
     this.#polledRevision = this.hasWork ? frontier : undefined;
   }
 
@@ -288,10 +292,12 @@ export class CatchUp {
         if (cohort.heldHistory !== undefined && isFull) return ALL_STEPS;
         continue;
       }
+
       if (this.#largeDelivery?.cohort === cohort) {
         steps += this.#continueLargeDelivery(this.#largeDelivery);
         continue;
       }
+
       this.#advanceHeldHistory(cohort);
       if (cohort.heldHistory === undefined) steps += this.#dropCompacted(cohort);
       const other = this.#destinationOf(cohort);
@@ -383,6 +389,7 @@ export class CatchUp {
     const { set } = cohort;
     const { compactRevision } = this.#deps.store();
     if (set.position >= compactRevision) return 0;
+
     let steps = 0;
     for (const watcher of set.all()) {
       steps++;
@@ -391,6 +398,7 @@ export class CatchUp {
         this.#compactedWatchers.add(watcher);
       }
     }
+
     set.position = compactRevision;
     cohort.isAtLargeRevision = false;
     return steps;
@@ -403,6 +411,7 @@ export class CatchUp {
     const frontier = this.#deps.publishedRevision();
     const through = heldHistory === undefined ? frontier : Math.min(cohort.heldThrough, frontier);
     const eventsMax = Math.min(eventsAtOnceMax, eventsPerRevisionMax);
+
     // A cohort with a HeldHistory gains only watchers that need no earlier revisions, so unwatched keys need no events.
     const isWanted = (key: Key): boolean => heldHistory === undefined || set.isWatched(key);
     const options = { previous: set.wantsPrevious, eventsPerRevisionMax: eventsMax, isWanted };
@@ -410,6 +419,7 @@ export class CatchUp {
     const events = scan.next(changesPerReadMax) ?? [];
     cohort.isAtLargeRevision = scan.isAtOversized && scan.revision < set.position;
     if (cohort.isAtLargeRevision) return eventsMax;
+
     assert(
       scan.revision >= set.position && scan.revision <= through,
       () => `history scan from revision ${set.position} stopped at unexpected revision ${scan.revision}`,
@@ -430,6 +440,7 @@ export class CatchUp {
       cohort.isAtLargeRevision = true;
       return limits.sliceSteps;
     }
+
     let steps = 0;
     for (let match = batch.matches[batch.matchIndex]; match !== undefined; match = batch.matches[batch.matchIndex]) {
       batch.watchers ??= match.group.watchers.values();
@@ -440,6 +451,7 @@ export class CatchUp {
       batch.matchIndex++;
       batch.watchers = undefined;
     }
+
     // All matching watchers have received the events, so advance the set's position.
     cohort.set.position = batch.through + 1;
     reading.deliveredCount = batch.end;
@@ -461,6 +473,7 @@ function nextBatch(
 ): EventBatch | undefined {
   const { events, deliveredCount } = reading;
   const revisionAt = (at: number): number => events[at]?.keyValue.modRevision ?? 0;
+
   let bytes = 0;
   let end = deliveredCount;
   for (let event = events[end]; event !== undefined; event = events[end]) {
@@ -469,6 +482,7 @@ function nextBatch(
     bytes += keyValue.key.length + keyValue.value.length + (previous === undefined ? 0 : previous.value.length);
     end++;
   }
+
   for (;;) {
     const isLast = end === events.length;
     const matches = set.match(
@@ -484,6 +498,7 @@ function nextBatch(
         watchers: undefined,
       };
     }
+
     end = deliveredCount + matches;
     while (end > deliveredCount && revisionAt(end - 1) === revisionAt(end)) end--;
     if (end === deliveredCount) return undefined;

@@ -3,7 +3,8 @@
  *
  *     apply -> publish(events)  delivers events to the sinks of matching synced watchers
  *              poll()           watchers that are behind read the store's history, a slice at a time (catch-up.ts)
- *     gather()                  buffers published events until deliver(), so that several commands need only one sink call
+ *     gather()                  buffers published events until deliver(), so that several commands
+ *                               need only one sink call
  *     watch()                   opens a watcher, which must catch up unless it starts after the frontier
  *                               or a waiter for a lock, which gets one event (wait-queues.ts)
  *     sink backpressure         pauses the watcher; resume() continues where it stopped
@@ -90,10 +91,12 @@ export class WatchHub {
     for (const [name, limit] of Object.entries(this.limits)) {
       assert(Number.isSafeInteger(limit) && limit > 0, () => `limit ${name} must be a positive integer, got ${limit}`);
     }
+
     this.#source = source;
     this.#deps = deps;
     this.#publishedRevision = source().revision;
     this.#synced = new WatcherSet(this.#publishedRevision + 1, true);
+
     this.#catchUp = new CatchUp({
       limits: this.limits,
       store: source,
@@ -106,6 +109,7 @@ export class WatchHub {
       caughtUp: (watcher) => this.#notifyCaughtUp(watcher),
       endCompacted: (watcher, revision) => this.#endCompacted(watcher, revision),
     });
+
     this.#watcherDeps = {
       revision: () => this.revision,
       publishedRevision: () => this.#publishedRevision,
@@ -113,6 +117,7 @@ export class WatchHub {
       resume: (watcher) => this.#resume(watcher),
       close: (watcher) => this.#close(watcher),
     };
+
     this.#waitQueues = new WaitQueues({
       store: source,
       watch: (options, sink) => this.watch(options, sink),
@@ -214,14 +219,17 @@ export class WatchHub {
       Number.isSafeInteger(startRevision) && startRevision >= 0,
       () => `invalid watch start revision ${startRevision}`,
     );
+
     const waiter = this.#waitQueues.wait(options, sink);
     if (waiter !== undefined) return waiter;
+
     const store = this.#source();
     if (this.#watcherCount === 0) {
       // Nothing is published while there are no watchers, so skip ahead to the store's current revision.
       this.#skipTo(store.revision);
       this.#enableEvents(store);
     }
+
     // A watch without a start revision must skip every applied change, including changes that have not been published
     // yet.
     const next = startRevision === 0 ? Math.max(store.revision, this.#publishedRevision) + 1 : startRevision;
@@ -287,15 +295,18 @@ export class WatchHub {
   onStoreReplaced(): void {
     assert(!this.#isPublishing && !this.#isPolling, () => 'cannot replace the store from within a sink callback');
     this.deliver();
+
     const store = this.#source();
     assert(
       store.revision >= this.#publishedRevision,
       () => `the revision went backwards from ${this.#publishedRevision} to ${store.revision}`,
     );
+
     if (this.#watcherCount > 0) this.#enableEvents(store);
     else store.collectEvents = false;
     this.#catchUp.capHeldHistories();
     if (store.revision === this.#publishedRevision) return;
+
     const set = this.#synced;
     this.#publishedRevision = store.revision;
     this.#synced = new WatcherSet(this.#publishedRevision + 1, true);
@@ -344,14 +355,17 @@ export class WatchHub {
     while (waiting[0] !== undefined && waiting[0].revision <= this.#publishedRevision) {
       waiting.shift()?.deferred?.history.reader.release();
     }
+
     const [first, second] = waiting;
     if (first === undefined || second === undefined || first.isPartial || second.isPartial) return waiting.shift();
+
     const { changesPerReadMax, bytesPerCallMax } = this.limits;
     const withPrevious = this.#synced.wantsPrevious;
     const events: StoreEvent[] = [];
     let { revision } = first;
     let bytes = 0;
     let joined = 0;
+
     for (const publication of waiting) {
       for (const { keyValue, previous } of publication.events) {
         bytes += keyValue.key.length + keyValue.value.length;
@@ -363,11 +377,13 @@ export class WatchHub {
         bytes > bytesPerCallMax ||
         bytes + EVENT_BYTES * changes > MERGED_BATCH_BYTES_MAX;
       if (joined > 0 && (isFull || publication.isPartial)) break;
+
       // Avoid push(...events): a large deletion could exceed the limit on the number of arguments.
       for (const event of publication.events) events.push(event);
       revision = publication.revision;
       joined += 1;
     }
+
     waiting.splice(0, joined);
     return { events, revision, isPartial: false, deferred: undefined };
   }
@@ -382,6 +398,7 @@ export class WatchHub {
       this.#skipTo(revision);
       return;
     }
+
     const first = events[0]?.keyValue.modRevision;
     // Check that no revision is skipped, because all watchers would miss its events. The check does not apply if
     // `isPartial` is set: the events of unwatched keys may then have been left out on purpose.
@@ -393,6 +410,7 @@ export class WatchHub {
       isPartial || events.at(-1)?.keyValue.modRevision === revision,
       () => `published events must end at revision ${revision}`,
     );
+
     let late = this.#syncedBeforePublish.size === 0 ? [] : this.#removeWatchersMissingEvents(revision, isPartial);
     if (deferred !== undefined) {
       // A large deletion has too many events to deliver at once. Its watchers get them later, and all other watchers
@@ -401,12 +419,14 @@ export class WatchHub {
       const watchers = this.#synced.removeWatchersOf(deferred.ranges, revision);
       this.#catchUp.addDeferred(watchers, deferred.history, this.#publishedRevision + 1);
     }
+
     let matches = this.#synced.match(events, this.limits.pairsAtOnceMax);
     if (typeof matches === 'number') {
       // These keys have too many watchers to serve at once, so those watchers catch up from the history.
       late = [...late, ...this.#synced.removeWatchersOf([boundingRange(events)], revision)];
       matches = [];
     }
+
     // Record the revision as published before calling any sink. If a sink then opens a watcher at this revision, the
     // new watcher reads the revision's events from the history.
     this.#publishedRevision = revision;
@@ -477,8 +497,10 @@ export class WatchHub {
       this.#pause(watcher);
       return;
     }
+
     watcher.next = through + 1;
     if (events.length === 0) return;
+
     this.#eventsDelivered += events.length;
     let wantsMore = true;
     try {

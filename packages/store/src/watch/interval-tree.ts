@@ -92,6 +92,7 @@ function insertInSubtree<Item>(node: Node<Item> | undefined, added: Node<Item>):
 
 function removeFromSubtree<Item>(node: Node<Item> | undefined, interval: Interval): Node<Item> | undefined {
   assert(node !== undefined, () => 'cannot remove an interval that is not in the tree');
+
   const order = compare(interval, node);
   if (order < 0) node.left = removeFromSubtree(node.left, interval);
   else if (order > 0) node.right = removeFromSubtree(node.right, interval);
@@ -104,6 +105,7 @@ function removeFromSubtree<Item>(node: Node<Item> | undefined, interval: Interva
     node.end = successor.end;
     node.item = successor.item;
   }
+
   return balance(node);
 }
 

@@ -58,6 +58,7 @@ export function* deliverLargeRevision(
     const served = yield* chooseGroupsThatFit(deps, history, set);
     matches = (yield* readMatches(deps.limits, history, set, served)) ?? [];
   }
+
   const { eventsAtOnceMax, sliceSteps } = deps.limits;
   for (const { group, selection } of matches) {
     for (const watcher of group.watchers) {
@@ -67,11 +68,13 @@ export function* deliverLargeRevision(
         watcher.missedRevision = revision;
         continue;
       }
+
       while (events.length > eventsAtOnceMax && watcher.set === set && deps.prepare(watcher, events)) yield sliceSteps;
       if (watcher.set === set) deps.sendEvents(watcher, events, revision);
       yield Math.min(events.length, sliceSteps);
     }
   }
+
   set.position = revision + 1;
 }
 
@@ -89,6 +92,7 @@ function* readMatches(
   const matched = new Map<WatchGroup, WatchEvent[]>();
   const isWanted = (key: Key): boolean => served?.covers(key) ?? set.isWatched(key);
   const options = { previous: set.wantsPrevious, isWanted };
+
   let [pairs, slicedPairs] = [0, 0];
   for (const events of revisionInSlices(history, set.range, set.position, changesPerReadMax, options)) {
     for (const event of events) {
@@ -99,14 +103,17 @@ function* readMatches(
       };
       if (served === undefined) set.visitGroups(event.keyValue.key, pair);
       else served.find(event.keyValue.key, pair);
+
       if (pairs - slicedPairs < pairsAtOnceMax) continue;
       if (pairs > PAIRS_PER_EVENT * eventsPerRevisionMax) return undefined;
       slicedPairs = pairs;
       yield sliceSteps;
     }
+
     if (all.length > eventsPerRevisionMax) return undefined;
     yield sliceSteps;
   }
+
   // Groups that match every event share one array, so that their sinks encode the events only once.
   const whole = new EventSelection(all);
   return [...matched].map(([group, events]) => ({
@@ -123,12 +130,14 @@ function* chooseGroupsThatFit(
 ): IncrementalTask<RangeIndex<WatchGroup>> {
   const { changesPerReadMax, eventsPerRevisionMax, pairsAtOnceMax, sliceSteps } = deps.limits;
   const revision = set.position;
+
   const counts = new Map<WatchGroup, number>();
   let pairs = 0;
   const count = (group: WatchGroup): void => {
     counts.set(group, 1 + (counts.get(group) ?? 0));
     pairs++;
   };
+
   const keys: Key[] = [];
   const isWanted = (key: Key): boolean => {
     keys.push(key);
@@ -143,6 +152,7 @@ function* chooseGroupsThatFit(
     }
     yield sliceSteps;
   }
+
   const served = new RangeIndex<WatchGroup>();
   const ended: HubWatcher[] = [];
   let eventsLeft = eventsPerRevisionMax;
@@ -153,6 +163,7 @@ function* chooseGroupsThatFit(
     if (eventsLeft >= 0) served.add(group);
     else for (const watcher of waiting) ended.push(watcher);
   }
+
   for (const watcher of ended) set.remove(watcher);
   for (const watcher of ended) if (!watcher.isClosed) deps.endCompacted(watcher, revision + 1);
   return served;

@@ -75,15 +75,18 @@ export class WaitQueues {
       return undefined;
     }
     if (key.length + LEASE_DIGITS_MAX > HASHED_CHARS_MAX) return undefined;
+
     this.#queues.get(key)?.endIfUnused(holdersMax);
     const queue = this.#queues.get(key) ?? this.#open(key, holdersMax);
     if (queue?.holdersMax !== holdersMax) return undefined;
+
     this.waiters += 1;
     this.#idleQueues.delete(queue);
     const waiter = new Waiter(startRevision, sink, this.#deps, () => {
       this.waiters -= 1;
       queue.remove(waiter);
     });
+
     const notify = queue.add(waiter);
     if (notify !== undefined && this.#pendingNotifications.push(notify) === 1) this.#deps.requestTurn();
     return waiter;
@@ -95,8 +98,10 @@ export class WaitQueues {
     const counted = store.range(rangeOf(range.key, range.rangeEnd, { countOnly: true }));
     if (counted.kind !== 'range' || counted.count > KEYS_MAX) return undefined;
     if (!this.#ensureCapacity(bytesOf(prefix, counted.count))) return undefined;
+
     const read = store.range(rangeOf(range.key, range.rangeEnd, { keysOnly: true }));
     if (read.kind !== 'range') return undefined;
+
     // The closures below last as long as the queue, so they must not mention `read`.
     const startRevision = read.revision + 1;
     const queue = new WaitQueue(prefix, holdersMax, read, {
@@ -112,6 +117,7 @@ export class WaitQueues {
         this.#idleQueues.delete(queue);
       },
     });
+
     this.#queues.set(prefix, queue);
     return queue;
   }
@@ -199,11 +205,13 @@ class WaitQueue implements WatchSink {
     this.#prefix = prefix;
     this.#deps = deps;
     this.#loadedRevision = read.revision;
+
     const lockKeys = read.keyValues.filter((found) => this.#isLockKey(found));
     for (const lockKey of lockKeys.toSorted((one, other) => one.createRevision - other.createRevision)) {
       this.#addLockKey(lockKey);
     }
     this.#promoteWaiting();
+
     this.#watcher = deps.watch(this);
     this.#reportSize();
   }
@@ -249,9 +257,11 @@ class WaitQueue implements WatchSink {
       this.#removeLockKey(lockKey);
       ends.push([lockKey, event]);
     }
+
     const promoted = this.#promoteWaiting();
     for (const [lockKey, event] of ends) this.#notify(lockKey, event);
     for (const lockKey of promoted) this.#wake(lockKey);
+
     this.#endIfEmpty();
     // If the queue exceeds the memory limit, end its waiters as compacted. Their clients then read the queue
     // themselves.

@@ -203,12 +203,14 @@ export class WatcherSet {
       watcher.next >= this.position,
       () => `a watcher at revision ${watcher.next} cannot join a set at revision ${this.position}`,
     );
+
     let group = this.#groups.get(watcher);
     if (group === undefined) {
       group = new WatchGroup(watcher);
       this.#groups.add(group);
       this.#watched = undefined;
     }
+
     group.watchers.add(watcher);
     watcher.set = this;
     this.size++;
@@ -258,12 +260,14 @@ export class WatcherSet {
         group.matched.push(event);
         pairsLeft--;
       });
+
       if (pairsLeft < 0) {
         for (const group of touched) group.matched = undefined;
         return fitting;
       }
       fitting++;
     }
+
     const whole = new EventSelection(events);
     return touched.map((group) => {
       const matched = group.matched ?? [];

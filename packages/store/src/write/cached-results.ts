@@ -96,9 +96,11 @@ export function cachedResponse(
   const head = encodeNonce(nonce);
   if (!result.startsWith(head)) return { kind: 'error', code: 'session-lost' };
   if (result === head) return { kind: 'error', code: 'result-not-kept' };
+
   const bytes = platform.allocate(result.length - head.length);
   platform.writeLatin1(result.slice(head.length), bytes, 0);
   const response = decodeResponse(platform, bytes);
+
   // A faulty client may use one sequence number for two writes, and a service expects the kind of response that it has
   // asked for.
   const isExpectedKind =

@@ -230,6 +230,7 @@ export class Control {
     const others = this.alarms.filter((raised) => raised.alarm !== alarm || raised.member !== member);
     const wasRaised = others.length < this.alarms.length;
     const subject: Alarm = { member, alarm };
+
     switch (action) {
       case 'activate':
         if (!wasRaised && others.length >= ALARMS_MAX) return [];

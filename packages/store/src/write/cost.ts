@@ -119,9 +119,11 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Value
     cost.sentValueBytes = data.length;
     return cost;
   }
+
   const command = new PlainPutReader(platform).read(data, 0, data.length) ?? tryDecodeCommand(platform, data);
   const { operation, author } = command ?? {};
   cost.usesReserve = operation !== undefined && usesReserve(operation);
+
   if (operation?.kind === 'put' || operation?.kind === 'txn') {
     addOperation(cost, operation, presentBytes, clusterVersion);
     addRateLimitPuts(cost, operation);
@@ -129,6 +131,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Value
     if (cost.workBytes > 0) addMerges(cost, operation);
     if (author !== undefined && author !== SYSTEM) addMarkers(cost, operation, author);
   }
+
   if (operation?.kind !== 'lease-grant') return cost;
   addLease(cost);
   cost.grant = operation;
@@ -196,10 +199,12 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: ValueLengthBo
   const keyBytes = key.length + (takesSlot ? NUMBER_BYTES_MAX : 0);
   const sentBytes = update?.tokens === undefined ? value.length : BUCKET_BYTES_MAX;
   const newBytes = computation === 'increment' || takesSlot ? NUMBER_BYTES_MAX : sentBytes;
+
   cost.bytes += PUT_OVERHEAD_BYTES + keyBytes + keptBytes + newBytes;
   cost.heapBytes += PUT_HEAP_BYTES + keyBytes + (takesSlot || key.startsWith(LIMITS_PREFIX) ? SLOT_BYTES : 0);
   cost.workBytes += workOfPut(operation, keptBytes);
   if (update !== undefined && lease !== NO_LEASE) addLease(cost);
+
   if (computation !== 'append' && computation !== 'merge' && newBytes <= SMALL_VALUE_BYTES_MAX) {
     cost.sentValueBytes = Math.max(cost.sentValueBytes, newBytes);
   } else {

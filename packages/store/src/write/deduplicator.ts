@@ -30,16 +30,19 @@ export class Deduplicator {
     // Advance cluster time even for a duplicate, because every member's estimate of cluster time relies on every
     // timestamp.
     if (isControl(operation)) this.#control.advanceTime(operation);
+
     const session = this.sessions.getOrOpen(this.#userOf(author), requestId, this.#nowMs);
     if (session === undefined) return refused('session-lost');
     const result = session.results.get(requestId.number);
     if (result !== undefined) {
       return { response: cachedResponse(this.#platform, result, requestId, command), events: NO_EVENTS };
     }
+
     const reads = new CachedReads();
     const applied = apply(reads);
     // The command itself has ended the session, by a change of users.
     if (!this.sessions.isOpen(session)) return applied;
+
     const response =
       applied.response.kind === 'error' ? { ...applied.response, isFinal: true as const } : applied.response;
     this.cacheResult(session, requestId, response, reads.isComplete);

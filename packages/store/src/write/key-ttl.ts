@@ -51,12 +51,14 @@ export function updatedLease(
   if (exists) record.read(head);
   const present = exists ? record.lease : NO_LEASE;
   if ((exists && computation !== undefined) || ttlMs === 0) return present;
+
   const before = present === NO_LEASE ? undefined : leases.get(present);
   if (!isShared && before?.ttlMs !== undefined && isOnlyLiveKey(keyspace, key, present)) {
     undo?.push({ lease: present, before });
     leases.renew(keyTtlLease(present, ttlMs, keyTimeMs));
     return present;
   }
+
   // An earlier put in this transaction may already have granted the lease.
   if (leases.has(lease)) return lease;
   undo?.push({ lease, before: undefined });

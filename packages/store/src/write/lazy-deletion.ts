@@ -6,7 +6,8 @@
  *     /   \            ------------>            /   \
  *  [d h]  [q]                                [d h]  [q]
  *  / | \   / \                               / | \   / \
- * o  o  o o   o                             o  *  * *   o     * is marked: its keys count as deleted, but have no tombstones yet
+ * o  o  o o   o                             o  *  * *   o     * is marked: its keys count as deleted,
+ *                                                               but have no tombstones yet
  *
  *     [ m ]* {a f n q}       materialize()   [ m ]
  *     /   \                  ------->        /   \            a lease's keys: at first, only the root is marked
@@ -178,6 +179,7 @@ export class LazyDeletion implements BulkDeletion {
       this.#writeLeafTombstones(node.versions, subtree);
       return;
     }
+
     const keys = this.#keys;
     let { from: to, skipped: skippedLeft } = subtree;
     node.separators = separators.slice();
@@ -188,6 +190,7 @@ export class LazyDeletion implements BulkDeletion {
       skippedLeft -= skipped;
       if (keys === undefined) to = Math.min(subtree.to, from + child.live - skipped);
       else to = end === undefined ? subtree.to : lowerBound(keys, end, from, subtree.to);
+
       if (from === to) return child;
       // Each new child gets its parent's copy-on-write generation. If a frozen view shares the parent, the view shares
       // these children too, so a later write must copy them.
@@ -276,6 +279,7 @@ function nextLive(leaf: readonly Version[], after: number): number {
 export function filterLiveKeys(root: Node, keys: readonly Key[], span: KeyRange): readonly Key[] {
   // Start and end keys of the ranges that contain no live keys, in alternation: [start, end, start, end, ...].
   const borders: Key[] = [];
+
   const visit = (node: Node, low: Key): void => {
     const { children, separators, live } = node;
     if (live === 0 || children === undefined) {
@@ -288,6 +292,7 @@ export function filterLiveKeys(root: Node, keys: readonly Key[], span: KeyRange)
       if (next !== undefined && !isBeforeEnd(next, span)) break;
     }
   };
+
   visit(root, '');
   return borders.length === 0 ? keys : keys.filter((key) => childIndex(borders, key) % 2 === 0);
 }

@@ -57,6 +57,7 @@ export function precheckRateLimits(
   ) {
     return undefined;
   }
+
   const { keyspace, revision } = store;
   const nowMs = Math.max(timeMs, store.timeMs);
   const time = { leftMs: ({ lease }: LeaseInfo): number => (store.lease(lease)?.deadlineMs ?? 0) - nowMs };
@@ -65,8 +66,10 @@ export function precheckRateLimits(
     if (decision === undefined || decision.put !== undefined) return undefined;
     return { kind: 'put', revision, previous: undefined, value: decision.value };
   };
+
   if (operation.kind !== 'txn') return refusalOf(operation);
   if (operation.compares.length > 0 || operation.failure.length > 0) return undefined;
+
   const responses: Response[] = [];
   const endBytes = keyspace.workBytes + PRECHECK_WORK_BYTES_MAX;
   for (const put of operation.success) {
@@ -75,6 +78,7 @@ export function precheckRateLimits(
     if (response === undefined) return undefined;
     responses.push(response);
   }
+
   const isValid = validateOperation(operation, TXN_OPERATIONS_MAX) === undefined;
   return isValid ? { kind: 'txn', revision, succeeded: true, responses } : undefined;
 }

@@ -112,6 +112,7 @@ function windowCalls({ store }: RateLimitState, prefix: Key, count: number, ttlM
   const { tree, record, versions } = store.keyspace;
   const cursor = new Cursor(tree.root, versions, slotRange(prefix), true);
   const calls: EarlierCall[] = [];
+
   for (let visited = 0; visited < VISITED_MAX && skipToLiveKey(cursor); visited++, cursor.next()) {
     if (slotNumber(versions, cursor.version, prefix.length) === undefined) continue;
     record.read(cursor.version);

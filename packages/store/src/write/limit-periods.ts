@@ -2,8 +2,8 @@
  * Gives each period of a rate limit's name its own keys, so that "10 a second" and "100 an hour" do not count in each
  * other's state.
  *
- *     quorate/limits/NAME/bucket, NAME/0, ...                    the default keys, for the period that finds them unused
- *     quorate/limits/NAME/@1000ms/bucket, NAME/@1000ms/0, ...    the keys of any other period, until they have expired
+ *     quorate/limits/NAME/bucket, NAME/0, ...                  the default keys, for the period that finds them unused
+ *     quorate/limits/NAME/@1000ms/bucket, NAME/@1000ms/0, ...  the keys of any other period, until they have expired
  *
  * A period that counts down is an exception: it stays at the keys with which it began (limit-countdowns.ts).
  *
@@ -64,10 +64,12 @@ function periodKey(state: RateLimitState, prefix: Key, suffix: string, check: Pu
   const periodAt = (at: Key): number | undefined =>
     state.pending?.(at)?.ttlMs ??
     (check.tokens === undefined ? windowPeriod(keyspace, at) : bucketPeriod(keyspace, at));
+
   const [plain, own] = [prefix + suffix, periodPrefix(prefix, check.ttlMs) + suffix];
   // A period that has its own keys keeps using them after the default keys expire, or its earlier calls would no longer
   // count.
   if ((mayHavePeriods(keyspace, prefix) ? periodAt(own) : state.pending?.(own)) !== undefined) return own;
+
   const plainMs = periodAt(plain);
   if (plainMs === check.ttlMs || (plainMs !== undefined && isCountdownAt(state, plain, check))) return plain;
   for (const other of periodPrefixes(keyspace, prefix)) {

@@ -32,6 +32,7 @@ export class PendingDeletions {
   add(deletions: readonly LazyDeletion[]): void {
     const { leases, tree } = this.#keyspace;
     const scattered = this.#leaseDeletions;
+
     for (const deletion of deletions) {
       if (deletion.isScattered) {
         scattered.push(deletion);
@@ -63,6 +64,7 @@ export class PendingDeletions {
       }
       queue.splice(0, done);
     }
+
     if (this.#rangeDeletions.length === 0) this.#keyspace.leases.detachIfDeleted = undefined;
     return expanded;
   }

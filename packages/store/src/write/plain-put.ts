@@ -41,10 +41,12 @@ export function runPlainPut(
   const returnsPrevious = isRead && operation.returnPrevious;
   const isNeeded = (returnsPrevious || hasEvents) && head !== NO_VERSION && !isTombstone(head);
   const previous = isNeeded ? keyspace.keyValue(key, head) : undefined;
+
   const lease =
     update === undefined ? operation.lease : updatedLease(keyspace, operation, update, head, control.keyTimeMs);
   const version = keyspace.put(key, head, value, lease, revision, 0);
   if (keyspace.leases.detachedFrom.length > 0) keyspace.endEmptyLeases();
+
   return {
     response: { kind: 'put', revision, previous: returnsPrevious ? previous : undefined },
     events: hasEvents ? [{ type: 'put', keyValue: keyspace.keyValue(key, version), previous }] : NO_EVENTS,

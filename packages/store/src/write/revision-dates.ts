@@ -6,7 +6,8 @@
  * second and the store's revision at that point. The revisions after it, up to the next entry's revision, were made in
  * that second. Earlier revisions have no known time.
  *
- *     snapshot   for each entry, oldest first: revision varint | second varint, both as the difference from the entry before
+ *     snapshot   for each entry, oldest first: revision varint | second varint,
+ *                both as the difference from the entry before
  */
 import { VARINT_BYTES_MAX } from '@quorate/common/integers';
 import { ByteWriter, FieldReader, StoreCodecError } from '../bytes/bytes.js';
@@ -89,6 +90,7 @@ export class RevisionDates {
     const [revisions, seconds] = [this.#revisions, this.#seconds];
     const latest = seconds.at(-1) ?? -1;
     if (second === latest || second > SECOND_MAX) return;
+
     if (second < latest) {
       // Accept the earlier time once a compaction has passed the last recorded one. Otherwise a clock that was far
       // ahead would determine all times forever.
@@ -101,6 +103,7 @@ export class RevisionDates {
     } else if (revisions.length === ENTRIES_MAX) {
       this.#dropOldest(ENTRIES_MAX / 4);
     }
+
     revisions.push(revision);
     seconds.push(second);
   }
@@ -179,6 +182,7 @@ export function decodeDates(platform: Platform, bytes: Uint8Array, storeRevision
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const revisions: number[] = [];
   const seconds: number[] = [];
+
   // Check for a truncated varint here, because a StoreTruncatedError would make the snapshot reader wait for more
   // bytes.
   if ((bytes.at(-1) ?? 0) >= 0x80) throw new StoreCodecError('revision timestamps are truncated');
@@ -189,6 +193,7 @@ export function decodeDates(platform: Platform, bytes: Uint8Array, storeRevision
     if (isRepeated || revision > storeRevision || second > SECOND_MAX || revisions.length === ENTRIES_MAX) {
       throw new StoreCodecError('revision timestamps are out of order');
     }
+
     revisions.push(revision);
     seconds.push(second);
   }

@@ -37,6 +37,7 @@ export interface Scan {
 export function scansOf(txn: TxnOperation): Scan[] {
   const scans: Scan[] = [];
   const limits: Key[] = [];
+
   const visit = ({ compares, success, failure }: TxnOperation): void => {
     for (const compare of compares) {
       const weight = compare.target === 'value' ? 1 + compare.operand.length / VALUE_BYTES_PER_VISIT : 1;
@@ -50,6 +51,7 @@ export function scansOf(txn: TxnOperation): Scan[] {
     }
   };
   visit(txn);
+
   // Count only rate limits with nested prefixes, because the others visit no key twice. Above MANY_SCANS count all,
   // because each index costs time too. A client batches only 32 checks.
   let outer: Key | undefined;

@@ -4,8 +4,10 @@
  *
  * In a snapshot, numbers are varints and every list begins with its length:
  *
- *     date | forgotten | users, each: name | forgotten | sessions, longest idle first, each: id | since | used | lowest | results, each:
- *     number | result
+ *     date | forgotten | users, each:
+ *       name | forgotten | sessions, longest idle first, each:
+ *         id | since | used | lowest | results, each:
+ *           number | result
  *
  * A put reports whether it has created its key. The responding member reads that from the key's create revision, so the
  * cached result needs no old value for it.
@@ -216,6 +218,7 @@ export class Sessions {
     const namesBytes = owners.reduce((sum, { user }) => sum + user.length + 3 * VARINT_BYTES_MAX, 0);
     // `this.bytes` is a safe buffer size, because it exceeds the encoded size of every session and result.
     const writer = new ByteWriter(platform, 3 * VARINT_BYTES_MAX + namesBytes + this.bytes);
+
     writer.varint(this.dateMs);
     writer.varint(this.#evictedStartMs);
     writer.list(owners, ({ user, evictedStartMs, sessions }) => {
@@ -253,6 +256,7 @@ export class Sessions {
     if (this.#byUser.has(user)) throw new Error('duplicate user');
     const owner = this.#sessionsOf(user);
     owner.evictedStartMs = reader.varint();
+
     for (let sessions = reader.varint(); sessions > 0; sessions--) {
       const fields = {
         id: reader.varint(),
@@ -262,6 +266,7 @@ export class Sessions {
       };
       if (owner.sessions.has(fields.id)) throw new Error('duplicate session');
       const session = this.#add(owner, fields);
+
       for (let results = reader.varint(); results > 0; results--) {
         const number = reader.varint();
         if (number < session.lowest || session.results.has(number))

@@ -65,10 +65,12 @@ export function evaluateSlidingWindow(
     value: textBytes(free),
   });
   if (size < slots || oldest === undefined) return take(`${prefix}${lowestFree}`, slots - size - 1);
+
   const key = `${prefix}${oldest}`;
   keyspace.record.read(keyspace.tree.find(key));
   const holder = keyspace.leases.get(keyspace.record.lease);
   const leftMs = holder === undefined ? ttlMs : time.leftMs(holder);
+
   // The leader deletes expired keys only periodically. Reusing an expired slot keeps the limit exact to the
   // millisecond.
   if (leftMs <= 0 && size === slots && oldest < slots) return take(key, 0);

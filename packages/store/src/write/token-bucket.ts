@@ -75,6 +75,7 @@ export function evaluateTokenBucket(
   const size = BigInt(tokens);
   const perToken = BigInt(ttlMs);
   const bucket = bucketAt(keyspace, time, key);
+
   let missing = perToken;
   if (bucket !== undefined) {
     // A refusal writes nothing, so the bucket goes on refilling at its stored rate, which may differ from this check's.
@@ -82,6 +83,7 @@ export function evaluateTokenBucket(
     if (excess > 0n) return { put: undefined, value: textBytes(-divideUp(excess, bucket.perMs)) };
     missing += divideUp(bucket.missing * perToken, bucket.perToken);
   }
+
   const fullInMs = divideUp(missing, size);
   const value = textBytes(`${tokens}/${ttlMs}/${fullInMs * size - missing}`);
   return {

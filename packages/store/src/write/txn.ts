@@ -108,11 +108,13 @@ function writesOf(branch: readonly Operation[]): Writes | undefined {
   for (const operation of branch) {
     if (operation.kind === 'delete' && operation.rangeEnd !== EVERY_KEY_FROM) deletes.add(operation);
   }
+
   for (const operation of branch) {
     if (operation.kind !== 'txn') continue;
     const success = writesOf(operation.success);
     const failure = writesOf(operation.failure);
     if (success === undefined || failure === undefined) return undefined;
+
     const nested = union(success.puts, failure.puts);
     if (!deletes.isEmpty) for (const key of nested) if (deletes.has(key)) return undefined;
     const size = puts.size + nested.size;
@@ -120,6 +122,7 @@ function writesOf(branch: readonly Operation[]): Writes | undefined {
     if (puts.size < size) return undefined;
     deletes = KeyRanges.union(KeyRanges.union(deletes, success.deletes), failure.deletes);
   }
+
   for (const operation of branch) {
     if (operation.kind === 'put') {
       if (puts.has(operation.key) || deletes.has(operation.key)) return undefined;
@@ -172,6 +175,7 @@ function isSatisfied(compare: Compare, keyspace: Keyspace): boolean {
     if (version === NO_VERSION || isTombstone(version)) return isSatisfiedByMissingKey(compare);
     return satisfies(compare.result, compareVersion(compare, version, keyspace));
   }
+
   let isEmpty = true;
   const cursor = new Cursor(root, record.versions, compare, true);
   for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
@@ -197,6 +201,7 @@ function compareVersion(compare: Compare, version: Version, { record, compareVal
   // The revision is in the version's row. Leaving the record unread makes a comparison of many keys several times
   // faster.
   if (compare.target !== 'mod') record.read(version);
+
   switch (compare.target) {
     case 'version':
       return record.version - compare.operand;

@@ -54,11 +54,13 @@ export class UndoLog {
         }
       }
     }
+
     for (const version of this.#changes.toReversed()) keyspace.undoChange(version as Version);
     for (const { lease, before } of this.leases.toReversed()) {
       if (before === undefined) keyspace.leases.end(lease);
       else keyspace.leases.renew(before);
     }
+
     keyspace.leases.detachedFrom.length = 0;
     keyspace.bytes = this.#bytes + keyspace.lazyTombstoneBytes;
     keyspace.historyBytes = this.#historyBytes + keyspace.lazyHistoryBytes;

@@ -203,6 +203,7 @@ export class KeyspaceWriter {
     this.#txn = txn;
     this.#undo = this.#limits === undefined && !this.#mayFail ? undefined : new UndoLog(this.#keyspace);
     const response = this.#runBranch(txn, path.values(), 0);
+
     if (response.kind === 'error') {
       this.#undo?.rollBack();
       this.deletions.length = 0;
@@ -296,17 +297,21 @@ export class KeyspaceWriter {
       this.#mayFail = true;
       this.#putKeys ??= new Set();
     }
+
     const computation = operation.update?.computation;
     if (computation === undefined) return undefined;
     this.#mayFail ||= operation.update?.bounds !== undefined;
+
     const head = this.#keyspace.tree.find(operation.key);
     const present = this.#valueOf(head);
     this.#keyspace.workBytes += workOfPut(operation, present?.length ?? 0);
     const value = updatedValue(computation, present, operation.value);
     if (typeof value === 'string') return refusal(value);
+
     this.#computedBytes += value.length;
     const valueBytesMax = this.#limits?.valueBytesMax ?? COMPUTED_BYTES_MAX;
     if (value.length > valueBytesMax || this.#computedBytes > COMPUTED_BYTES_MAX) return refusal('value-too-long');
+
     this.#computedValues ??= new Map();
     this.#computedValues.set(operation, { head, value });
     return undefined;
@@ -350,6 +355,7 @@ export class KeyspaceWriter {
   #range(operation: RangeOperation): RangeResponse | ErrorResponse {
     const cached = this.#output.cachedReads?.read(this.#view, operation);
     if (cached !== undefined) return cached;
+
     // Even a range with one result may visit a million keys to select that result.
     if (
       !isPointLookup(operation) &&
@@ -358,6 +364,7 @@ export class KeyspaceWriter {
       this.#countResults(this.#output.resultsMax + 1);
       return postponedRangeResponse(this.revisionNow);
     }
+
     const reads = this.#readsFor(isPointLookup(operation));
     const read =
       reads?.read(this.#view, operation) ??
@@ -368,6 +375,7 @@ export class KeyspaceWriter {
       }
       return read;
     }
+
     const response = postponedRangeResponse(this.revisionNow);
     reads?.walks.set(response, read);
     return response;
@@ -409,6 +417,7 @@ export class KeyspaceWriter {
     const { key } = operation;
     if (this.#putKeys?.has(key) === true) return refusal('duplicate-key');
     this.#putKeys?.add(key);
+
     const head = keyspace.tree.locate(key);
     let { value, lease } = operation;
     let previous: KeyValue | undefined;
@@ -430,6 +439,7 @@ export class KeyspaceWriter {
       }
       lease = operation.ignoreLease ? present.lease : lease;
     }
+
     if (operation.update !== undefined) {
       const updated = this.#updatedValue(operation, operation.update, head);
       if (typeof updated === 'string') return refusal(updated);
@@ -438,14 +448,17 @@ export class KeyspaceWriter {
         return { ...refusal('out-of-bounds'), position: boundedPuts(this.#txn ?? operation).indexOf(operation) };
       }
       value = updated;
+
       const { keyTimeMs } = this.#control;
       const isShared = this.#isLeaseShared?.get(operation.lease);
       lease = updatedLease(keyspace, operation, operation.update, head, keyTimeMs, this.#undo?.leases, isShared);
     }
+
     this.#changes++;
     const revision = this.#revision + 1;
     const version = keyspace.put(key, head, value, lease, revision, this.#order);
     this.#undo?.add(version);
+
     if (this.#output.watchedWithin !== undefined) {
       this.#events.push({
         type: 'put',
@@ -453,6 +466,7 @@ export class KeyspaceWriter {
         previous: this.#previousValue(key, head),
       });
     }
+
     if (operation.update?.computation !== undefined) return { kind: 'put', revision, previous, value };
     return { kind: 'put', revision, previous };
   }
@@ -488,6 +502,7 @@ export class KeyspaceWriter {
         return { kind: 'delete', revision: this.revisionNow, deleted: count, previous };
       }
     }
+
     const { detachedFrom: left } = this.#keyspace.leases;
     const { length } = left;
     let deleted = 0;
@@ -498,6 +513,7 @@ export class KeyspaceWriter {
       this.#deleteKey(key, head);
       deleted++;
     }
+
     if (operation.rangeEnd !== undefined) left.length = length;
     return { kind: 'delete', revision: this.revisionNow, deleted, previous };
   }
