@@ -52,6 +52,7 @@ function receive(message: StreamMessage): void {
   batch(() => {
     latestWatchers.value = message.watchers;
     latestSlowRequests.value = message.slowRequests;
+
     // A stream that is opened again begins with the latest overview, and with all events.
     if (message.overview.clockMs !== overview.peek()?.clockMs) {
       recentOverviews.value = [
@@ -59,6 +60,7 @@ function receive(message: StreamMessage): void {
         { atMs, overview: message.overview },
       ];
     }
+
     const known = new Set(recentEvents.peek().map(({ key }) => key));
     const added = message.events
       .filter(({ key }) => !known.has(key))
@@ -79,6 +81,7 @@ export function useOverviewStream(): void {
   useEffect(() => {
     failure.value = error;
   }, [error]);
+
   // Clear the data on unmount: the next user of this tab may have other permissions.
   useEffect(
     () => () => {

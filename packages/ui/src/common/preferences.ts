@@ -18,6 +18,7 @@ export function persistedSignal<T>(
   } catch {
     // Storage is unavailable or corrupt: keep the initial value.
   }
+
   let saved = value.peek();
   value.subscribe((next) => {
     if (next === saved) return;
@@ -29,6 +30,7 @@ export function persistedSignal<T>(
       // Storage is unavailable or full: keep the value in memory only.
     }
   });
+
   return value;
 }
 

@@ -51,6 +51,7 @@ export function useResource<T>(
   const restart = useRef<(() => Promise<void>) | undefined>(undefined);
   const latest = useRef(load);
   latest.current = load;
+
   useEffect(() => {
     let running = new AbortController();
     const attempt = async (signal: AbortSignal): Promise<void> => {
@@ -67,19 +68,23 @@ export function useResource<T>(
           setOutcome((old) => ({ ...(isRetryable && old.scope === scope ? old : EMPTY_OUTCOME), error, scope }));
         }
       }
+
       void pause(nextMs, signal).then(() => (signal.aborted ? undefined : attempt(signal)));
     };
+
     restart.current = () => {
       running.abort();
       running = new AbortController();
       return attempt(running.signal);
     };
+
     void restart.current();
     return () => {
       running.abort();
       restart.current = undefined;
     };
   }, [scope, everyMs]);
+
   const reload = useMemo(() => async (): Promise<void> => restart.current?.(), []);
   const isCurrent = outcome.scope === scope;
   const { data, loadedAt } = isCurrent || keepsPrevious ? outcome : EMPTY_OUTCOME;

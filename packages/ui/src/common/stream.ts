@@ -30,6 +30,7 @@ async function read(
   let watchdog = setTimeout(onIdleTimeout, IDLE_TIMEOUT_MS);
   signal.addEventListener('abort', end, { signal: controller.signal });
   document.addEventListener('visibilitychange', () => document.hidden && end(), { signal: controller.signal });
+
   try {
     const response = await post(name, request, controller.signal);
     const reader = (response.body as ReadableStream<BufferSource>).pipeThrough(new TextDecoderStream()).getReader();
@@ -38,9 +39,11 @@ async function read(
         .read()
         .catch(() => Promise.reject(controller.signal.reason ?? reportUnreachable()));
       if (done || signal.aborted) return;
+
       markConnected();
       clearTimeout(watchdog);
       watchdog = setTimeout(onIdleTimeout, IDLE_TIMEOUT_MS);
+
       const events = (rest + value).split('\n\n');
       rest = events.pop() ?? '';
       for (const event of events.filter((one) => !one.startsWith(':'))) {
@@ -69,14 +72,17 @@ export function useStream<Name extends StreamName>(
   const [error, setError] = useState<unknown>(undefined);
   const listener = useRef(onMessage);
   listener.current = onMessage;
+
   useEffect(() => {
     if (request === undefined) return undefined;
+
     const controller = new AbortController();
     let retryMs = RETRY_FIRST_MS;
     const receive = (message: MessageOf<Name>): void => {
       setError(undefined);
       listener.current(message);
     };
+
     void (async () => {
       while (!controller.signal.aborted) {
         const openedAt = Date.now();
@@ -90,5 +96,6 @@ export function useStream<Name extends StreamName>(
     })();
     return () => controller.abort();
   }, [name, JSON.stringify(request)]);
+
   return { error };
 }

@@ -52,6 +52,7 @@ function Stream(): null {
 function Frame(): VNode {
   const entry = pages().find(({ name }) => name === route.value.page);
   const environment = session.value?.environment?.name;
+
   useLayoutEffect(() => {
     addEventListener('keydown', pressShortcut);
     return () => {
@@ -60,10 +61,12 @@ function Frame(): VNode {
       clearToasts();
     };
   }, []);
+
   useEffect(() => {
     document.title = [entry?.title, environment, 'Quorate'].filter(Boolean).join(' · ');
     return dismissConfirmation;
   }, [entry, environment]);
+
   return (
     <div class="frame">
       <button

@@ -88,6 +88,7 @@ export function commandsFor(text: string): PaletteCommand[] {
   const sample: PaletteCommand[] = session.value?.offersSample
     ? [{ group: 'Actions', icon: 'plus', title: 'Add sample data', run: addSample }]
     : [];
+
   const all = [...pageCommands, ...buttonCommands(), ...sample, ...settings()];
   return [
     ...timeTravelCommands(text),

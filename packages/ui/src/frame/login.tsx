@@ -12,6 +12,7 @@ export function Login(): VNode {
   const [error, setError] = useState<string | undefined>(undefined);
   const field = (name: string): HTMLInputElement => form.current?.elements.namedItem(name) as HTMLInputElement;
   useLayoutEffect(() => field('user').focus(), []);
+
   const submit = (event: Event): void => {
     event.preventDefault();
     setBusy(true);
@@ -22,6 +23,7 @@ export function Login(): VNode {
       field('password').select();
     });
   };
+
   return (
     <main class="gate">
       <form class="login stack" ref={form} onSubmit={submit}>

@@ -45,10 +45,12 @@ export function Palette(): VNode {
   useLayoutEffect(() => {
     document.getElementById(`command-${active}`)?.scrollIntoView({ block: 'nearest' });
   }, [active]);
+
   const type = (next: string): void => {
     setText(next);
     setPosition(0);
   };
+
   const press = (event: KeyboardEvent): void => {
     const command = commands[active];
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
@@ -59,6 +61,7 @@ export function Palette(): VNode {
     else return;
     event.preventDefault();
   };
+
   return (
     <Modal class="palette" label="Command palette" closesOutside onClose={closeOverlay}>
       <div class="palette-field">

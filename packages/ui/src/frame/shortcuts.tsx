@@ -33,6 +33,7 @@ export function pressShortcut(event: KeyboardEvent): void {
   const target = event.target as Element;
   const isAfterG = previousKey === 'g';
   previousKey = '';
+
   if (event.defaultPrevented || altKey) return;
   if (ctrlKey || metaKey) {
     if (key !== 'k' || (overlay.value !== 'palette' && document.querySelector('dialog[open]'))) return;

@@ -44,6 +44,7 @@ function Switches(): VNode {
 export function Sidebar(): VNode {
   const all = pages();
   const user = session.value?.user;
+
   return (
     <nav class="sidebar" aria-label="Pages">
       <div class="brand">

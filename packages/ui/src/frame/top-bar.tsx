@@ -58,6 +58,7 @@ function HealthStatus(): VNode {
 
 export function TopBar({ page }: { readonly page: PageEntry | undefined }): VNode {
   const environment = session.value?.environment;
+
   return (
     <header class="top-bar">
       <span class="menu-button">

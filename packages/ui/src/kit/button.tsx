@@ -31,6 +31,7 @@ export function Button(props: ButtonProps): VNode {
   const refusal =
     writes && session.value?.isReadOnly ? (session.value.readOnlyReason ?? 'This page is read-only.') : disabled;
   const reason = typeof refusal === 'string' ? refusal : undefined;
+
   const click = (event: Event): void => {
     if (refusal || isBusy) {
       event.preventDefault();
@@ -44,6 +45,7 @@ export function Button(props: ButtonProps): VNode {
       });
     }
   };
+
   // aria-disabled, unlike disabled, keeps the focus on the button and lets a keyboard reach the reason.
   return (
     <button

@@ -21,6 +21,7 @@ export function CodeSamples({ samples }: { readonly samples: Samples }): VNode {
   const names = Object.keys(samples);
   const [chosen, choose] = useState('');
   const name = names.includes(chosen) ? chosen : (names[0] ?? '');
+
   return (
     <div class="samples">
       {names.length > 1 && (

@@ -22,12 +22,14 @@ export function Modal(props: {
     dialog?.showModal();
     return () => dialog?.close();
   }, []);
+
   // The browser may close the dialog in spite of preventDefault(), so always call onClose().
   const cancel = (event: Event): void => {
     if (event.target !== element.current) return;
     event.preventDefault();
     props.onClose();
   };
+
   return (
     <dialog
       ref={element}
@@ -63,11 +65,13 @@ export function Dialog(props: DialogProps): VNode {
   const form = useRef<HTMLFormElement>(null);
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState<string | undefined>(undefined);
+
   // The first field gets the focus. Without a field, Enter confirms, unless the action destroys something.
   useLayoutEffect(() => {
     const find = (selector: string): HTMLElement | null | undefined => form.current?.querySelector(selector);
     (find('input, select, textarea') ?? find(danger ? 'footer button' : 'footer button:last-child'))?.focus();
   }, []);
+
   const submit = async (): Promise<void> => {
     setBusy(true);
     setError(undefined);
@@ -81,6 +85,7 @@ export function Dialog(props: DialogProps): VNode {
       setBusy(false);
     }
   };
+
   return (
     <Modal
       class={wide ? 'dialog wide' : 'dialog'}

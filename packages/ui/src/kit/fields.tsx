@@ -13,6 +13,7 @@ export function Field(props: {
   const { label, hint, error, children } = props;
   const id = useId();
   const note = error ?? hint;
+
   return (
     <div class="field">
       <label for={id}>{label}</label>
@@ -44,6 +45,7 @@ export function SearchInput(props: {
     event.preventDefault();
     onInput('');
   };
+
   return (
     <div class="search">
       <Icon name="search" />

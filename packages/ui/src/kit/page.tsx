@@ -39,6 +39,7 @@ export function Page({ title, summary, actions, path, panel, past, children }: P
       crumbs.value = [];
     };
   }, [path]);
+
   return (
     <div class={past ? 'page in-past' : 'page'}>
       {past && (
@@ -90,6 +91,7 @@ function ResizeHandle(): VNode {
     const most = (panel.parentElement?.clientWidth ?? 0) - LIST_WIDTH_MIN;
     panelWidth.value = Math.round(Math.max(PANEL_WIDTH_MIN, Math.min(most, widthOf(panel.getBoundingClientRect()))));
   };
+
   return (
     <div
       class="panel-handle"
@@ -126,6 +128,7 @@ export function Panel(props: {
   readonly children?: ComponentChildren;
 }): VNode {
   const element = useRef<HTMLElement>(null);
+
   useLayoutEffect(() => {
     const press = (event: KeyboardEvent): void => {
       if (event.key === 'Escape' && !event.defaultPrevented && !document.querySelector('dialog[open]')) props.onClose();
@@ -133,6 +136,7 @@ export function Panel(props: {
     addEventListener('keydown', press);
     return () => removeEventListener('keydown', press);
   }, [props.onClose]);
+
   // The focus stays on the row, so that the arrows go on working, unless the panel covers that row.
   useLayoutEffect(() => {
     const [opener, panel] = [document.activeElement as HTMLElement | null, element.current];
@@ -141,6 +145,7 @@ export function Panel(props: {
       if (panel?.contains(document.activeElement)) queueMicrotask(() => opener?.focus());
     };
   }, []);
+
   return (
     <section
       class="panel"

@@ -85,6 +85,7 @@ export function ErrorState({
       </State>
     );
   }
+
   return (
     <State
       icon="alert"
@@ -126,6 +127,7 @@ export function Loaded<T>({
 }): VNode {
   const { data, error, loadedAt, reload } = resource;
   if (data === undefined) return error === undefined ? <Loading /> : <ErrorState error={error} onRetry={reload} />;
+
   // The app shell reports a lost connection once for the whole page.
   const isStale = error !== undefined && connection.value.isUp;
   return (

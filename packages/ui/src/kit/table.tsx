@@ -66,6 +66,7 @@ function Heading<Row>({ column, sort }: { readonly column: Column<Row>; readonly
   const { title, width, kind, sortName } = column;
   const isSorted = sortName !== undefined && sort?.by === sortName;
   const order = sort?.isDescending ? 'descending' : 'ascending';
+
   return (
     <th
       scope="col"
@@ -102,6 +103,7 @@ function TableRow<Row>(props: {
   const { columns, onOpen, selection } = table;
   const key = table.rowKey(row);
   const select = selection && table.canSelect?.(row) !== false ? (): void => toggle(selection, [key]) : undefined;
+
   const press = (event: KeyboardEvent): void => {
     if (event.target !== event.currentTarget || event.ctrlKey || event.metaKey || event.altKey) return;
     const move = NAVIGATION_KEYS[event.key];
@@ -111,10 +113,12 @@ function TableRow<Row>(props: {
     else return;
     event.preventDefault();
   };
+
   const click = (event: MouseEvent): void => {
     const isControl = (event.target as Element).closest('a, button, input, select, dialog, .check') !== null;
     if (!isControl && getSelection()?.type !== 'Range') onOpen?.(row);
   };
+
   return (
     <tr
       class={onOpen && 'opens'}
@@ -150,10 +154,12 @@ export function Table<Row>(table: TableProps<Row>): VNode {
   const { label, columns, rows, rowKey, sort, selection, canSelect, empty, footer } = table;
   const [focused, setFocused] = useState<string | undefined>(undefined);
   if (rows.length === 0 && empty) return <div class="table">{empty}</div>;
+
   const keys = rows.map(rowKey);
   const tabStop = [focused, table.openKey].find((key) => key !== undefined && keys.includes(key)) ?? keys[0];
   const selectable = selection ? rows.filter((row) => canSelect?.(row) !== false).map(rowKey) : [];
   const isAll = selectable.length > 0 && selectable.every((key) => selection?.keys.has(key));
+
   return (
     <div class="table">
       <table aria-label={label}>

@@ -32,6 +32,7 @@ function Choice<T extends string>({
     0,
     options.findIndex((option) => option.value === value),
   );
+
   const press = (event: KeyboardEvent): void => {
     const step = STEPS[event.key];
     if (step === undefined || event.altKey || event.metaKey) return;
@@ -42,6 +43,7 @@ function Choice<T extends string>({
     next.focus();
     next.click();
   };
+
   return (
     <div
       class={isTabs ? 'tabs' : 'segmented'}

@@ -47,11 +47,13 @@ function Message({ id, text, undo, isError = false }: Toast): VNode {
   const dismiss = (): void => {
     toasts.value = toasts.value.filter((one) => one.id !== id);
   };
+
   useEffect(() => {
     if (isHeld) return undefined;
     const timer = setTimeout(dismiss, isError || undo ? SHOWN_LONG_MS : SHOWN_MS);
     return () => clearTimeout(timer);
   }, [isHeld]);
+
   const [hold, release] = [(): void => setHeld(true), (): void => setHeld(false)];
   return (
     <div

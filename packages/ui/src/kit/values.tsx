@@ -46,10 +46,12 @@ export function KeyText({ value, wrap = false }: { readonly value: TextOrBytes; 
   const length = lengthOf(pieces);
   if (length === 0) return <span class="muted">(empty)</span>;
   if (length <= 2 * TAIL_CHARS) return <span class={wrap ? 'key wrap' : 'key short'}>{renderPieces(pieces)}</span>;
+
   const tail = take(pieces, TAIL_CHARS, 'end');
   const [rest, limit] = [length - lengthOf(tail), wrap ? WRAPPED_CHARS_MAX : RENDERED_CHARS_MAX];
   const head = take(pieces, Math.min(rest, limit), 'start');
   if (rest > limit) head.push({ text: '…', isEscape: true });
+
   const title = wrap ? undefined : [...head, ...tail].map(({ text }) => text).join('');
   return (
     <span class={wrap ? 'key wrap' : 'key long'} title={title}>
@@ -76,12 +78,14 @@ export function Flash({
 }): VNode {
   const element = useRef<HTMLSpanElement>(null);
   const shown = useRef(value);
+
   useLayoutEffect(() => {
     if (shown.current === value || element.current === null) return;
     shown.current = value;
     if (matchMedia('(prefers-reduced-motion)').matches) return;
     element.current.animate({ backgroundColor: ['var(--flash)', 'transparent'] }, 1000);
   }, [value]);
+
   return (
     <span class="flash" ref={element}>
       {children ?? value}

@@ -118,6 +118,7 @@ function Content({ overview }: { readonly overview: Overview }): VNode {
       </NothingYet>
     );
   }
+
   const { url, timeline, lastFullMs } = backup;
   return (
     <>

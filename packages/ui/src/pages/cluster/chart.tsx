@@ -53,6 +53,7 @@ function optionsOf(box: HTMLElement, latest: { readonly current: ChartProps }): 
       const value = getComputedStyle(box.closest('figure')?.querySelector(selector) ?? box).color;
       return alpha === 1 ? value : `color-mix(in srgb, ${value} ${100 * alpha}%, transparent)`;
     };
+
   // A value between two gaps has no line, so it gets a dot.
   const points = (selector: string): UPlot.Series.Points => ({
     show: true,
@@ -66,6 +67,7 @@ function optionsOf(box: HTMLElement, latest: { readonly current: ChartProps }): 
       );
     },
   });
+
   return {
     width: box.clientWidth,
     height: HEIGHT,
@@ -104,12 +106,14 @@ export function Chart(props: ChartProps): VNode {
   latest.current = props;
   const [plot, setPlot] = useState<UPlot | undefined>(undefined);
   const [hasFailed, setFailed] = useState(false);
+
   useEffect(() => {
     const element = box.current as HTMLDivElement;
     let made: UPlot | undefined;
     let isGone = false;
     const resizing = new ResizeObserver(() => made?.setSize({ width: element.clientWidth, height: HEIGHT }));
     const redraw = (): void => made?.redraw();
+
     import('uplot').then(
       ({ default: Plot }) => {
         if (isGone) return;
@@ -120,6 +124,7 @@ export function Chart(props: ChartProps): VNode {
       },
       () => setFailed(true),
     );
+
     return () => {
       isGone = true;
       resizing.disconnect();
@@ -128,10 +133,13 @@ export function Chart(props: ChartProps): VNode {
       hoveredIndex.value = undefined;
     };
   }, []);
+
   useEffect(() => plot?.setData(dataOf(props)), [plot, times, theme.value]);
+
   const index = Math.min(hoveredIndex.value ?? Infinity, times.length - 1);
   const agoSeconds = -(times[index] ?? 0);
   const isEmpty = series.every(({ values }) => values.every((value) => value === null));
+
   return (
     <figure class="cluster-chart">
       <figcaption class="label">

@@ -30,12 +30,14 @@ export function Charts(): VNode {
   const rows = rowsOf(samples.value);
   const times = rows.map(({ atMs }) => (atMs - (last?.atMs ?? 0)) / 1000);
   const axis = { times, spanSeconds: Math.max(SPAN_SECONDS_MIN, -(times[1] ?? 0)) };
+
   const series = (label: string, name: keyof Point): Series => ({
     label,
     values: rows.map(({ point }) => point?.[name] ?? null),
   });
   const store = last && mostUpToDateStats(last.overview);
   const share = store?.quotaBytes && (100 * store.storeBytes) / store.quotaBytes;
+
   return (
     <div class="cluster-charts">
       <Chart

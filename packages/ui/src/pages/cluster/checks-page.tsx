@@ -72,10 +72,12 @@ function columnsOf({ selfId, check }: Overview): readonly Column<MemberView>[] {
     const [tone, word] = RESULTS[result];
     return <Status tone={tone}>{word}</Status>;
   };
+
   const hashOf = (member: MemberView): ComponentChildren => {
     const hash = checked(member)?.hash;
     return hash === undefined ? <Unknown /> : <KeyText value={hash} />;
   };
+
   return [
     { title: 'Member', cell: (member) => <MemberName member={member} selfId={selfId} /> },
     { title: 'Data', cell: dataOf },
@@ -94,6 +96,7 @@ function Summary({ overview }: { readonly overview: Overview }): VNode {
       </Notice>
     );
   }
+
   if (check !== undefined) return <StatRow figures={statsOf(check, overview)} />;
   return clusterVersion < CHECK_VERSION ? (
     <Notice tone="warn" title={`Checks require cluster version ${CHECK_VERSION}`}>

@@ -33,6 +33,7 @@ export function Leaders({ overview }: { readonly overview: Overview }): VNode {
   const oldestMs = leaderships[0]?.fromAgoMs ?? 0;
   const spanMs = AXIS_SPANS_MS.find((span) => span >= oldestMs) ?? oldestMs;
   const lanes = new Set([...members.map(({ id }) => id), ...leaderships.map(({ leaderId }) => leaderId)]);
+
   const bar = (one: Leadership): VNode => {
     const { term, fromAgoMs, toAgoMs } = one;
     const share = (fromAgoMs - (toAgoMs ?? 0)) / spanMs;
@@ -50,6 +51,7 @@ export function Leaders({ overview }: { readonly overview: Overview }): VNode {
       </span>
     );
   };
+
   return (
     <div class="cluster-leaders card">
       {[...lanes].map((id) => (

@@ -31,6 +31,7 @@ function dialogTextsOf(kind: Kind, { overview, member }: Props): DialogTexts {
       done: `${name} is a voter`,
     };
   }
+
   if (kind === 'remove') {
     return {
       action: `Remove ${name}`,
@@ -46,6 +47,7 @@ function dialogTextsOf(kind: Kind, { overview, member }: Props): DialogTexts {
       done: `${name} was removed`,
     };
   }
+
   const leader = overview.leaderId === undefined ? 'The leader' : nameOf(overview, overview.leaderId);
   return {
     action: `Make ${name} the leader`,
@@ -115,12 +117,14 @@ export function ChangeDialog({ overview }: { readonly overview: Overview }): VNo
   useEffect(() => close, []);
   const member = overview.members.find(({ id }) => id === pendingChange.value?.id);
   if (member === undefined || pendingChange.value === undefined) return null;
+
   const { kind, id } = pendingChange.value;
   const { action, cost, done } = dialogTextsOf(kind, { overview, member });
   const change = async (): Promise<void> => {
     await call(`members/${kind}`, { id });
     toast(done);
   };
+
   return (
     <Dialog title={`${action}?`} action={action} danger={kind === 'remove'} onClose={close} onAction={change}>
       {cost.map((sentence) => sentence && <p key={sentence}>{sentence}</p>)}

@@ -91,6 +91,7 @@ function RoundTrips({ overview: { members } }: { readonly overview: Overview }):
 
 function Details({ figures }: { readonly figures: MemberStats }): VNode {
   const { term, firstIndex, lastIndex, commitIndex, appliedIndex, snapshotIndex, logBytes } = figures;
+
   return (
     <>
       <Section title="Log">
@@ -135,6 +136,7 @@ const NO_DETAILS = {
 
 function MemberPanel({ overview, member }: { readonly overview: Overview; readonly member: MemberView }): VNode {
   const { id, name, figures, contact, isVoter, promoteWhenCaughtUp } = member;
+
   return (
     <Panel
       title={<KeyText value={name} />}
@@ -186,6 +188,7 @@ export function MembersPage(): VNode {
   const overview = latest.value;
   const { params } = route.value;
   const open = overview?.members.find(({ id }) => id === params['member']);
+
   return (
     <Page
       title="Members"

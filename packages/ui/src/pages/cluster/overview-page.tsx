@@ -31,6 +31,7 @@ function Headline({ overview }: { readonly overview: Overview }): VNode {
     formatCount(leases, 'lease'),
   ];
   const word = HEALTH_LABELS[health.state];
+
   return (
     <div class="cluster-headline">
       <Ring overview={overview} />
@@ -69,6 +70,7 @@ function duration(ms: number | null | undefined): ComponentChildren {
 function columnsOf({ selfId, members, leaderId }: Overview): readonly Column<MemberView>[] {
   const window = windowOf(samples.value, samples.value.length - 1, SYNC_SECONDS);
   const leader = members.find(({ id }) => id === leaderId);
+
   return [
     { title: 'Member', cell: (member) => <MemberName member={member} selfId={selfId} /> },
     { title: 'Role', cell: (member) => <MemberState member={member} /> },
@@ -112,6 +114,7 @@ function Events(): VNode {
       {isAll ? 'Show fewer' : `Show all ${all.length}`}
     </Button>
   );
+
   return (
     <Section title="Events" actions={all.length > EVENTS_SHOWN && more}>
       <ol class="cluster-events card">
@@ -135,6 +138,7 @@ function Events(): VNode {
 function Content({ overview }: { readonly overview: Overview }): VNode {
   const hasLeader = overview.health.state !== 'electing' && overview.health.state !== 'no-quorum';
   const elections = overview.leaderships.length;
+
   return (
     <div class={connection.value.isUp ? 'cluster-overview' : 'cluster-overview stale'}>
       <Headline overview={overview} />

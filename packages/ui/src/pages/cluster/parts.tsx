@@ -48,6 +48,7 @@ export function MemberState({ member }: { readonly member: MemberView }): VNode 
       </Status>
     );
   }
+
   if (role !== 'leader') return <Status tone={toneOf(member)}>{ROLES[role]}</Status>;
   return (
     <span class="cluster-leader">
@@ -79,6 +80,7 @@ export function Memory({ figures }: { readonly figures: MemberStats }): VNode {
   const used = `${formatSize(storeBytes)}${quotaBytes === undefined ? '' : ` of ${formatSize(quotaBytes)}`}`;
   const live = storeBytes - historyBytes;
   const tone = live >= 0.8 * (quotaBytes ?? Infinity) ? 'warn' : 'accent';
+
   return (
     <span class="cluster-memory">
       {quotaBytes !== undefined && (

@@ -16,6 +16,7 @@ export function Problems(props: { readonly overview: Overview; readonly problems
   const open = route.value.page;
   const { overview, problems = overview.problems.filter(({ page }) => page === open) } = props;
   if (problems.length === 0) return null;
+
   return (
     <ul class="cluster-problems" aria-label="Problems">
       {problems.map(({ level, title, remedy, page = open }) => (

@@ -103,6 +103,7 @@ export function pointOf(window: readonly Overview[]): Point {
     (sum, [before, after]) => sum + (1000 * (after.reads - before.reads)) / (after.uptimeMs - before.uptimeMs),
     0,
   );
+
   return {
     writes: writeRateIn(window),
     reads: changes.length === 0 ? null : reads,

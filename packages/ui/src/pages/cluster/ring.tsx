@@ -14,6 +14,7 @@ export function Ring({ overview: { members, leaderId } }: { readonly overview: O
   });
   const leader = placed.find(({ member }) => member.id === leaderId);
   const size = members.length > 7 ? 4 : 6;
+
   return (
     <svg class="cluster-ring" viewBox="-40 -40 80 80" aria-hidden="true">
       <circle class="track" r={RADIUS} />

@@ -79,6 +79,7 @@ function Details({ overview, request }: { readonly overview: Overview; readonly 
       <span>{formatDuration(phases[phase])}</span>
     </span>,
   ]);
+
   return (
     <Panel title={method} onClose={() => setParams({ request: undefined })}>
       <PropertyList
@@ -112,6 +113,7 @@ function List({ overview }: { readonly overview: Overview }): VNode {
       </NothingYet>
     );
   }
+
   return (
     <Table
       label="Slow requests"

@@ -34,6 +34,7 @@ function columnsOf(overview: Overview, rows: readonly WatcherView[]): readonly C
     needs: 'wide',
     cell: (row) => (row.user ? <KeyText value={row.user} /> : <Unknown />),
   };
+
   return [
     { title: 'Keys', cell: (watcher) => <Keys watcher={watcher} /> },
     {
@@ -75,10 +76,12 @@ function List({ overview, total }: { readonly overview: Overview; readonly total
       </NothingYet>
     );
   }
+
   const samples = {
     TypeScript: `import { connect } from 'quorate/client';\n\nconst store = await connect('${endpoint()}');\nconst watch = store.watch({ prefix: 'config/' });\nfor await (const event of watch) console.log(event);`,
     etcdctl: `etcdctl --endpoints ${endpoint()} watch --prefix config/`,
   };
+
   return (
     <>
       <Table

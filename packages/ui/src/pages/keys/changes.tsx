@@ -39,10 +39,12 @@ export async function restore(
   const total = { revision: 0, restored: 0, skipped: 0, steps: 0 };
   let from: JsonBytes | undefined;
   activeRestores += 1;
+
   try {
     do {
       if (stop?.aborted) throw new Error('you closed the dialog');
       const step = await call('keys/restore', { ...request, from: from && toArgument(from) });
+
       total.restored += step.restored;
       total.skipped += step.skipped;
       // A step that changes nothing returns the latest revision, which may be somebody else's write.
@@ -50,6 +52,7 @@ export async function restore(
         total.revision = step.revision;
         total.steps += 1;
       }
+
       onStep?.(total.restored);
       from = step.next;
     } while (from !== undefined);
@@ -62,6 +65,7 @@ export async function restore(
     activeRestores -= 1;
     if (total.steps > 0) recordOwnWrite(total.revision);
   }
+
   return total;
 }
 
@@ -92,6 +96,7 @@ export async function deleteKeys(rows: readonly Pick<KeyRow, 'key' | 'modRevisio
     </ul>
   );
   if (!(await confirm({ title: `Delete ${count}?`, body, action: `Delete ${count}`, danger: true }))) return false;
+
   const { revision } = await call('keys/delete', {
     keys: rows.map(({ key, modRevision }) => ({ key: toArgument(key), ifRevision: modRevision })),
   });

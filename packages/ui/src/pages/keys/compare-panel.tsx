@@ -29,6 +29,7 @@ function RevisionField({
       setParams({ [name]: valueAsNumber }, { replace: true });
     }
   };
+
   return (
     <Field label={label}>
       <input
@@ -68,6 +69,7 @@ function ComparisonResult({
       if (from === undefined || differences.length === PAGE_KEYS) return { ...page, differences };
     }
   };
+
   return (
     <Loaded resource={useResource(load, [first])}>
       {({ differences, next }) => (
@@ -101,6 +103,7 @@ export function ComparePanel({
 }): VNode {
   const [restore, setRestore] = useState<Restore | undefined>(undefined);
   const isOne = after === before + 1;
+
   const footer = (
     <>
       {isOne && (
@@ -113,6 +116,7 @@ export function ComparePanel({
       </Button>
     </>
   );
+
   return (
     <Panel
       title={isOne ? `Revision ${formatNumber(after)}` : 'Two revisions'}

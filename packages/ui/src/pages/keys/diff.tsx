@@ -50,6 +50,7 @@ function linesOf(before: JsonBytes | undefined, after: JsonBytes | undefined): L
     kind: added ? ('added' as const) : removed ? ('removed' as const) : ('same' as const),
     texts: value.split('\n').slice(0, -1),
   }));
+
   const lines = blocks.flatMap(({ kind, texts }, at): Line[] => {
     if (kind !== 'same') {
       const other = blocks[kind === 'added' ? at - 1 : at + 1];
@@ -57,6 +58,7 @@ function linesOf(before: JsonBytes | undefined, after: JsonBytes | undefined): L
       const shown = texts.slice(0, LINES_MAX / 2).map((text, index) => ({ kind, text, partner: partners[index] }));
       return texts.length > shown.length ? [...shown, gap(texts.length - shown.length, `more ${kind}`)] : shown;
     }
+
     const same = (some: string[]): Line[] => some.map((text) => ({ kind, text }));
     if (texts.length <= 3 * CONTEXT_LINES || blocks.length === 1) return same(texts);
     return [
@@ -65,6 +67,7 @@ function linesOf(before: JsonBytes | undefined, after: JsonBytes | undefined): L
       ...same(texts.slice(-CONTEXT_LINES)),
     ];
   });
+
   return lines.length > LINES_MAX ? [...lines.slice(0, LINES_MAX), gap(lines.length - LINES_MAX, 'more')] : lines;
 }
 
@@ -76,15 +79,18 @@ function truncatePart(text: string, keeps: 'start' | 'end'): string {
 /** Highlights the part of a line that differs between its old and new version. */
 function highlightChange({ text, partner }: Line): ComponentChildren {
   if (partner === undefined) return truncatePart(text, 'start');
+
   const most = Math.min(text.length, partner.length);
   let [head, tail] = [0, 0];
   while (head < most && text[head] === partner[head]) head++;
   while (head + tail < most && text.at(-1 - tail) === partner.at(-1 - tail)) tail++;
+
   // The highlight covers whole words and numbers where they are short, and never half of a character.
   const isInWord = (at: number): boolean => /^\w\w$|^[\u{10000}-\u{10ffff}]$/u.test(text.slice(at - 1, at + 1));
   let end = text.length - tail;
   for (let step = 0; step < 16 && head > 0 && isInWord(head); step++) head--;
   for (let step = 0; step < 16 && isInWord(end); step++) end++;
+
   return [
     truncatePart(text.slice(0, head), 'end'),
     <mark key="mark">{truncatePart(text.slice(head, end), 'start')}</mark>,

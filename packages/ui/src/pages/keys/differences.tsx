@@ -29,6 +29,7 @@ function Values({ difference, before, after }: ComparedRevisions & { readonly di
     };
     return Promise.all([valueAt(difference.before, before), valueAt(difference.after, after)]);
   };
+
   const resource = useResource(load, [difference.before?.modRevision, difference.after?.modRevision]);
   return (
     <Loaded resource={resource}>

@@ -36,6 +36,7 @@ function useChanges({ prefix, key }: KeyOrPrefix, revision: number | undefined):
   const subject = key === undefined ? { prefix: toArgument(prefix) } : { key: toArgument(key) };
   const scope = JSON.stringify([subject, revision]);
   const known = useMemo((): { changes?: Changes } => ({}), [scope]);
+
   const load = async (abort: AbortSignal): Promise<Changes> => {
     const old = revision === undefined ? known.changes : undefined;
     const found: Change[] = [];
@@ -50,12 +51,14 @@ function useChanges({ prefix, key }: KeyOrPrefix, revision: number | undefined):
       latest ??= page.latest;
       through = page.next;
       if (through !== undefined && found.length < PAGE_ROWS) continue;
+
       const all = [...found, ...(old?.changes.filter((one) => key !== undefined || one.revision > page.oldest) ?? [])];
       const next = through ?? all[PAGE_ROWS]?.revision ?? old?.next;
       known.changes = { ...page, latest, changes: all.slice(0, PAGE_ROWS), next, scope };
       return known.changes;
     }
   };
+
   const resource = useResource(load, [scope], { keepsPrevious: true });
   useLiveReload(resource, revision === undefined);
   return resource;
@@ -134,6 +137,7 @@ function ChangeTable(props: {
         </Button>
       </>
     );
+
   const isAll = place.key === undefined && place.prefix.base64 === '';
   const empty = isAll ? (
     <NothingYet icon="history" title="No changes to show">
@@ -144,9 +148,11 @@ function ChangeTable(props: {
       {oldest > 1 && <HistoryStartNote {...changes} />}
     </NothingFound>
   );
+
   // The version that a compaction has kept has no revision before it, so it is compared with the present.
   const open = ({ revision: at }: Change): void =>
     setParams(at > oldest ? { before: at - 1, after: at } : { before: oldest, after: changes.latest });
+
   return (
     <Table
       label="Changes"
@@ -168,6 +174,7 @@ export function HistoryPage(): VNode {
   const place = { prefix: param('prefix') ?? EMPTY_BYTES, key: param('key') };
   const { prefix, key } = place;
   const [revision, before, after] = [usePastRevision(), numberParam('before'), numberParam('after')];
+
   const resource = useChanges(place, revision);
   const { data } = resource;
   const steady = useStableRows(data?.changes ?? [], {
@@ -176,6 +183,7 @@ export function HistoryPage(): VNode {
     latest: data?.latest ?? 0,
     isCovered: () => false,
   });
+
   const actions = (
     <>
       <Button icon={key ? 'key' : 'folder'} onClick={() => navigate('keys', paramsOf(place))}>
@@ -187,6 +195,7 @@ export function HistoryPage(): VNode {
       {revision === undefined && <BackInTime latest={data?.latest} />}
     </>
   );
+
   return (
     <Page
       title="History"

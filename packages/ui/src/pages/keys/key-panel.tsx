@@ -110,6 +110,7 @@ function Upload({ onValue }: { readonly onValue: (value: JsonBytes) => void }): 
     }
     onValue(ofBytes(new Uint8Array(await file.arrayBuffer())));
   };
+
   return (
     <>
       <Button
@@ -148,6 +149,7 @@ function useKey(name: JsonBytes, revision: number | undefined): Resource<KeyRead
     known.current = found && { ...found, value: found.value ?? before?.value };
     return { latest, found: known.current };
   };
+
   // Poll a key with a lease, because a renewal changes no revision and so triggers no reload.
   const resource = useResource(load, [revision], { keepsPrevious: true, everyMs: known.current?.lease && 2000 });
   useLiveReload(resource, revision === undefined);
@@ -249,15 +251,18 @@ export function KeyPanel({ name, revision }: Props): VNode {
   const draft = isPast ? undefined : drafts.value.get(name.base64);
   const base = draft?.base ?? found;
   const value = base?.value ?? EMPTY_BYTES;
+
   const [saved, setSaved] = useState<{ base: KeyDetails; value: JsonBytes } | undefined>(undefined);
   const [clean, onEdit] = useEdit(name, base, isPast);
   const review = (next: JsonBytes): void => setSaved(base && { base, value: next });
+
   const actions = (
     <>
       {name.text !== undefined && <CopyButton text={name.text} label="Copy the key" />}
       <CopyAsCode small samples={() => samplesOf(name, { revision })} />
     </>
   );
+
   return (
     <Panel
       title={<KeyText value={name} wrap />}

@@ -53,6 +53,7 @@ function Value({ row }: { readonly row: SearchHit }): VNode {
       </span>
     );
   }
+
   if (row.preview.text === undefined) return <span class="muted">binary</span>;
   return <span class="mono muted">{excerpt(row.preview)}</span>;
 }
@@ -69,6 +70,7 @@ function Name({
   const raw = rawOf(nameOf(row));
   const match = 'key' in row && raw.length < 200 ? row.inKey : undefined;
   const part = (start: number, end?: number): string => excerpt(ofRaw(raw.slice(start, end)));
+
   return (
     <span class={isGone ? 'keys-name gone' : 'keys-name'}>
       <span class={'key' in row ? 'muted' : 'muted keys-folder'}>
@@ -108,6 +110,7 @@ export interface KeyTableProps {
 
 function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<ListingRow>[] {
   const skipped = rawOf(prefix).length;
+
   const contents = (row: ListingRow): ComponentChildren => {
     if ('key' in row) {
       return (
@@ -125,6 +128,7 @@ function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<ListingRow>[]
       )
     );
   };
+
   const size = (row: ListingRow): ComponentChildren => {
     const bytes = 'key' in row ? row.bytes : sizes?.get(idOf(row))?.bytes;
     return bytes !== undefined && formatSize(bytes);
@@ -133,6 +137,7 @@ function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<ListingRow>[]
     ...column,
     cell: (row) => !gone?.has(idOf(row)) && <span class="muted">{column.cell(row)}</span>,
   });
+
   const details: Column<ListingRow>[] = [
     { title: 'Contents', cell: contents },
     { title: 'Size', kind: 'number', width: 88, needs: 'medium', cell: size },
@@ -151,6 +156,7 @@ function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<ListingRow>[]
       cell: (row) => 'key' in row && row.dateMs !== undefined && <Time at={row.dateMs} />,
     },
   ];
+
   return [
     { title: 'Name', cell: (row) => <Name row={row} skipped={skipped} isGone={gone?.has(idOf(row)) === true} /> },
     ...details.map(unlessGone),
@@ -162,6 +168,7 @@ export function KeyTable(props: KeyTableProps): VNode {
   const [chosen, choose] = useState<ReadonlySet<string>>(new Set());
   const canSelect = (row: ListingRow): row is SearchHit => 'key' in row && !gone?.has(idOf(row));
   const selected = rows.filter(canSelect).filter((row) => chosen.has(idOf(row)));
+
   const remove = async (): Promise<void> => {
     if (!(await deleteKeys(selected))) return;
     choose(new Set());
@@ -172,6 +179,7 @@ export function KeyTable(props: KeyTableProps): VNode {
       Delete {formatCount(selected.length, 'key')}
     </Button>
   );
+
   return (
     <Table
       label="Keys"

@@ -45,6 +45,7 @@ function crumbsOf(prefix: JsonBytes, separators: readonly string[]): Crumb[] {
   const raw = rawOf(prefix);
   const rawSeparators = separators.map((separator) => rawOf(ofText(separator)));
   const { revision, separators: named } = route.value.params;
+
   const crumbs: Crumb[] = [];
   for (let start = 0, end = 1; end <= raw.length; end++) {
     const name = raw.slice(start, end);
@@ -65,6 +66,7 @@ function Empty({ prefix, revision }: ListingQuery): VNode {
       Look for deleted keys
     </Button>
   );
+
   if (revision !== undefined) return <NothingFound title={`No key was here at ${atRevision(revision)}`} />;
   if (session.value?.isRoot === false) {
     return <NothingYet icon="key" title="No key here that you may read" actions={history} />;
@@ -72,6 +74,7 @@ function Empty({ prefix, revision }: ListingQuery): VNode {
   if (prefix.base64 !== '') {
     return <NothingYet icon="folder" title="No key begins with this prefix" actions={history} />;
   }
+
   return (
     <NothingYet icon="key" title="No keys yet" samples={samplesOf(ofText('config/greeting'), { value: 'hello' })}>
       Create a key here, or write one from a program.
@@ -91,6 +94,7 @@ function FolderTable({
   const { rows, gone } = steady;
   const prefixes = rows.flatMap((row) => ('prefix' in row ? [row.prefix] : []));
   const sizes = useSizes(folder, prefixes, listed.revision);
+
   const isPaged = folder.next !== undefined || listed.from !== undefined;
   const footer = isPaged && (
     <>
@@ -99,6 +103,7 @@ function FolderTable({
     </>
   );
   const empty = listed.from === undefined && <Empty {...listed} />;
+
   return (
     <KeyTable
       key={folder.prefix.base64}
@@ -136,11 +141,13 @@ function SearchTable({
             <Paging next={isDone ? next : undefined} />
           </>
         );
+
         const empty = isDone && (
           <NothingFound title="Nothing found" onClear={() => setParams({ search: undefined, ...FIRST_PAGE })}>
             The search went through {count}.
           </NothingFound>
         );
+
         return (
           <KeyTable
             prefix={listed.prefix}
@@ -257,6 +264,7 @@ export function KeysPage(): VNode {
   const separators = typed.split(' ').filter(Boolean).slice(0, SEPARATORS_MAX);
   const [prefix, key, revision] = [param('prefix') ?? EMPTY_BYTES, param('key'), usePastRevision()];
   const listed = { prefix, from: param('from'), revision };
+
   const resource = useFolder(listed, separators);
   const folder = resource.data;
   const isCovered = (row: ListingRow): boolean => folder?.next === undefined || rawOf(nameOf(row)) < rawOf(folder.next);
@@ -266,6 +274,7 @@ export function KeysPage(): VNode {
     latest: folder?.latest ?? 0,
     isCovered,
   });
+
   const [isCreating, setCreating] = useState(false);
   const path = useMemo(() => crumbsOf(prefix, separators), [prefix.base64, typed, revision]);
   const isRoot = prefix.base64 === '';
@@ -273,6 +282,7 @@ export function KeysPage(): VNode {
   const up = (): void => {
     location.hash = path.at(-2)?.href ?? href('keys', { revision, separators: route.value.params['separators'] });
   };
+
   return (
     <Page
       title={isRoot ? 'Keys' : <KeyText value={prefix} />}

@@ -49,6 +49,7 @@ export function useFolder(
       if (next === undefined || children.length === PAGE_ROWS) return { ...page, children, prefix, scope };
     }
   };
+
   const resource = useResource(load, [scope], { keepsPrevious: true });
   useLiveReload(resource, revision === undefined);
   return resource;
@@ -61,6 +62,7 @@ export function useSizes(
 ): ReadonlyMap<string, Size> | undefined {
   const load = async (abort: AbortSignal): Promise<{ latest: number; sizes: Map<string, Size> }> => {
     if (revision !== undefined) await debounce(abort);
+
     const sizes = new Map<string, Size>();
     for (let from: JsonBytes | undefined; ; ) {
       const page = await call(
@@ -68,15 +70,18 @@ export function useSizes(
         { prefixes: prefixes.map(toArgument), revision, from: from && toArgument(from) },
         abort,
       );
+
       for (const [at, { keys, bytes }] of page.sizes.entries()) {
         const id = prefixes[at]?.base64 ?? '';
         const before = sizes.get(id) ?? { keys: 0, bytes: 0 };
         sizes.set(id, { keys: before.keys + keys, bytes: before.bytes + bytes });
       }
+
       from = page.next;
       if (from === undefined) return { latest: page.latest, sizes };
     }
   };
+
   const resource = useResource(prefixes.length > 0 ? load : undefined, [
     revision,
     prefixes.map(({ base64 }) => base64).join(),
@@ -108,12 +113,14 @@ export function useSearch(
         limit: PAGE_ROWS - hits.length,
       };
       const page = await call('keys/search', request, abort);
+
       const isDone = page.next === undefined || page.hits.length === request.limit;
       found = { ...page, hits: [...hits, ...page.hits], searched: (found?.searched ?? 0) + page.searched, isDone };
       setPartial(found);
       if (isDone) return found;
     }
   };
+
   const resource = useResource(load, [prefix.base64, from?.base64, revision, text, where]);
   return resource.isLoading && partial ? { ...resource, data: { ...partial, isDone: false } } : resource;
 }

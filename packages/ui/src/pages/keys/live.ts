@@ -54,6 +54,7 @@ export function useStableRows<Row>(
 ): StableRows<Row> {
   const [shownTimes, setShownTimes] = useState(0);
   const kept = useRef({ scope: '', rows: fresh, write: 0 });
+
   const whole = `${shownTimes} ${scope}`;
   const before = kept.current;
   const write = lastWriteRevision.value <= latest ? lastWriteRevision.value : before.write;
@@ -61,6 +62,7 @@ export function useStableRows<Row>(
   const startsAnew = before.scope !== whole || before.rows.length === 0 || write !== before.write;
   const rows = startsAnew ? fresh : before.rows.map((row) => byId.get(idOf(row)) ?? row);
   kept.current = { scope: whole, rows, write };
+
   const missing = rows.filter((row) => !byId.has(idOf(row)));
   return {
     rows,

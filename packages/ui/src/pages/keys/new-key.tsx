@@ -16,6 +16,7 @@ export function NewKey({ prefix, onClose }: { readonly prefix: JsonBytes; readon
   const [edit, setEdit] = useState(editOf(EMPTY_BYTES));
   const error = isHex ? hexError(name) : undefined;
   const key = isHex ? ofBytes(bytesOfHex(name)) : ofText(name);
+
   const create = async (): Promise<void> => {
     const { revision } = await call('keys/put', {
       key: toArgument(key),
@@ -25,10 +26,12 @@ export function NewKey({ prefix, onClose }: { readonly prefix: JsonBytes; readon
     toastWithUndo('Created the key.', { keys: [toArgument(key)] }, revision);
     setParams(asParam('key', key));
   };
+
   const switchForm = (): void => {
     setName(isHex ? (key.text ?? '') : formatValue(key, 'hex').replaceAll(/\s+/g, ' '));
     setHex(!isHex);
   };
+
   return (
     <Dialog
       title="New key"

@@ -73,6 +73,7 @@ export function samplesOf(
     : `get(${literal}${revision ? `, { revision: ${revision} }` : ''})`;
   const body = JSON.stringify({ key: key.base64, value: value && btoa(value), revision });
   const words = isPut ? ['put', key.text, value] : ['get', ...(revision ? [`--rev=${revision}`] : []), '--', key.text];
+
   return {
     TypeScript: `import { connect } from 'quorate/client';\nconst store = await connect({ endpoints: ['${endpoint()}'] });\nawait store.kv.${call};`,
     curl: `curl ${endpoint()}/v3/kv/${isPut ? 'put' : 'range'} -d ${shellQuote(body)}`,

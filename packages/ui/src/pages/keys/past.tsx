@@ -17,6 +17,7 @@ export function usePastRevision(): number | undefined {
   const dateMs = numberParam('time');
   useEffect(() => {
     if (dateMs === undefined) return undefined;
+
     const ending = new AbortController();
     const arrive = (revision?: number): void => setParams({ time: undefined, revision }, { replace: true });
     call('keys/moment', { dateMs }, ending.signal).then(
@@ -29,6 +30,7 @@ export function usePastRevision(): number | undefined {
     );
     return () => ending.abort();
   }, [dateMs]);
+
   return numberParam('revision');
 }
 
@@ -50,12 +52,14 @@ export function PastRevisionBanner({
   const moment = useCall('keys/moment', { revision }, { keepsPrevious: true });
   const [isRestoring, setRestoring] = useState(false);
   const [dragged, setDragged] = useState<number | undefined>(undefined);
+
   // Freeze the slider's range while the user drags it.
   const [isHeld, setHeld] = useState(false);
   useLiveReload(moment, !isHeld);
   const refused =
     moment.error instanceof CallError ? (moment.error.details as ReadableRevisions | undefined) : undefined;
   const { oldest, latest } = moment.data ?? refused ?? { oldest: revision, latest: revision };
+
   // Debounce, because browsers limit how often a page may change its URL.
   useEffect(() => {
     if (dragged === undefined) return undefined;
@@ -65,6 +69,7 @@ export function PastRevisionBanner({
     }, 60);
     return () => clearTimeout(timer);
   }, [dragged]);
+
   const shown = dragged ?? revision;
   const dateMs = moment.data?.dateMs;
   const isKeys = route.value.page === 'keys';

@@ -87,6 +87,7 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
   const [progress, setProgress] = useState<number | undefined>(undefined);
   const [closing] = useState(() => new AbortController());
   useEffect(() => () => closing.abort(), []);
+
   const scope = scopeOf(place);
   const request = { ...scope, revision, seenRevision, dropsLeases };
   const resource = useResource((abort) => call('keys/restore-preview', request, abort), [dropsLeases], {
@@ -95,6 +96,7 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
   const preview = resource.data;
   const total = Object.values(preview?.counts ?? {}).reduce((sum, count) => sum + count, 0);
   const seen = seenRevision ?? preview?.latest ?? 0;
+
   const run = async (): Promise<void> => {
     try {
       const result = await restore({ ...request, seenRevision: seen }, setProgress, closing.signal);
@@ -108,6 +110,7 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
       throw error;
     }
   };
+
   const action = `Put back ${preview?.isMore ? 'at least ' : ''}${formatCount(total, 'key')}`;
   return (
     <Dialog

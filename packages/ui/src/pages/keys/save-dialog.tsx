@@ -53,6 +53,7 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
   // The dialog does not follow live changes, so that a click never replaces a value that the user has not seen.
   const [theirs, setTheirs] = useState(current);
   const key = toArgument(name);
+
   const save = async (): Promise<void> => {
     try {
       const ifRevision = theirs?.modRevision ?? 0;
@@ -64,6 +65,7 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
       throw error;
     }
   };
+
   if (theirs?.modRevision === base.modRevision) {
     return (
       <Dialog
@@ -82,6 +84,7 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
       </Dialog>
     );
   }
+
   const discard = (): void => {
     onSettled();
     onClose();

@@ -68,6 +68,7 @@ function usePart(whole: string): Part {
     const tail = index === count - 1 ? 0 : whole.length - startOf(index + 1);
     cut.current = { whole, wanted, index, count, head: startOf(index), tail };
   }
+
   const { index, count, head, tail } = cut.current;
   const replace = (text: string): string => {
     cut.current.whole = whole.slice(0, head) + text + whole.slice(whole.length - tail);
@@ -122,6 +123,7 @@ export function ValueField(props: {
   const error = useMemo(() => (text === shown ? undefined : errorIn(text, format)), [text, shown, format]);
   // A text area turns every carriage return into a line feed.
   const wouldChange = useMemo(() => shown.includes('\r'), [shown]);
+
   const switchTo = (next: Format): void => {
     const value = error === undefined ? valueOf(edit) : format === 'json' ? ofText(text) : undefined;
     if (value === undefined) toast(error ?? '', { isError: true });
@@ -129,6 +131,7 @@ export function ValueField(props: {
       toast('This value is not valid UTF-8, so it can only be shown as hex.', { isError: true });
     } else onEdit(editOf(value, next));
   };
+
   const isLarge = edit.source.base64.length > (4 / 3) * LARGE_VALUE_LENGTH;
   const formats = isLarge ? (['text', 'hex'] as const) : (['text', 'json', 'hex'] as const);
   const part = usePart(text);
@@ -137,6 +140,7 @@ export function ValueField(props: {
     (wouldChange && !isReadOnly
       ? 'This value contains carriage returns, which the browser would strip. Edit it as hex.'
       : undefined);
+
   return (
     <div class="keys-value">
       <div class="row">

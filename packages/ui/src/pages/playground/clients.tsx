@@ -42,6 +42,7 @@ function VerdictText({
       ],
     } as const
   )[kind];
+
   return (
     <div class="playground-verdict">
       <strong role="status">
@@ -58,6 +59,7 @@ function choose(consistency: ReadConsistency): void {
 
 export function Clients({ clients }: { readonly clients: PlaygroundClients }): VNode {
   const { consistency, writes, reads, latest, verdict } = clients;
+
   return (
     <Section
       title="Clients"

@@ -28,6 +28,7 @@ export function Controls({
       {text}
     </Button>
   );
+
   // A button and its opposite share one element, so the focus stays there and a second Enter undoes the first.
   return (
     <section class="playground-controls" aria-label={`Controls of ${name}`}>

@@ -106,20 +106,24 @@ export function Experiments({
   const experiment = EXPERIMENTS[place] as Experiment;
   const { title, question, kind, verb, observation, healLabel, isSerializable } = experiment;
   const targets = targetsOf(experiment, state);
+
   const move = (step: number): void => {
     progress.value = { place: (place + step + EXPERIMENTS.length) % EXPERIMENTS.length, isBroken: false };
   };
+
   const begin = async (): Promise<void> => {
     onChoose(targets[0] ?? '');
     if (isSerializable) await call('playground/reads', { consistency: 'serializable' });
     for (const member of targets) await call('playground/member', { kind, member });
     progress.value = { place, isBroken: true };
   };
+
   const end = async (): Promise<void> => {
     if (isSerializable) await call('playground/reads', { consistency: 'linearizable' });
     await call('playground/cluster', { kind: 'heal' });
     move(1);
   };
+
   const isHealthy =
     state.links.every((link) => link.state === 'normal') &&
     state.members.every(({ pid, process }) => pid !== undefined && process !== 'paused');
@@ -130,6 +134,7 @@ export function Experiments({
     return targets.length === 0 ? ['Waiting for the cluster'] : [`${verb} ${targets.join(', ')}`, begin];
   };
   const [text, click] = next();
+
   return (
     <section class="playground-experiment" aria-label="Experiments">
       <div class="row">

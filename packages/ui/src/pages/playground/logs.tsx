@@ -15,6 +15,7 @@ function Row({ member, indexes }: { readonly member: PlaygroundMember; readonly 
     last === undefined
       ? 'No entries'
       : `Ends with entry ${last.index} of term ${last.term}; committed up to ${commitIndex}`;
+
   return (
     <div
       class={process === 'running' ? 'playground-log' : 'playground-log is-still'}
@@ -44,6 +45,7 @@ export function Logs({ members }: { readonly members: readonly PlaygroundMember[
   const longest = Math.max(0, ...members.map(({ log }) => log.at(-1)?.index ?? 0));
   const first = Math.max(0, STEP * Math.ceil(longest / STEP) - COLUMNS) + 1;
   const indexes = Array.from({ length: COLUMNS }, (_, place) => first + place);
+
   return (
     <Section title="Logs" summary="Each entry shows its term, and fills when its member knows that it is committed.">
       <div class="playground-logs">

@@ -71,12 +71,15 @@ export function PlaygroundPage(): VNode {
     setUpdate((before) => mergeUpdates(before, next));
     choose((name) => name ?? next.state.leader);
   });
+
   if (update === undefined) {
     return <Page title="Playground">{error === undefined ? <Loading /> : <ErrorState error={error} />}</Page>;
   }
+
   const { state, events, messages } = update;
   const { members, membersMax, electionMs, delaysMs } = state;
   const member = members.find(({ name }) => name === chosen) ?? members[0];
+
   const actions = (
     <>
       <Button
@@ -94,6 +97,7 @@ export function PlaygroundPage(): VNode {
       </Button>
     </>
   );
+
   const pace = `Slowed down: messages take ${formatDuration(delaysMs.normal)}, timeouts ${formatDuration(electionMs)}`;
   return (
     <Page title="Playground" summary={pace} actions={actions}>

@@ -49,12 +49,14 @@ function Link(props: {
     isLed,
   } = props;
   const { from, to, state } = link;
+
   const line = { x1: `${one.x}%`, y1: `${one.y}%`, x2: `${other.x}%`, y2: `${other.y}%` };
   const [x, y] = [(one.x + other.x) / 2, (one.y + other.y) / 2];
   // Links between opposite members all cross in the middle, so their icons lie to one side of it.
   const share = Math.hypot(x - 50, y - 50) < 1 ? 0.35 : 0.5;
   const toggle = (): void =>
     void runWithErrorToast(() => call('playground/link', { from, to, state: state === 'normal' ? 'cut' : 'normal' }));
+
   return (
     <g class={`playground-link is-${state}${isLed ? ' is-led' : ''}`} data-link={`${from} ${to}`} onClick={toggle}>
       <title>{`${state === 'normal' ? 'Cut' : 'Heal'} the link between ${from} and ${to}`}</title>
@@ -82,6 +84,7 @@ function Card(props: {
   const status = process === 'running' ? role : process;
   // Show the election timeout's bar only after a longer silence. It would otherwise flicker between heartbeats.
   const isWaiting = status === 'follower' && silentMs > electionMs / 4;
+
   return (
     <button
       type="button"
@@ -138,14 +141,17 @@ export function Ring(props: {
 }): VNode {
   const { state, messages, chosen, onChoose } = props;
   const positions = positionsOf(state.members);
+
   const layer = useRef<HTMLDivElement>(null);
   useEffect(() => {
     if (layer.current) animateMessages(layer.current, messages, positions);
   }, [messages]);
+
   const running = new Map(state.members.filter(({ process }) => process === 'running').map((one) => [one.name, one]));
   const follows = (one: string, other: string): boolean => running.get(one)?.leader === other && running.has(other);
   const positionOf = (name: string): Point => positions.get(name) ?? { x: 50, y: 50 };
   const term = state.members.find(({ name }) => name === state.leader)?.term ?? 0;
+
   return (
     <div
       class={state.members.length > 5 ? 'playground-ring is-crowded' : 'playground-ring'}

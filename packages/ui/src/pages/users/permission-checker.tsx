@@ -27,12 +27,14 @@ function Result({
       </Notice>
     );
   }
+
   const names = roles.map((role, at) => (
     <>
       {at > 0 && ', '}
       <KeyText value={role} wrap />
     </>
   ));
+
   return (
     <Notice tone="ok" title="Yes.">
       {roles.length === 1 ? (
@@ -49,11 +51,13 @@ function Result({
 export function PermissionChecker({ user, title }: { readonly user: string; readonly title: string }): VNode {
   const [chosen, choose] = useState(0);
   const [key, setKey] = useState('');
+
   const { action = 'read', isPrefix = false } = QUESTIONS[chosen] ?? {};
   const isComplete = action === 'administer' || isPrefix || key !== '';
   const verdict = useCall('user/may', isComplete ? { user: { base64: user }, action, key, isPrefix } : undefined, {
     everyMs: 5000,
   });
+
   return (
     <Section title={title}>
       <div class="stack">

@@ -107,6 +107,7 @@ function RoleList(): VNode {
       A role gives its users permissions on keys.
     </NothingYet>
   );
+
   return (
     <Loaded resource={roles}>
       {(page) => (
@@ -139,6 +140,7 @@ export function UsersPage(): VNode {
   const panel = isRoles
     ? role && <RolePanel key={role} name={role} />
     : user && <UserPanel key={user} name={user} isEnabled={isEnabled} />;
+
   if (!isEnabled && total === 0 && (tab ?? filter ?? after) === undefined) {
     return (
       <Page title="Users and roles">
@@ -148,6 +150,7 @@ export function UsersPage(): VNode {
       </Page>
     );
   }
+
   return (
     <Page
       title="Users and roles"

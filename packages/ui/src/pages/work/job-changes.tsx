@@ -36,6 +36,7 @@ export function ListActions(props: {
   };
   // The work ends when the user leaves, because its Stop button goes away.
   useEffect(() => stop, []);
+
   const changeAll = async (change: keyof typeof CHANGES): Promise<void> => {
     const { verb, done, effect } = CHANGES[change];
     const action = `${verb} ${count === undefined ? `the group's ${state} jobs` : formatCount(count, `${state} job`)}`;
@@ -50,6 +51,7 @@ export function ListActions(props: {
       </>
     );
     if (!(await confirm({ title: `${action}?`, body, action, danger: change === 'remove' }))) return;
+
     isStopped.current = false;
     let changed = 0;
     let after: string | undefined;
@@ -68,6 +70,7 @@ export function ListActions(props: {
       setProgress(undefined);
     }
   };
+
   if (progress !== undefined) {
     return (
       <div class="row">
@@ -76,6 +79,7 @@ export function ListActions(props: {
       </div>
     );
   }
+
   if (count === 0) return null;
   return (
     <div class="row">
@@ -102,6 +106,7 @@ export function AddJob(props: {
     onInput: (event) => setFields({ ...fields, [name]: (event.currentTarget as HTMLInputElement).value }),
   });
   const problem = problemOf(fields.json);
+
   const add = async (): Promise<void> => {
     const [delayMs, priority] = [1000 * Number(fields.delay), Number(fields.priority)];
     const { id } = await call('job/add', {
@@ -112,10 +117,12 @@ export function AddJob(props: {
       delayMs,
       priority,
     });
+
     toast('The job is added.');
     setParams({ job: id, state: delayMs > 0 ? 'delayed' : 'waiting', after: undefined });
     await props.onAdded();
   };
+
   return (
     <Dialog
       title="Add a job"

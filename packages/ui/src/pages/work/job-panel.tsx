@@ -70,6 +70,7 @@ function Details(props: {
   readonly countdown: VNode | undefined;
 }): VNode {
   const { job, workers, countdown } = props;
+
   return (
     <>
       <PropertyList
@@ -115,11 +116,13 @@ export function JobPanel(props: {
   const { queue, id, workers, onChange } = props;
   const found = useCall('job', { queue, id }, POLLING);
   const state = found.data?.job?.state;
+
   const apply = async (change: JobChange): Promise<void> => {
     await call('job/change', { queue, id, change });
     toast(SUCCESS_MESSAGES[change]);
     await Promise.all([found.reload(), onChange()]);
   };
+
   const remove = async (): Promise<void> => {
     const effect = state === 'running' ? 'Its worker is told to stop.' : 'No worker will run it.';
     const body = (
@@ -132,6 +135,7 @@ export function JobPanel(props: {
     await apply('remove');
     close();
   };
+
   const footer = state && (
     <>
       {state === 'failed' && (
@@ -149,6 +153,7 @@ export function JobPanel(props: {
       </Button>
     </>
   );
+
   return (
     <Panel
       title={<KeyText value={id} />}

@@ -104,6 +104,7 @@ function close(): void {
 function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: () => Promise<void> }): VNode {
   const found = useCall('lease', { id }, POLLING);
   const shown = found.data?.lease;
+
   const revoke = async (lease: Lease): Promise<void> => {
     const { keyCount } = lease;
     const keys = formatCount(keyCount, 'key');
@@ -118,11 +119,13 @@ function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: 
       );
     const action = keyCount === 0 ? 'Revoke the lease' : `Revoke and delete ${keys}`;
     if (!(await confirm({ title: 'Revoke this lease?', body, action, danger: true }))) return;
+
     await call('lease/revoke', { id, keyCount });
     toast('The lease is revoked.');
     close();
     await onChange();
   };
+
   const samples = (): Record<string, string> => ({
     TypeScript: sampleProgram(
       `console.log(await store.leases.timeToLive(${id.replace(/^-?/, '$&0x')}n, { keys: true }));`,
@@ -134,6 +137,7 @@ function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: 
       Revoke
     </Button>
   );
+
   return (
     <Panel
       title={<KeyText value={id} />}
@@ -170,6 +174,7 @@ export function LeasesPage(): VNode {
   const { id } = route.value.params;
   const leases = useCall('leases', namesRequest(), LIST_POLLING);
   const total = leases.data?.total;
+
   const samples = {
     TypeScript: sampleProgram("await store.kv.put('sessions/anna', 'hello', { ttlMs: 60_000 });"),
     etcdctl: `etcdctl --endpoints ${endpoint()} lease grant 60`,
@@ -179,6 +184,7 @@ export function LeasesPage(): VNode {
       A lease deletes its keys when its time is up, unless a process renews it.
     </NothingYet>
   );
+
   return (
     <Page
       title="Leases"

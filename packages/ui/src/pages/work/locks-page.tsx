@@ -99,6 +99,7 @@ function WaiterList(props: {
   const { title, places, count, loadedAt } = props;
   const summary =
     count === 0 ? 'nobody' : count > places.length && `the first ${places.length} of ${formatNumber(count)}`;
+
   return (
     <Section title={title} summary={summary}>
       <ol class="work-list" aria-label={title}>
@@ -135,6 +136,7 @@ function WaiterList(props: {
 function LockPanel({ name }: { readonly name: string }): VNode {
   const found = useCall('lock', { name: { base64: name } }, POLLING);
   const shown = found.data?.lock;
+
   return (
     <Panel title={shown ? <KeyText value={shown.name} /> : 'Lock'} onClose={() => setParams({ lock: undefined })}>
       <Loaded resource={found}>
@@ -170,6 +172,7 @@ export function LocksPage(): VNode {
   const { lock } = route.value.params;
   const locks = useCall('locks', namesRequest(), LIST_POLLING);
   const summary = summaryOf(locks.data, { 'with waiters': (row) => row.length > holderCountOf(row) });
+
   const samples = {
     TypeScript: sampleProgram("await store.lock('deploy', () => new Promise((done) => setTimeout(done, 60_000)));"),
     etcdctl: `etcdctl --endpoints ${endpoint()} lock deploy`,
@@ -179,6 +182,7 @@ export function LocksPage(): VNode {
       Locks, semaphores, barriers and elections appear here for as long as a process takes part.
     </NothingYet>
   );
+
   return (
     <Page
       title="Locks and elections"

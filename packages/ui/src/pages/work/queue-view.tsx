@@ -67,6 +67,7 @@ function jobColumns(state: JobState, jobs: readonly Job[]): readonly Column<Job>
   const id: Column<Job> = { title: 'Job', ...(isShort && { width: 164 }), cell: (job) => <KeyText value={job.id} /> };
   const names = jobs.some((job) => job.group !== undefined) ? [id, GROUP] : [id];
   const added = timeColumn<Job>('Added', (job) => job.addedAt);
+
   if (state === 'failed') {
     return [...names, ERROR, { ...VALUE, needs: 'wide' }, timeColumn('Failed', (job) => job.failedAt)];
   }
@@ -208,20 +209,24 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   const [isAdding, setAdding] = useState(false);
   const details = useCall('queue', { name }, POLLING);
   const queue = details.data?.queue;
+
   const state = TABS.find((one) => one === params.state) ?? (queue && (TABS.find((one) => queue[one]) ?? 'waiting'));
   // Store the initial tab in the URL. The selected tab would otherwise change with the job counts.
   useEffect(() => {
     if (state !== undefined && state !== params.state) setParams({ state }, { replace: true });
   }, [state, params.state]);
+
   const group = params.group || undefined;
   const jobs = useCall('jobs', state && { queue: name, state, group, after: params.after }, POLLING);
   const groups = useCall('queue/groups', { name }, LIST_POLLING);
   const path = useMemo(() => [{ label: <KeyText value={name} /> }], [name]);
+
   const reload = (): Promise<unknown> => Promise.all([details.reload(), jobs.reload(), groups.reload()]);
   const toggle = async (): Promise<void> => {
     await call('queue/change', { name, change: queue?.paused ? 'resume' : 'pause' });
     await details.reload();
   };
+
   const summary = queue && <Summary queue={queue} />;
   const actions = queue && state && (
     <>
@@ -237,6 +242,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   const panel = params.job && (
     <JobPanel key={params.job} queue={name} id={params.job} workers={details.data?.workers ?? []} onChange={reload} />
   );
+
   return (
     <Page title={<KeyText value={name} />} path={path} summary={summary} actions={actions} panel={panel}>
       <Loaded resource={details}>
@@ -279,6 +285,7 @@ function Jobs({ state, page }: { readonly state: JobState; readonly page: PageRe
       {page.next === undefined ? 'First page' : 'Look further'}
     </Button>
   );
+
   return (
     <Table
       label={`${STATE_LABELS[state]} jobs`}

@@ -70,6 +70,7 @@ function QueueList(): VNode {
     'without workers': hasNoWorkers,
     paused: ({ paused }) => paused,
   });
+
   const code = sampleProgram(
     "await store.queue('emails').add({ to: 'anna@example.com' });",
     "await store.queue('emails').work((job) => console.log(job.value));",
@@ -79,6 +80,7 @@ function QueueList(): VNode {
       A queue appears here with its first job or worker.
     </NothingYet>
   );
+
   return (
     <Page title="Queues" summary={summary} actions={<Filter label="Filter queues" />}>
       <Loaded resource={queues}>

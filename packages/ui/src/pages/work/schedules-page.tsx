@@ -132,6 +132,7 @@ function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
       </Notice>
     );
   }
+
   if (pattern === undefined) {
     return (
       <Notice>
@@ -140,6 +141,7 @@ function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
       </Notice>
     );
   }
+
   if (processes.length > 0) return null;
   const title = interrupted ? (
     'A run lost its process and is waiting to be retried.'
@@ -150,6 +152,7 @@ function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
       The run that was due <Time at={missedAt} /> has not happened.
     </>
   );
+
   return (
     <Notice tone={missedAt === undefined ? 'warn' : 'bad'} title={title}>
       Start a process that calls <code>schedule()</code> with this name.
@@ -165,6 +168,7 @@ function RunItem({ run, isRunning }: { readonly run: Run; readonly isRunning?: b
     triggered && 'on request',
     attempt > 1 && `attempt ${attempt}`,
   ];
+
   return (
     <li>
       <div class="row schedule-run">
@@ -182,6 +186,7 @@ function RunItem({ run, isRunning }: { readonly run: Run; readonly isRunning?: b
 
 function Details({ schedule }: { readonly schedule: Schedule }): VNode {
   const { pattern, timeZone, nextAt, triggeredAt, running, runs, processes } = schedule;
+
   return (
     <>
       <Problem schedule={schedule} />
@@ -230,6 +235,7 @@ function Details({ schedule }: { readonly schedule: Schedule }): VNode {
 function SchedulePanel({ name, onChange }: { readonly name: string; readonly onChange: () => Promise<void> }): VNode {
   const found = useCall('schedule', { name }, POLLING);
   const shown = found.data?.schedule;
+
   const apply = async (change: 'trigger' | 'pause' | 'resume'): Promise<void> => {
     await call('schedule/change', { name, change });
     if (change === 'trigger') {
@@ -237,6 +243,7 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
     }
     await Promise.all([found.reload(), onChange()]);
   };
+
   const samples = (): Record<string, string> => ({
     TypeScript: sampleProgram(`await store.scheduled(${JSON.stringify(name)}).trigger();`),
     quorate: `quorate schedule trigger --endpoint ${endpoint()} -- ${shellQuote(name)}`,
@@ -251,6 +258,7 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
       </Button>
     </>
   );
+
   return (
     <Panel
       title={<KeyText value={name} />}
@@ -276,12 +284,14 @@ export function SchedulesPage(): VNode {
     'missed the last run': ({ runs }) => runs[0]?.attempt === 0,
     paused: ({ paused }) => paused,
   });
+
   const code = sampleProgram("await store.schedule('report', '0 3 * * *', () => console.log('03:00'));");
   const nothing = (
     <NothingYet icon="schedule" title="No schedules yet" samples={{ TypeScript: code }}>
       A schedule runs a function at set times, in one of the processes that take part.
     </NothingYet>
   );
+
   return (
     <Page
       title="Schedules"

@@ -22,6 +22,7 @@ export function WhyJobsWait(facts: Props): VNode | null {
       </Notice>
     );
   }
+
   if (queue.paused) {
     return (
       <Notice title="This queue is paused.">
@@ -29,6 +30,7 @@ export function WhyJobsWait(facts: Props): VNode | null {
       </Notice>
     );
   }
+
   if (queue.waiting === 0) return null;
   if (hasNoWorkers(queue)) {
     return (
@@ -41,6 +43,7 @@ export function WhyJobsWait(facts: Props): VNode | null {
       </>
     );
   }
+
   return (
     <>
       <ReadyJobs {...facts} />
@@ -62,6 +65,7 @@ function ReadyJobs({ queue, workers, usedUp }: Props): VNode | null {
       </Notice>
     );
   }
+
   const slots = workers.reduce((sum, { parallel }) => sum + parallel, 0);
   if (workers.length !== queue.workers || queue.running < slots) return null;
   return (
@@ -78,6 +82,7 @@ function JobsBlockedByGroup({ queue, groups }: Props): VNode | null {
   // progress.
   const group = lines.find(({ first }) => first?.state === 'delayed') ?? lines[0];
   if (behind <= 0 || group?.first === undefined) return null;
+
   const { id, state, dueAt, error } = group.first;
   return (
     <Notice
