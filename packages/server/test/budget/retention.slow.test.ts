@@ -143,7 +143,7 @@ const fullTable = times(113, (at) => field(short(at), short(at), true));
 const LONG = 'a'.repeat(100 * KIB);
 
 const HTTP2_CASES: Readonly<Record<string, (at: number, token: string) => Buffer>> = {
-  'long tokens, valid and not, and a long header': (at, token) =>
+  'long valid and invalid tokens and a long header': (at, token) =>
     join(
       range(0, field('token', token + '!'.repeat(100 * KIB + at))),
       range(1, field('token', LONG)),
@@ -163,8 +163,8 @@ const HTTP2_CASES: Readonly<Record<string, (at: number, token: string) => Buffer
     times(50, (at) =>
       join(head(at, WATCH, field('token', token)), frame(DATA, 0, 2 * at + 1, message(0x0a, 3, 0x0a, 1, at))),
     ),
-  'short blocks of many fields': () => times(8, (at) => range(at, Buffer.alloc(450 + at, 0x90))),
-  'a full table, a full cache and two tokens': () =>
+  'short header blocks with many fields': () => times(8, (at) => range(at, Buffer.alloc(450 + at, 0x90))),
+  'a full HPACK table, a full cache and two tokens': () =>
     join(
       range(0, fullTable),
       times(8, (at) =>

@@ -148,7 +148,7 @@ test('an unread watch neither blocks other requests nor loses events', async (t)
   assert.equal(events, 8);
 });
 
-test('a member that stops serving gRPC closes its streams and makes proxies reconnect with HTTP/1.1', async (t) => {
+test('a member that stops serving gRPC closes its streams and prefers HTTP/1.1 for new connections', async (t) => {
   const { server, session, dial } = await scene(t);
   const response = responseOf(watch(session));
   await until(() => server.member.metrics().watchers === 1);
