@@ -1,7 +1,8 @@
 /**
  * Measures what continuous backup costs a member's puts, and prints a table.
  *
- *     node bench/dist/backup.js [--rounds 5] [--seconds 10] [--keys 100000] [--value-bytes 100] [--in-flight 256] [--url s3://bucket/prefix]
+ *     node bench/dist/backup.js [--rounds 5] [--seconds 10] [--keys 100000] [--value-bytes 100]
+ *                               [--in-flight 256] [--url s3://bucket/prefix]
  *
  * Rounds without a backup alternate with rounds with an encrypted one, each on a new member in this process. An
  * embedded put is the cheapest one, so the backup's share is larger here than at a server. A round overwrites the keys
@@ -63,17 +64,20 @@ async function load(member: MemberStore, forMs: number): Promise<number> {
 
 async function measure(member: MemberStore, seconds: number): Promise<Round> {
   await load(member, 1_000);
+
   let pendingMs = 0;
   const watching = setInterval(() => {
     pendingMs = Math.max(pendingMs, member.cluster.status().backup?.pendingMs ?? 0);
   }, 100);
   const delays = monitorEventLoopDelay({ resolution: 1 });
   delays.enable();
+
   const [cpu, begunMs] = [process.cpuUsage(), performance.now()];
   const puts = await load(member, 1000 * seconds);
   const [{ user, system }, tookMs] = [process.cpuUsage(cpu), performance.now() - begunMs];
   delays.disable();
   clearInterval(watching);
+
   const { gaps = 0, problem } = member.cluster.status().backup ?? {};
   if (problem !== undefined) throw new Error(problem);
   const cpuPerPut = (user + system) / puts;

@@ -94,9 +94,11 @@ async function load(
 async function measure(system: System, bodyFile: string): Promise<Sample[]> {
   const child = fork(fileURLToPath(import.meta.url), [system]);
   const samples: Sample[] = [];
+
   try {
     const [port] = (await once(child, 'message')) as [number];
     await load(port, bodyFile, WARM_UP_CALLS, 16, 4);
+
     for (const { calls, connections, streams } of LOADS) {
       const before = await ask(child);
       const callsPerSecond = await load(port, bodyFile, calls, connections, streams);
@@ -116,6 +118,7 @@ async function main(): Promise<void> {
     bodyFile,
     Buffer.concat([Buffer.from([0, 0, 0, VALUE_BYTES >> 8, VALUE_BYTES & 255]), Buffer.alloc(VALUE_BYTES, 'x')]),
   );
+
   const rounds: Record<System, Sample[][]> = { '@quorate/grpc': [], 'node:http2': [] };
   try {
     for (let round = 0; round < ROUNDS; round++) {
@@ -124,6 +127,7 @@ async function main(): Promise<void> {
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+
   const rows = SYSTEMS.flatMap((system) =>
     LOADS.map(({ inFlight }, index) => ({
       system,
@@ -132,6 +136,7 @@ async function main(): Promise<void> {
       callsPerSecond: Math.round(median(rounds[system].map((one) => one[index]?.callsPerSecond ?? NaN))),
     })),
   );
+
   console.table(rows);
   mkdirSync(RESULTS, { recursive: true });
   const machine = `${cpus()[0]?.model ?? '?'} x ${cpus().length}, Node ${process.version}`;

@@ -77,6 +77,7 @@ async function inProcess(): Promise<{ readonly seconds: number; readonly allocat
   const member = openStandalone({ name: 'bench' });
   const api = new HttpApi(member, { limits, version: {} });
   const headers = {};
+
   const before = process.memoryUsage();
   const start = performance.now();
   for (let i = 0; i < IN_PROCESS_KEYS; i++) {
@@ -88,6 +89,7 @@ async function inProcess(): Promise<{ readonly seconds: number; readonly allocat
     const answer = await api.handle({ method: 'GET', path: `/key/key-${i}`, headers, body: undefined });
     if (answer.status !== 200) throw new Error(`get ${i}: ${answer.status} ${answer.body}`);
   }
+
   const seconds = (performance.now() - start) / 1000;
   const after = process.memoryUsage();
   await member.close();
@@ -145,6 +147,7 @@ async function client(
   const [writeTo = '', readFrom = ''] = target.addresses;
   const writer = await RawClient.open(writeTo);
   const reader = await RawClient.open(readFrom);
+
   const sets: number[] = [];
   const gets: number[] = [];
   for (let i = 0; performance.now() < until; i++) {
@@ -153,6 +156,7 @@ async function client(
     if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs));
     gets.push(await timed(reader, target.get(key)));
   }
+
   writer.close();
   reader.close();
   return { sets, gets };
@@ -171,6 +175,7 @@ async function measure(
   const results = await Promise.all(
     Array.from({ length: clients }, (_, n) => client(target, `${name}-${n}`.replaceAll(' ', '-'), until, pauseMs)),
   );
+
   const took = (performance.now() - start) / 1000;
   const sets = results.flatMap((result) => result.sets);
   const gets = results.flatMap((result) => result.gets);
@@ -211,6 +216,7 @@ async function startEtcd(): Promise<System | undefined> {
     console.error(`etcd is left out: ${(error as Error).message.trim()}`);
     return undefined;
   }
+
   const system = await EtcdSystem.create('etcd');
   return await warmedUp(
     async () => {
@@ -273,6 +279,7 @@ async function clusters(): Promise<Row[]> {
       set: 'avg 1.27, med 0.782, p90 2.48, p95 3.35',
       get: 'avg 0.539, med 0.518, p90 0.688, p95 0.778',
     };
+
     const { target } = quorate;
     const paused = await measure(target, `${ONE_CLIENT} with pause`, 1, PAUSED_SECONDS, PAUSE_MS, published);
     const unpaused = await besideEtcd(target);
@@ -304,6 +311,7 @@ function print(seconds: number, allocatedMB: number, rows: readonly Row[]): void
   console.log(
     `${allocatedMB.toFixed(0)} MB. The Go demo: 4.51 s, 729 MB allocated. Ratio: ${(4.51 / seconds).toFixed(1)}x\n`,
   );
+
   const lines = rows.map((r) => [
     r.name,
     String(r.operations),
@@ -314,6 +322,7 @@ function print(seconds: number, allocatedMB: number, rows: readonly Row[]): void
     r.p95Ms.toFixed(3),
     r.published,
   ]);
+
   const head = ['three members', 'calls', 'calls/s', 'avg ms', 'med ms', 'p90 ms', 'p95 ms', 'Go demo, ms'];
   const widths = head.map((title, column) =>
     Math.max(title.length, ...lines.map((cells) => cells[column]?.length ?? 0)),

@@ -57,20 +57,24 @@ const all: Profiled[] = [];
 async function profileRow({ name }: Row, run: Run, system: System, leader: SystemMember): Promise<void> {
   const follower = system.members.find((member) => member !== leader) as SystemMember;
   await warmUp(run);
+
   const samplings = await Promise.all([Sampling.begin(leader), Sampling.begin(follower)]);
   const result = await run(seconds);
   const sampled = await Promise.all(samplings.map((sampling) => sampling.end()));
+
   const texts = (['leader', 'follower'] as const).map((role, i) => {
     const one = sampled[i] as Sampled;
     const tree = callTree(one.profile);
     const profiled = summarised({ row: name, role, perSecond: result.perSecond }, one, tree, result.calls);
     all.push(profiled);
+
     const mainMicros = one.mainMicros / result.calls;
     const file = fileOf(`${name} ${role}`);
     writeFileSync(`${file}.cpuprofile`, JSON.stringify(one.profile));
     writeFileSync(`${file}.svg`, flameChart(tree.root, mainMicros, `${name}: ${role}`));
     return `${name}: ${role}\n\n${areaTable(profiled)}\n\n${textChart(tree.root, mainMicros)}`;
   });
+
   writeFileSync(`${fileOf(name)}.txt`, texts.join('\n'));
   console.error(`${name}: ${Math.round(result.perSecond)}/s`);
 }

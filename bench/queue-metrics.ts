@@ -84,17 +84,20 @@ async function period(member: SystemMember, store: ClientStore): Promise<{ tookM
 
 async function measure(member: SystemMember, store: ClientStore): Promise<readonly string[]> {
   const alone = await period(member, store);
+
   let series = 0;
   const scraper = new Worker(SCRAPER, { eval: true, workerData: `${member.origin}/metrics` });
   scraper.on('message', (count: number) => (series = count));
   const both = [alone, await period(member, store)];
   await scraper.terminate();
+
   const counts: number[] = [];
   for (let time = 0; time < 5; time++) {
     // A store reuses a long queue's ready jobs for a second.
     await delay(1_100);
     counts.push(await timed(() => store.queue('q0').counts()));
   }
+
   return [
     String(series),
     ...[0.99, 1].map((share) => both.map(({ tookMs }) => percentile(tookMs, share).toFixed(1)).join(', ')),

@@ -2,7 +2,8 @@
  * Measures the way back from a continuous backup on a local S3 server: the time of a restore, and the writes that a
  * crash loses.
  *
- *     node bench/dist/restore.js [megabytes]     default 1,000; four fifths are in a full snapshot, and the rest in the log
+ *     node bench/dist/restore.js [megabytes]     default 1,000; four fifths are in a full snapshot,
+ *                                                and the rest in the log
  *
  * Each step runs in a process of its own, as this file with the step's name. The values are half random, so they
  * compress to about half.
@@ -100,10 +101,12 @@ async function crash(job: Job): Promise<number> {
   });
   await once(writer.stdout, 'data');
   await delay(2_000 + 1_000 * Math.random());
+
   const killedAtMs = Date.now();
   writer.kill('SIGKILL');
   await once(writer, 'exit');
   rmSync(job.options.dir, { recursive: true });
+
   const store = await open({ ...job.options, restore: 'if-empty' });
   const lostMs = killedAtMs - Number(String((await store.kv.get('time'))?.value));
   await store.close();
@@ -113,6 +116,7 @@ async function crash(job: Job): Promise<number> {
 
 async function main(megabytes: number): Promise<void> {
   if (!(megabytes > 0)) throw new Error('the argument is the size of keys and values in megabytes');
+
   const server = await startS3Server();
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-bench-restore-'));
   const keyFile = path.join(root, 'key');
@@ -126,14 +130,17 @@ async function main(megabytes: number): Promise<void> {
     env: { ...server.env, QUORATE_BACKUP_URL: server.url(prefix), QUORATE_BACKUP_KEY_FILE: keyFile },
     keys,
   });
+
   try {
     writeFileSync(keyFile, randomBytes(32).toString('hex'));
     console.log(`${megabytes} MB in ${keys} keys`);
     await measure('fill', jobIn('large'));
     await delay(QUIET_MS);
+
     for (const step of ['verify', 'restore', 'if-empty']) {
       console.log(`${step.padEnd(10)}${await measure(step, jobIn('large'))}`);
     }
+
     const losses: number[] = [];
     for (let count = 0; count < CRASHES; count++) losses.push(await crash(jobIn(`crash${count}`)));
     console.log(`${'kill -9'.padEnd(10)}lost the writes of the last ${losses.join(', ')} ms`);

@@ -17,6 +17,7 @@ export function tlsFlags(folder: string): Readonly<Record<string, string>> {
       return file;
     },
   ) as [string, string, string];
+
   return {
     'cert-file': certFile,
     'key-file': keyFile,

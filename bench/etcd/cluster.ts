@@ -56,6 +56,7 @@ export async function callOnce(origin: string, rpc: string, message: Uint8Array)
   } catch {
     return undefined;
   }
+
   const timer = setTimeout(() => connection.close(), CALL_TIMEOUT_MS);
   try {
     const bytes = await new Promise<Buffer | undefined>((resolve) => {
@@ -99,6 +100,7 @@ export async function leaderMember(system: System): Promise<SystemMember> {
     }
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
+
   const logs = system.members.map((member) => `${member.name}:\n${member.logEnd()}`);
   throw new Error(
     `${system.name} has no leader that all members know after ${LEADER_TIMEOUT_MS} ms\n${logs.join('\n')}`,
@@ -117,6 +119,7 @@ export async function withCluster<T>(
   const { timeoutMs } = options;
   const system = await System.create(name, options);
   let timer: NodeJS.Timeout | undefined;
+
   try {
     system.start();
     return await new Promise<T>((resolve, reject) => {
@@ -141,6 +144,7 @@ export function requireTools(): void {
   const installer = path.join(ROOT, 'tools', 'install-test-tools.sh');
   if (!process.env['ETCD']) execFileSync('sh', [installer, 'benchmarks'], { cwd: ROOT, stdio: ['ignore', 2, 2] });
   process.env['PATH'] = `${path.join(ROOT, '.tools', 'bin')}${path.delimiter}${process.env['PATH']}`;
+
   for (const program of ['h2load', ETCD]) {
     try {
       versionOf(program);
@@ -150,6 +154,7 @@ export function requireTools(): void {
       });
     }
   }
+
   // The tests build their etcd without optimization, which would flatter Quorate.
   if (existsSync(ETCD) && /\nbuild\t-gcflags=.*-N\b/.test(readFileSync(ETCD, 'latin1'))) {
     throw new Error(`${ETCD} was built without optimization: set ETCD to the path of a release`);

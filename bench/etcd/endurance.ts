@@ -76,10 +76,12 @@ function drawn(slices: readonly Slice[]): string {
   const x = (second: number): number => 50 + (second / Math.max(1, slices.length - 1)) * (width - 60);
   const line = (colour: string, of: (slice: Slice) => number): string =>
     `<polyline fill="none" stroke="${colour}" points="${slices.map((slice, i) => `${x(i).toFixed(1)},${y(of(slice)).toFixed(1)}`).join(' ')}"/>`;
+
   const grid = [0.1, 1, 10, 100, 1000, 10_000].map(
     (ms) =>
       `<line x1="50" x2="${width - 10}" y1="${y(ms)}" y2="${y(ms)}" stroke="#ddd"/><text x="4" y="${y(ms) + 4}">${ms} ms</text>`,
   );
+
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" font-family="sans-serif" font-size="11"><rect width="100%" height="100%" fill="#fff"/>
 ${grid.join('\n')}
 ${line('#c63', ({ maxMs }) => maxMs)}

@@ -37,6 +37,7 @@ async function workJobs({ address }: SystemMember, count: number): Promise<numbe
   const allDone = new AbortController();
   let added = 0;
   let done = 0;
+
   const produce = async (): Promise<void> => {
     while (added < count) {
       const job = await queue.prepare({ number: added++ }, { group: `g${added % GROUPS}` });
@@ -46,6 +47,7 @@ async function workJobs({ address }: SystemMember, count: number): Promise<numbe
   const handle = (): void => {
     if (++done === count) setImmediate(() => allDone.abort());
   };
+
   try {
     const working = queue.work(handle, { parallel: PARALLEL, signal: allDone.signal });
     await Promise.all([working, ...Array.from({ length: PARALLEL }, produce)]);

@@ -35,6 +35,7 @@ interface Outcome {
 export async function runHeavy(origin: string): Promise<Outcome> {
   const connection = await LoadConnection.open(origin);
   const list = framed(RangeRequest.encode(EVERY_KEY));
+
   const begunMs = performance.now();
   let runs = 0;
   let refused = 0;
@@ -45,6 +46,7 @@ export async function runHeavy(origin: string): Promise<Outcome> {
     if (!isAnswered) refused += 1;
     runs += 1;
   } while (performance.now() - begunMs < HEAVY_MS_MIN);
+
   const seconds = (performance.now() - begunMs) / 1000 / runs;
   connection.close();
   return { seconds, refused };
@@ -57,6 +59,7 @@ async function smallRequests(origin: string, isOver: () => boolean): Promise<Pic
   const put = framed(PutRequest.encode({ key, value: new Uint8Array(16) }));
   const read = framed(RangeRequest.encode({ key }));
   const [putBlock, readBlock] = [headerBlock(origin, PUT), headerBlock(origin, RANGE)];
+
   let longestMs = 0;
   let refused = 0;
   for (let isPut = true; !isOver(); isPut = !isPut) {
@@ -68,6 +71,7 @@ async function smallRequests(origin: string, isOver: () => boolean): Promise<Pic
     longestMs = Math.max(longestMs, performance.now() - begunMs);
     await new Promise((resolve) => setTimeout(resolve, SMALL_PAUSE_MS));
   }
+
   connection.close();
   return { longestMs, refused };
 }
@@ -96,6 +100,7 @@ async function measure(system: System): Promise<Measured> {
   await settle(system);
   const { origin } = await leaderMember(system);
   const term = (await statusOf(origin))?.raftTerm;
+
   const outcome = new Promise<Outcome>((resolve, reject) => {
     const client = fork(CLIENT, [origin]);
     client.once('message', (found) => resolve(found as Outcome));
@@ -105,6 +110,7 @@ async function measure(system: System): Promise<Measured> {
   const ended = outcome.finally(() => {
     isOver = true;
   });
+
   const [small, heavy] = await Promise.all([smallRequests(origin, () => isOver), ended]);
   const hasNewTerm = (await statusOf((await leaderMember(system)).origin))?.raftTerm !== term;
   return { ...small, seconds: heavy.seconds, refused: small.refused + heavy.refused, hasNewTerm };

@@ -92,10 +92,12 @@ async function measure(system: System, member: SystemMember): Promise<void> {
     peaks.push(residentBytes(member.pid, 'VmHWM'));
     return member.stop(signal);
   };
+
   await remove(second, member);
   await noteTime('fill', () => bulkFill(member.origin, keys));
   noteMemory('when filled', member);
   note('data directory when filled, GB', shown(member.diskBytes() / 1e9, 1));
+
   await stop('SIGKILL');
   await noteTime('restart after `kill -9`', () => startServing(member, lastKey));
   noteMemory('after the restart', member);

@@ -7,10 +7,11 @@
  * start      three new members start together: time until all of them know a leader
  * memory     resident memory of each member after the load, and after a restart of all members
  * disk       size of a member's directory after the load
- * restart    time from a member's start until it serves the last key from its own state. Measured for each member after SIGTERM (the
- *            leader last), and for one follower after kill -9
+ * restart    time from a member's start until it serves the last key from its own state. Measured for each member
+ *            after SIGTERM (the leader last), and for one follower after kill -9
  * all        kill -9 of all members, which then start together: time until a put succeeds
- * catch-up   a follower is stopped while up to 100,000 keys are put again: time from its start until it serves the last of them
+ * catch-up   a follower is stopped while up to 100,000 keys are put again: time from its start until it serves
+ *            the last of them
  * wiped      a follower is wiped and rejoins as a new member: time from its start until it serves the last key
  *
  * `--keys 1000000 --trials 1` takes three to four minutes, mostly to fill etcd.
@@ -151,6 +152,7 @@ async function run(name: SystemName): Promise<Figures> {
     restartedMB: [],
     diskMB: 0,
   };
+
   for (let trial = 0; trial < trials; trial++) {
     const system = await System.create(name);
     const begin = performance.now();
@@ -159,6 +161,7 @@ async function run(name: SystemName): Promise<Figures> {
     figures.startMs.push(performance.now() - begin);
     await system.destroy();
   }
+
   const system = await System.create(name);
   try {
     system.start();
@@ -167,12 +170,14 @@ async function run(name: SystemName): Promise<Figures> {
     await Promise.all(system.members.map((member) => poll(() => serves(member, last))));
     figures.loadedMB = await residentMB(system);
     figures.diskMB = Math.max(...system.members.map((member) => member.diskBytes())) / 1e6;
+
     for (let trial = 0; trial < trials; trial++) {
       figures.restartMs.push(...(await restartAll(system, last)));
       figures.restartedMB = await residentMB(system);
       figures.restartAfterKillMs.push(await restart(await follower(system), 'SIGKILL', last));
       figures.restartTogetherMs.push(await restartTogether(system));
     }
+
     figures.catchUpMs.push(await catchUp(system));
     for (let trial = 0; trial < trials; trial++) figures.wipedMs.push(await replaceWiped(system, last));
   } finally {

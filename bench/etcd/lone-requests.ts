@@ -59,6 +59,7 @@ async function connectTo(system: System, { origin }: SystemMember): Promise<Side
 async function startBare(cleanUps: (() => void)[]): Promise<Side> {
   const folder = mkdtempSync(path.join(os.tmpdir(), 'bench-bare-'));
   cleanUps.push(() => rmSync(folder, { recursive: true, force: true }));
+
   const members: ChildProcess[] = [];
   const start = async (...followers: string[]): Promise<string> => {
     const member = spawn(process.execPath, [BARE_MEMBER, folder, ...followers], {
@@ -68,9 +69,11 @@ async function startBare(cleanUps: (() => void)[]): Promise<Side> {
     cleanUps.push(() => member.kill());
     return String((await once(member.stdout, 'data'))[0]).trim();
   };
+
   const port = Number(await start(await start(), await start()));
   const socket = connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => {});
   cleanUps.push(() => socket.destroy());
+
   const messages = { put: Buffer.alloc(VALUE.length, 1), read: Buffer.alloc(2) };
   let calls = 0;
   const call = async (kind: Kind): Promise<void> => {
@@ -84,6 +87,7 @@ async function startBare(cleanUps: (() => void)[]): Promise<Side> {
 async function inTurns(sides: readonly Side[], seconds: number): Promise<LoneFigures[]> {
   const results = sides.map((side) => ({ side, put: [] as number[], read: [] as number[] }));
   const gapMs = 1000 / KINDS.length / sides.length;
+
   for (let second = 0; second < seconds; second++) {
     for (const kind of KINDS) {
       for (const result of results) {
@@ -95,6 +99,7 @@ async function inTurns(sides: readonly Side[], seconds: number): Promise<LoneFig
       }
     }
   }
+
   return results.map(({ side, put, read }) => ({
     name: side.name,
     putMs: median(put),
@@ -119,6 +124,7 @@ export async function measureLoneRequests(seconds: number, timeoutMs: number): P
     for (const step of cleanUps.toReversed()) step();
   };
   process.once('exit', cleanUp);
+
   try {
     return await withCluster('etcd', { timeoutMs }, (etcd, etcdLeader) =>
       withCluster('quorate', { timeoutMs }, async (quorate, leader) =>

@@ -116,9 +116,11 @@ async function waits(): Promise<void> {
       );
     });
   }
+
   await attempt('lone requests', async () => {
     results.lone = await measureLoneRequests(LONE_SECONDS * scale, timeoutMs('lone'));
   });
+
   await attempt('small requests beside a list', async () => {
     results.list = await inTurns(1, (name) => measureRound(name, LISTS, results.listedKeys, timeoutMs('list')));
   });

@@ -51,6 +51,7 @@ async function measure(system: System, fault: Fault): Promise<Loss[]> {
   const leader = await leaderMember(system);
   const victim = fault.startsWith('leader') ? leader : (system.members.find((member) => member !== leader) ?? leader);
   const endpoints = [victim, ...system.members.filter((member) => member !== victim)].map(({ origin }) => origin);
+
   let faultMs: number | undefined;
   const clients = await Promise.all(
     CLIENTS.filter(({ systems }) => systems.includes(system.name)).map(async ({ name, start }) => {
@@ -70,10 +71,12 @@ async function measure(system: System, fault: Fault): Promise<Loss[]> {
       return { loss, servedMs, stop };
     }),
   );
+
   const allServedAfter = (ms: number): Promise<unknown> =>
     waitUntil(() => clients.every(({ servedMs }) => Math.min(...servedMs) > ms), 'every caller is served', {
       timeoutMs: RECOVERY_MS_MAX,
     });
+
   try {
     await allServedAfter(0);
     await sleep(WARM_UP_MS);
@@ -84,6 +87,7 @@ async function measure(system: System, fault: Fault): Promise<Loss[]> {
     await victim.stop('SIGKILL');
     await Promise.all(clients.map(({ stop }) => stop()));
   }
+
   victim.start();
   return clients.map(({ loss }) => loss);
 }

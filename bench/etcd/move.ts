@@ -51,11 +51,13 @@ async function move(from: System, to: System, restorer: readonly string[]): Prom
   const longestTurn = async (): Promise<LongestTurn | undefined> =>
     from.name === 'quorate' ? ((await source.ask('turn')) as LongestTurn) : undefined;
   const file = `${source.folder}.db`;
+
   await longestTurn();
   await timed(`save at ${from.name}`, () => run(ETCDCTL, '--endpoints', source.origin, 'snapshot', 'save', file));
   const turn = await longestTurn();
   await source.stop('SIGKILL');
   source.wipe();
+
   const flags = [
     `--data-dir=${target.folder}`,
     `--name=${target.name}`,

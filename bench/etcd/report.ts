@@ -113,6 +113,7 @@ function summary({ throughput, failover, lone }: Results): string {
       const found = lone?.find(({ name }) => name.toLowerCase() === system);
       return found === undefined ? [] : [shown(found[figure], digits)];
     });
+
   return table(
     ['three members', 'etcd', 'Quorate'],
     [

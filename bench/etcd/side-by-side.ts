@@ -2,7 +2,8 @@
  * Measures the cost of a code change. Runs the throughput rows of main.ts on several builds ("sides"), and prints each
  * side's throughput and CPU time relative to the first side.
  *
- *     node bench/dist/etcd/side-by-side.js ../before . [--rows '^put, 64 in flight$'] [--rounds 3] [--repeats 5] [--seconds 0.3] [--cold]
+ *     node bench/dist/etcd/side-by-side.js ../before . [--rows '^put, 64 in flight$'] [--rounds 3]
+ *                                          [--repeats 5] [--seconds 0.3] [--cold]
  *
  * A side is the directory of a built checkout, or `etcd`. Each round starts new clusters and warms them up. `--cold`
  * skips the warm-up and measures each cluster once, so it needs more rounds.
@@ -52,6 +53,7 @@ async function runRound(
     for (let repeat = 0; repeat < repeats; repeat++) for (const turn of turns) await turn();
     return;
   }
+
   const { label, measured } = side;
   await withRow(label === 'etcd' ? 'etcd' : 'quorate', row, { clone: path.resolve(label) }, async (run) => {
     if (!values.cold) await warmUp(run);

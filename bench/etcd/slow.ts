@@ -81,11 +81,13 @@ async function measure(cluster: Cluster, trouble: Trouble): Promise<readonly str
   const { store, links } = cluster;
   const term = async (): Promise<number> => (await store.client.maintenance.status()).raftTerm;
   const bytes = (): number => links.reduce((sum, link) => sum + link.bytesForth + link.bytesBack, 0);
+
   const termBefore = await term();
   const untilOver = await trouble(cluster);
   const [bytesBefore, begunMs] = [bytes(), performance.now()];
   const over = new AbortController();
   const lasting = untilOver().finally(() => over.abort());
+
   let [puts, failed] = [0, 0];
   for (; !over.signal.aborted; await sleep(WRITE_PAUSE_MS)) {
     await store.kv.put('small', 'x').then(
@@ -94,6 +96,7 @@ async function measure(cluster: Cluster, trouble: Trouble): Promise<readonly str
     );
   }
   await lasting;
+
   const [seconds, megabytes] = [(performance.now() - begunMs) / 1000, (bytes() - bytesBefore) / 1e6];
   return [...[Math.round(seconds), puts, failed, (await term()) - termBefore].map(String), shown(megabytes, 1)];
 }

@@ -191,6 +191,7 @@ export class System {
       preload === undefined
         ? [path.join(clone, QUORATE_ETCD)]
         : ['--import', preload, path.join(clone, QUORATE_ETCD_MODULES)];
+
     const servers = await EtcdServers.create({
       command: name === 'etcd' ? [ETCD] : [process.execPath, ...quorate],
       members: size,

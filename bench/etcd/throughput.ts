@@ -79,6 +79,7 @@ export function withRow<T>(
   return withCluster(name, { ...options, tls: security === 'TLS' }, async (system, leader) => {
     if (security === 'users') system.useToken(await loginAsNewUser(leader.origin));
     await workload.prepare(leader.origin);
+
     const run: Run = async (seconds) => {
       const { origin } = await leaderMember(system);
       const before = system.usage().cpuSeconds;
@@ -89,6 +90,7 @@ export function withRow<T>(
       });
       return { ...result, cpuMicros: ((system.usage().cpuSeconds - before) * 1e6) / result.calls };
     };
+
     return await work(run, system, leader);
   });
 }

@@ -2,7 +2,8 @@
  * Measures what a Node.js program gets from Quorate's client and recipes, beside Redis with its usual libraries.
  * docs/reference/benchmarks.md explains the method.
  *
- *     node bench/dist/jobs/main.js [--write] [--rounds 3] [--seconds 1] [--keys 1000000] [--rows REGEX] [--systems REGEX] [--before CHECKOUT]
+ *     node bench/dist/jobs/main.js [--write] [--rounds 3] [--seconds 1] [--keys 1000000]
+ *                                  [--rows REGEX] [--systems REGEX] [--before CHECKOUT]
  *
  * --write     puts the tables into that page, besides printing them; with --rows, it replaces only those rows
  * --seconds   the duration of each run of a row, in its warm-up and in its measurement

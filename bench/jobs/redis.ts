@@ -63,6 +63,7 @@ export function startRedis(dir: string, port: number, more: readonly string[] = 
 export async function spawnRedis(flags: readonly string[], readyText: string): Promise<RedisProcess> {
   const server = spawn(REDIS_SERVER, flags, { stdio: ['ignore', 'pipe', 'inherit'] });
   const exited = once(server, 'exit');
+
   let log = '';
   await new Promise<void>((resolve, reject) => {
     exited.then(() => reject(new Error(`redis-server has ended:\n${log}`)), reject);
@@ -71,6 +72,7 @@ export async function spawnRedis(flags: readonly string[], readyText: string): P
       if (log.includes(readyText)) resolve();
     });
   });
+
   const stop = async (): Promise<void> => {
     server.kill('SIGKILL');
     await exited;
@@ -90,6 +92,7 @@ export function redis(port: number): Jobs {
   const client = redisClient(port);
   // Redlock polls. Its default pause of 200 ms would measure only that pause.
   const locks = new (library('redlock'))([client], { retryCount: -1, retryDelay: 1, retryJitter: 1 });
+
   const { RateLimiterRedis } = library('rate-limiter-flexible');
   const limiters: Record<number, Limiter> = {};
   const limit: Jobs['limit'] = (name, points) => {
@@ -99,6 +102,7 @@ export function redis(port: number): Jobs {
       if (reason instanceof Error) throw reason;
     });
   };
+
   return {
     read: (key) => client.get(key),
     put: (key) => client.set(key, JSON.stringify(PAYLOAD)),
@@ -116,6 +120,7 @@ export function redisChannel(name: string, connection: object): Messaging {
   const connect = (): RedisClient => new (library('ioredis'))(connection).on('error', () => {});
   const publisher = connect();
   const clients = [publisher];
+
   return {
     publish: (text) => publisher.publish(name, text),
     async subscribe(listener) {

@@ -106,6 +106,7 @@ function working(parallel: number, perMs: number, workers = 1): Measure {
       for (let added = 0; added < count; added += 100) {
         await Promise.all(Array.from({ length: 100 }, () => queue.add()));
       }
+
       const start = performance.now();
       const handlers = new EventEmitter();
       let left = count;

@@ -50,19 +50,23 @@ async function waitsBeside(
 ): Promise<number[]> {
   const name = `beside-${others.length}`;
   const [queue, waits, workers] = [store.queue<TenantJob>(name), new Map<string, number>(), new Set<ChildProcess>()];
+
   const start = (endpoint: string): void => {
     const worker = fork(new URL('tenants-worker.js', import.meta.url), [checkout, endpoint, name]);
     workers.add(worker);
     worker.on('message', ([id, waitedMs]: [string, number]) => waits.has(id) || waits.set(id, waitedMs));
     worker.once('exit', () => workers.delete(worker) && start(endpoint));
   };
+
   try {
     for (const endpoint of endpoints) start(endpoint);
     while ((await queue.workers()).length < endpoints.length) await sleep(PAUSE_MS);
+
     await queue.addMany(others);
     for (let job = 0; job < jobs; job += 1) {
       await Promise.all([queue.add(Date.now(), { group: `tenant-${job % TENANTS}` }), sleep(PAUSE_MS)]);
     }
+
     for (const endMs = Date.now() + DRAIN_MS; waits.size < jobs && Date.now() < endMs; ) await sleep(PAUSE_MS);
     return [...waits.values()].toSorted((one, other) => one - other);
   } finally {

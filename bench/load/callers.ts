@@ -52,6 +52,7 @@ export function goCallers(deadlineMs: number): StartCallers {
 export const connectedCallers: StartCallers = async (endpoints, onResult) => {
   const library = await clientOf(ROOT);
   const store = await library.connect(endpoints);
+
   const over = new AbortController();
   const running = Array.from({ length: CALLERS }, async (_, caller) => {
     while (!over.signal.aborted) {
@@ -60,6 +61,7 @@ export const connectedCallers: StartCallers = async (endpoints, onResult) => {
       await sleep(PAUSE_MS);
     }
   });
+
   return () => {
     over.abort();
     return Promise.all([store.close(), ...running]);

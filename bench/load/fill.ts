@@ -19,6 +19,7 @@ export async function fillStore(origin: string, keys: number): Promise<void> {
   const block = headerBlock(origin, '/etcdserverpb.KV/Put');
   let next = 0;
   const connections = await Promise.all(Array.from({ length: 16 }, () => LoadConnection.open(origin)));
+
   await Promise.all(
     connections.flatMap((connection) =>
       Array.from({ length: 16 }, async () => {
@@ -30,6 +31,7 @@ export async function fillStore(origin: string, keys: number): Promise<void> {
       }),
     ),
   );
+
   for (const connection of connections) connection.close();
 }
 
@@ -37,6 +39,7 @@ export async function fillStore(origin: string, keys: number): Promise<void> {
 export async function bulkFill(origin: string, keys: number): Promise<void> {
   const block = headerBlock(origin, '/etcdserverpb.KV/Txn');
   const connection = await LoadConnection.open(origin);
+
   let next = 0;
   const send = async (): Promise<void> => {
     while (next < keys) {
@@ -45,11 +48,13 @@ export async function bulkFill(origin: string, keys: number): Promise<void> {
       const success = Array.from({ length: next - first }, (_, at) => ({
         requestPut: { key: spreadKey(first + at), value: VALUE },
       }));
+
       const message = framed(TxnRequest.encode({ success }));
       const isAnswered = await new Promise<boolean>((resolve) => connection.call(block, message, resolve));
       if (!isAnswered) throw new Error(`a transaction was refused after ${next} keys`);
     }
   };
+
   try {
     await Promise.all(Array.from({ length: TRANSACTIONS_AT_ONCE }, send));
   } finally {

@@ -48,12 +48,14 @@ export async function h2load(origin: string, rpc: string, message: Uint8Array, l
       ...(username === '' ? [] : [`--header=token: ${decodeURIComponent(username)}`]),
       `${protocol}//${host}${rpc}`,
     ];
+
     const output = await run('h2load', args);
     const figure = (pattern: RegExp): number => Number(pattern.exec(output)?.[1]);
     const calls = figure(/(\d+) succeeded/);
     // gRPC reports an error with HTTP status 200, which h2load counts as a success. Such a response has no body.
     const hasBodies = figure(/\((\d+)\) data/) >= calls * RESPONSE_BYTES_MIN;
     if (!(calls > 0 && hasBodies && figure(/(\d+) failed/) === 0)) throw new Error(`requests failed:\n${output}`);
+
     const micros = readFileSync(log, 'latin1')
       .trimEnd()
       .split('\n')
@@ -76,6 +78,7 @@ export function percentiles(latenciesMs: readonly number[] | Float64Array): {
 function run(program: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+
     let output = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       output += text;
@@ -83,6 +86,7 @@ function run(program: string, args: readonly string[]): Promise<string> {
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       output += text;
     });
+
     child.once('error', reject);
     child.once('close', (code) =>
       code === 0 ? resolve(output) : reject(new Error(`${program} ended with ${code}:\n${output}`)),

@@ -221,17 +221,20 @@ export class LoadConnection {
       case PING:
         if ((flags & ACK) === 0) this.#send(frame(PING, ACK, 0, Buffer.from(payload)));
         break;
+
       case WINDOW_UPDATE:
         if (id !== 0) break;
         this.#sendWindow += payload.readUInt32BE(0);
         this.#unblock();
         break;
+
       case GOAWAY:
         // A GOAWAY without an error means a graceful shutdown. The server will still answer the calls in progress.
         if (payload.readUInt32BE(4) === NO_ERROR) break;
         console.error(`the server sent GOAWAY: ${payload.subarray(8).toString('latin1')}`);
         this.close();
         break;
+
       default:
         break;
     }

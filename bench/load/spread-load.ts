@@ -59,6 +59,7 @@ export async function spreadLoad(origin: string, next: () => Call, load: SpreadL
   let started = 0;
   const begin = performance.now();
   const end = begin + load.durationMs;
+
   const slot = async (connection: LoadConnection): Promise<void> => {
     for (;;) {
       let at = performance.now();
@@ -71,6 +72,7 @@ export async function spreadLoad(origin: string, next: () => Call, load: SpreadL
         at = due;
       }
       if (at >= end) return;
+
       const { block, framedMessage } = next();
       const answered = await new Promise<boolean>((resolve) => connection.call(block, framedMessage, resolve));
       if (!answered) failures += 1;
@@ -78,10 +80,12 @@ export async function spreadLoad(origin: string, next: () => Call, load: SpreadL
       latencies.push(performance.now() - at);
     }
   };
+
   const slots = connections.flatMap((connection) => Array.from({ length: load.streams }, () => slot(connection)));
   await Promise.all(slots);
   const seconds = (performance.now() - begin) / 1000;
   for (const connection of connections) connection.close();
+
   const latenciesMs = latencies.all();
   const calls = latenciesMs.length;
   return {

@@ -122,10 +122,12 @@ async function renewUntil(end: number, connection: LoadConnection, origin: strin
   const granted = framed(LeaseGrantRequest.encode({ ID, TTL: 600 }));
   // Ignore the result: if an earlier run has already created the lease, the server refuses to grant it again.
   await new Promise<boolean>((resolve) => connection.call(headerBlock(origin, LEASE_GRANT), granted, resolve));
+
   const latencies: number[] = [];
   let answered: (() => void) | undefined;
   const send = connection.stream(headerBlock(origin, LEASE_KEEP_ALIVE), () => answered?.());
   const message = framed(LeaseKeepAliveRequest.encode({ ID }));
+
   while (performance.now() < end) {
     const at = performance.now();
     const reply = new Promise<void>((resolve) => {

@@ -76,6 +76,7 @@ export interface CallTree {
 export function callTree(profile: Profiler.Profile): CallTree {
   const nodes = new Map(profile.nodes.map((node) => [node.id, node]));
   let idle = 0;
+
   const read = (
     node: Profiler.ProfileNode,
     caller: { readonly area: Area; readonly url: string },
@@ -86,9 +87,11 @@ export function callTree(profile: Profiler.Profile): CallTree {
       idle += self;
       return undefined;
     }
+
     const isNative = node.callFrame.url === '';
     const url = isNative ? caller.url : node.callFrame.url;
     const area = NO_FUNCTION[functionName] ?? (isNative ? nativeArea(caller) : areaOf(url));
+
     const calls = (node.children ?? [])
       .flatMap((id) => read(nodes.get(id) as Profiler.ProfileNode, { area, url }) ?? [])
       .toSorted((a, b) => b.total - a.total);
@@ -96,6 +99,7 @@ export function callTree(profile: Profiler.Profile): CallTree {
     const place = isNative ? '' : `${shortened(url)}:${lineNumber + 1}`;
     return { name: functionName === '' ? ANONYMOUS : functionName, place, area, self, total, calls };
   };
+
   const root = read(profile.nodes[0] as Profiler.ProfileNode, { area: 'node', url: '' });
   if (root === undefined) throw new Error('a profile begins with its root');
   return { root: { ...root, name: '(all but idle)' }, idle };

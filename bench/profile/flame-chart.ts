@@ -30,10 +30,12 @@ function escaped(text: string): string {
 export function flameChart(root: Call, micros: number, title: string): string {
   const bars: string[] = [];
   let depthMax = 0;
+
   const draw = (call: Call, x: number, depth: number): void => {
     const width = (call.total / root.total) * WIDTH;
     if (width < BAR_MIN) return;
     depthMax = Math.max(depthMax, depth);
+
     const y = TOP + depth * ROW_HEIGHT;
     const label = escaped(labelOf(call).slice(0, Math.max(0, Math.floor((width - 4) / FONT_WIDTH))));
     const about = `${call.name} ${call.place}\n${call.area}; ${figures(call, root, micros)}, itself ${percent(call.self / root.total)}`;
@@ -41,14 +43,17 @@ export function flameChart(root: Call, micros: number, title: string): string {
       `<g><title>${escaped(about)}</title><rect x="${x.toFixed(1)}" y="${y}" width="${Math.max(BAR_MIN, width - 0.4).toFixed(1)}" height="${ROW_HEIGHT - 1}" fill="${colour(call.area)}"/>` +
         `${label.length > 1 ? `<text x="${(x + 2).toFixed(1)}" y="${y + 12}">${label}</text>` : ''}</g>`,
     );
+
     let at = x;
     for (const one of call.calls) {
       draw(one, at, depth + 1);
       at += (one.total / root.total) * WIDTH;
     }
   };
+
   draw(root, 0, 0);
   const height = TOP + (depthMax + 1) * ROW_HEIGHT + 6;
+
   const legend = AREAS.map((area, i) => {
     const x = 4 + i * LEGEND_COLUMN;
     return `<rect x="${x}" y="28" width="10" height="10" fill="${colour(area)}"/><text x="${x + 13}" y="37">${area}</text>`;

@@ -57,6 +57,7 @@ async function capacityOf(store: Store, forSeconds: number): Promise<number> {
 async function rowAt(store: Store, rate: number): Promise<readonly number[]> {
   const [key, begunMs] = [`at ${rate}`, performance.now()];
   const elapsed = (): number => (performance.now() - begunMs) / 1_000;
+
   const calls: Promise<string>[] = [];
   let inTime = 0;
   const call = async (): Promise<string> => {
@@ -64,9 +65,11 @@ async function rowAt(store: Store, rate: number): Promise<readonly number[]> {
     if (outcome === 'confirmed' && elapsed() < seconds) inTime += 1;
     return outcome;
   };
+
   for (; elapsed() < seconds; await sleep(1)) {
     for (const due = rate * elapsed(); calls.length < due; ) calls.push(call());
   }
+
   const outcomes = await Promise.all(calls);
   const counts = ['confirmed', 'rejected', 'unknown'].map((one) => outcomes.filter((other) => other === one).length);
   return [rate, inTime / seconds, ...counts, Number((await store.kv.get(key))?.value)];

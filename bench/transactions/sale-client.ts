@@ -37,6 +37,7 @@ return 1`;
 async function quorateShop(endpoints: readonly string[], way: Way): Promise<Shop> {
   const store = await (await clientOf(ROOT)).connect(endpoints);
   const stock = store.value(STOCK).json<number>();
+
   return {
     open: () => stock.put(SEATS),
     buy: (order, begin) =>
@@ -61,6 +62,7 @@ async function etcdShop(hosts: string[]): Promise<Shop> {
   const client = new (await import('etcd3')).Etcd3({ hosts });
   // Level 1, `Serializable`, guards the keys that were read, as transact() does.
   const options = { isolation: 1, retries: Number.MAX_SAFE_INTEGER };
+
   return {
     open: () => client.put(STOCK).value(SEATS).exec(),
     buy: (order, begin) =>
@@ -102,6 +104,7 @@ async function sell(buyers: number, forMs: number): Promise<number> {
   const begin = (): void => {
     if (performance.now() > endMs) throw TIME_IS_UP;
   };
+
   const buyer = async (): Promise<void> => {
     while (performance.now() <= endMs) {
       try {
@@ -112,6 +115,7 @@ async function sell(buyers: number, forMs: number): Promise<number> {
       }
     }
   };
+
   await Promise.all(Array.from({ length: buyers }, buyer));
   return orders;
 }

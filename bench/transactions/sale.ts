@@ -75,15 +75,18 @@ async function ratesOf(start: Start, way: Way, members: number): Promise<number[
   for (const client of clients) {
     client.on('exit', (code) => code && client.emit('error', new Error(`a client that sells by ${way} has failed`)));
   }
+
   try {
     await Promise.all(clients.map((client) => replyOf(client)));
     const first = clients[0] as ChildProcess;
     await replyOf(first, { step: 'open' });
+
     const rates: number[] = [];
     for (let round = 0; round <= rounds; round++) {
       const sold = await Promise.all(clients.map((client) => replyOf(client, { step: 'sell', buyers, forMs })));
       if (round > 0) rates.push((1_000 * sold.reduce((sum, { orders }) => sum + orders, 0)) / forMs);
     }
+
     await replyOf(first, { step: 'audit' });
     return rates;
   } finally {

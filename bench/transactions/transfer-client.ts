@@ -76,6 +76,7 @@ async function measure(bank: Bank, { accounts, callers, forMs, isApart, countsPr
     if (performance.now() > begunMs + forMs) throw TIME_IS_UP;
     runs += 1;
   };
+
   const call = async (_: unknown, caller: number): Promise<void> => {
     const [first, count] = isApart ? [(caller * accounts) / callers, accounts / callers] : [0, accounts];
     const account = (): string => `${PREFIX}${first + Math.floor(Math.random() * count)}`;
@@ -90,10 +91,12 @@ async function measure(bank: Bank, { accounts, callers, forMs, isApart, countsPr
       if (error !== TIME_IS_UP) throw error;
     }
   };
+
   const promises = countsPromises ? thousandsOfPromises(begunMs + forMs) : undefined;
   await Promise.all(Array.from({ length: callers }, call));
   const done = (await promises) ?? transfers;
   const [tookMs, { user, system }] = [performance.now() - begunMs, process.cpuUsage(before)];
+
   const total = (await bank.balances()).reduce((sum: number, balance) => sum + Number(balance), 0);
   if (total !== 0) throw new Error(`the balances add up to ${total}, not to 0`);
   return { rate: (1_000 * done) / tookMs, cpuUs: (user + system) / done, runs: runs / transfers };

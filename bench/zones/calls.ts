@@ -28,6 +28,7 @@ export function etcdCalls(endpoints: readonly string[]): Calls {
   const client = new Etcd3({ hosts: [...endpoints] });
   // Level 1, `Serializable`, guards the keys that were read, as transact() does.
   const options = { isolation: 1 };
+
   return {
     put: () => client.put('key').value(VALUE).exec(),
     read: () => client.get('key').buffer(),

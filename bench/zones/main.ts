@@ -48,10 +48,12 @@ async function start(command: readonly string[]): Promise<readonly string[]> {
   const fronts = await delayed([...endpoints, ...members.map(({ peerAddress }) => peerAddress)]);
   const peers = fronts.splice(members.length);
   cleanUps.push(() => servers.stop());
+
   const cluster = members.map(({ name }, at) => `${name}=http://${peers[at]}`).join(',');
   for (const [at, member] of members.entries()) {
     member.start(`--initial-cluster=${cluster}`, `--initial-advertise-peer-urls=http://${peers[at]}`);
   }
+
   const leader = await waitUntil(async () => {
     const all = await Promise.all(endpoints.map((endpoint) => statusOf(`http://${endpoint}`)));
     return fronts.find((_, at) => all.every((status) => status && status.leader === all[at]?.header?.memberId));
