@@ -7,7 +7,6 @@ export { formatDurationMs, parseDurationMs } from './config/duration.js';
 export { addressList, boolean, hostList, originList } from './config/kinds.js';
 export {
   type ConfigResult,
-  mergedVariableErrors,
   parseConfig,
   parseEtcdSettings,
   parseSettings,
@@ -39,7 +38,7 @@ export {
 } from './config/text-file.js';
 export { checkTlsRelations } from './config/tls-relations.js';
 export { bindProblem, type InitialClusterEntry, parseInitialCluster, parseUrls, type Url } from './config/urls.js';
-export { VARIABLES } from './config/variables.js';
+export { mergedVariableErrors, VARIABLES } from './config/variables.js';
 export { ETCD_DEFAULTS, type EtcdSettings, TXN_OPERATIONS_CEILING } from './etcd/common/settings.js';
 export type { EtcdOptions } from './startup/etcd-options.js';
 export { type AddressOffer, TLS_DIR_FILES, type TlsPlan, tlsPlan, USERS_CA } from './tls/plan.js';

@@ -3,6 +3,7 @@
  * these functions return comes from the table of settings, so a message may show it.
  */
 import { editDistance, nearest } from '@quorate/api/common';
+import { interpretVariable } from './readings.js';
 import { OTHER_VARIABLES, type Setting, settingKeys, settings } from './settings.js';
 
 /** A secret has a second variable, which names a file. Container platforms and systemd hand out secrets as files. */
@@ -69,6 +70,20 @@ export function findAssignedName(text: string, names: readonly string[] = VARIAB
 /** The end of a sentence about a value in which findAssignedName() has found `name`. */
 export function embeddedAssignmentMessage(name: string): string {
   return `contains ${name}=, so a line break or closing quote is probably missing: put each setting on its own line`;
+}
+
+/**
+ * Returns an error for each of the variables `names` whose value holds another one. Docker and systemd pass on a line
+ * with two settings as one variable.
+ */
+export function mergedVariableErrors(
+  env: Readonly<Record<string, string | undefined>>,
+  names: readonly string[] = VARIABLES,
+): readonly string[] {
+  return names.flatMap((name) => {
+    const swallowed = findAssignedName(interpretVariable(env[name] ?? '').at(-1) ?? '', names);
+    return swallowed === undefined ? [] : [`${name} (environment): the value ${embeddedAssignmentMessage(swallowed)}`];
+  });
 }
 
 /**

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { type ConfigSources, parseConfig, parseSettings, withSettingsFile } from '../../src/config/parse.js';
+import { parseConfig, parseSettings, withSettingsFile } from '../../src/config/parse.js';
 import { configJson, configTable } from '../../src/config/print.js';
+import type { ConfigSources } from '../../src/config/sources.js';
 
 const DOCKERFILE = readFileSync(new URL('../../../../../deploy/Dockerfile', import.meta.url), 'utf8');
 const IMAGE = Object.fromEntries(

@@ -1,0 +1,211 @@
+/**
+ * Reads the sources of settings, and finds the raw value that takes precedence. Highest first: flags,
+ * QUORATE_SETTINGS_FILE, environment variables, env file. File access is injected, so tests need no real files.
+ */
+
+import { messageOf } from '@quorate/api/common';
+import type { AwsVariables } from './backup-settings.js';
+import { type EnvValue, parseEnvFile } from './env-file.js';
+import {
+  aliasConflictWarnings,
+  effectiveVariable,
+  environmentAliasWarnings,
+  newerNameOf,
+  resolveAliasConflict,
+} from './older-names.js';
+import { locationOf, type Problems, type RawValue, readValue } from './raw-value.js';
+import { interpretVariable, startsWithHashWord, stripBomAndLineEnd } from './readings.js';
+import { type Setting, type SettingKey, settings } from './settings.js';
+import { decodeSecret } from './text-file.js';
+import { IMAGE_DEFAULTS, mergedVariableErrors, SECURITY_VARIABLES, variablesOf } from './variables.js';
+
+/** Default env file, used if it exists and --env-file is not given. */
+export const DEFAULT_ENV_FILE = '.env';
+
+export interface ConfigSources {
+  /** Raw flag values, keyed by setting. */
+  readonly flags: Readonly<Partial<Record<SettingKey, string>>>;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Value of --env-file. Defaults to DEFAULT_ENV_FILE if that file exists. */
+  readonly envFile?: string | undefined;
+  /** Returns the file's text, or undefined if there is no such file. Throws if the file cannot be read. */
+  readonly readFile: (path: string) => string | undefined;
+  /**
+   * Returns the member name stored in a data directory, or undefined if there is none. By default, every directory
+   * counts as empty.
+   */
+  readonly memberIn?: (dir: string) => string | undefined;
+  /** Whether logs go to a terminal. If so, the default log format is text. */
+  readonly isTerminal?: boolean;
+}
+
+interface LoadedEnvFile {
+  readonly path: string;
+  readonly values: ReadonlyMap<string, Partial<EnvValue> & Pick<EnvValue, 'readings'>>;
+}
+
+/** The env file, and the settings file if there is one. */
+export interface Files extends LoadedEnvFile {
+  readonly overriding?: LoadedEnvFile;
+}
+
+const FLAGS: ReadonlyMap<string, string> = new Map(Object.values(settings).map(({ name, flag }) => [name, flag]));
+
+export function readFiles(sources: ConfigSources, problems: Problems): Files {
+  const file = readEnvFile(sources, '--env-file', problems);
+  problems.warnings.push(...environmentAliasWarnings(sources.env));
+  const joined = mergedVariableErrors(sources.env);
+  problems.errors.push(...joined);
+  // Stop here: the settings file's path may have swallowed a secret's assignment, and an error about the file would
+  // print it.
+  if (joined.length > 0) return file;
+  const { name } = settings.settingsFile;
+  const found = find(name, sources.flags.settingsFile, sources, file);
+  const envFile = found && readValue(settings.settingsFile, found).value;
+  if (envFile === undefined) return file;
+  const { path, values } = readEnvFile({ ...sources, envFile }, name, problems);
+  if (values.has(name)) problems.warnings.push(`${path}: ${name} is ignored: a settings file cannot name another one`);
+  return { ...file, overriding: { path, values: new Map([...values].filter(([variable]) => variable !== name)) } };
+}
+
+/** `label` names the file's flag or setting in errors. */
+export function readEnvFile(
+  sources: Pick<ConfigSources, 'envFile' | 'readFile'>,
+  label: string,
+  { errors, warnings }: Problems,
+): LoadedEnvFile {
+  const path = sources.envFile ?? DEFAULT_ENV_FILE;
+  let content: string | undefined;
+  try {
+    content = sources.readFile(path);
+  } catch (error) {
+    errors.push(`${label} ${path}: cannot be read: ${messageOf(error)}`);
+  }
+  if (content === undefined) {
+    if (sources.envFile !== undefined && errors.length === 0) errors.push(`${label} ${path}: no such file`);
+    return { path, values: new Map() };
+  }
+  const { values: written, errors: wrongLines, warnings: oddLines } = parseEnvFile(content);
+  // Warn of an empty file, which a failed `command > file` leaves. A file with only comments is fine: the Helm chart
+  // ships one.
+  if (content.trim() === '' && sources.envFile !== undefined && path !== '/dev/null') {
+    warnings.push(`${label} ${path} holds no setting, so it turns on neither users nor TLS`);
+  }
+  for (const problem of wrongLines) errors.push(`${path} ${problem}`);
+  for (const problem of oddLines) warnings.push(`${path} ${problem}`);
+  const values = new Map(Object.entries(written));
+  // Also accept lower-case variable names. Only Quorate reads this env file, so such a name cannot be meant for another
+  // program.
+  for (const [name, value] of Object.entries(written)) {
+    const capital = name.toUpperCase();
+    if (!values.has(capital)) values.set(capital, value);
+  }
+  warnings.push(...aliasConflictWarnings(path, (name) => values.get(name)?.readings.at(-1)));
+  return { path, values };
+}
+
+/** Finds a setting's value, and reads a secret from its file. If that fails, adds an error and returns undefined. */
+export function findValue(
+  key: SettingKey,
+  setting: Setting<unknown>,
+  sources: ConfigSources,
+  file: Files,
+  problems: Problems,
+): RawValue | undefined {
+  const [name = '', fileVariable] = variablesOf(setting);
+  const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(key, setting, text));
+  const preferred = resolveAliasConflict(setting, given, findIn(file, name), problems.warnings);
+  if (preferred !== undefined) return preferred;
+  const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
+  const isSecuritySetting = setting.secret || SECURITY_VARIABLES.includes(name);
+  if (isSecuritySetting && given === undefined && named === undefined) reportEmpty(setting, sources, file, problems);
+  if (named === undefined) return given;
+  const path = named.readings.at(-1) ?? '';
+  try {
+    if (given !== undefined) throw new Error(`${name} is also set (${locationOf(given)}); set only one of the two`);
+    const content = sources.readFile(path);
+    if (content === undefined) throw new Error('no such file');
+    return { readings: [decodeSecret(Buffer.from(content))], origin: `${fileVariable} ${path}`, isWholeFile: true };
+  } catch (error) {
+    problems.errors.push(`${fileVariable} (${locationOf(named)}): ${messageOf(error)}`);
+    return undefined;
+  }
+}
+
+/**
+ * An empty value counts as not set: `QUORATE_JOIN=` in an env file means "no address". In the settings file, it
+ * restores the default.
+ */
+export function find(
+  name: string,
+  flag: string | undefined,
+  sources: ConfigSources,
+  file: Files,
+  isAsWritten: (text: string) => boolean = () => false,
+): RawValue | undefined {
+  if (flag !== undefined) return { readings: [flag], origin: `flag --${FLAGS.get(name)}` };
+  const { overriding } = file;
+  if (overriding?.values.has(name) || overriding?.values.has(newerNameOf(name))) return findIn(overriding, name);
+  const variable = effectiveVariable(name, sources.env[name] !== undefined);
+  const text = sources.env[variable] ?? '';
+  const line = stripBomAndLineEnd(text);
+  const readings = isAsWritten(line) ? [line] : interpretVariable(text);
+  if (readings.at(-1) !== '') return { readings, variable, origin: 'environment' };
+  return findIn(file, name);
+}
+
+export function findIn(file: LoadedEnvFile, name: string): RawValue | undefined {
+  const variable = effectiveVariable(name, file.values.has(name));
+  const value = file.values.get(variable);
+  return value === undefined || value.readings.at(-1) === ''
+    ? undefined
+    : { readings: value.readings, variable, origin: file.path, line: value.line };
+}
+
+/**
+ * Whether a variable is taken as written. A secret is never a comment. Quotes belong to a password, but not to the join
+ * token, which must mean the same to a member that reads it from an env file.
+ */
+function isVerbatim(key: SettingKey, { secret, kind }: Setting<unknown>, text: string): boolean {
+  return secret && ((key === 'rootPassword' && kind.parse(text) !== undefined) || startsWithHashWord(text.trimStart()));
+}
+
+/**
+ * Reports a security setting that is written but has no value, because the member would then lack the protection that
+ * its operator expects.
+ */
+function reportEmpty(
+  setting: Setting<unknown>,
+  sources: ConfigSources,
+  file: Files,
+  { errors, warnings }: Problems,
+): void {
+  const empty = variablesOf(setting).find(
+    (name) => sources.env[name] !== undefined || (file.overriding?.values.has(name) ?? false) || file.values.has(name),
+  );
+  if (empty === undefined) return;
+  const { isCommentedOut = false } = file.overriding?.values.get(empty) ?? file.values.get(empty) ?? {};
+  if (!setting.secret || (setting.mayBeEmpty && !isCommentedOut)) {
+    warnings.push(`${empty} is empty, and counts as not set`);
+  } else errors.push(`${empty} is empty: remove it, or put quotes around a value that begins with #`);
+}
+
+/**
+ * Drops the Docker image's default peer address unless another setting asks for a cluster, so that a member can run
+ * alone in the image too.
+ */
+export function withoutUnusedPeerDefault(sources: ConfigSources, file: Files): ConfigSources {
+  const { variable } = settings.raftAddress;
+  const isDefault = (name: string): boolean => sources.env[name] === IMAGE_DEFAULTS[name];
+  // A user may type the same peer address outside the image, so a second default must confirm the image.
+  if (!isDefault(variable) || ![settings.raftStoreDir.variable, 'QUORATE_ENDPOINTS'].some(isDefault)) return sources;
+  const without = { ...sources, env: { ...sources.env, [variable]: undefined } };
+  const keys = ['raftAddress', 'raftAdvertiseAddress', 'raftJoinAddresses', 'raftLeader', 'expect'] as const;
+  return keys.some((key) => find(settings[key].name, sources.flags[key], without, file)) ? sources : without;
+}
+
+export function awsVariablesIn({ values, overriding }: Files): AwsVariables {
+  const found = [...values, ...(overriding?.values ?? [])].filter(([name]) => name.startsWith('AWS_'));
+  if (found.length === 0) return {};
+  return { awsVariables: Object.fromEntries(found.map(([name, { readings }]) => [name, readings.at(-1) ?? ''])) };
+}
