@@ -188,6 +188,7 @@ export class Checks {
       );
     }
     this.#refuseUnknown(`${method} has no option`, given, table);
+
     for (const option in table) {
       if (!(option in given)) continue;
       const value = (given as Readonly<Record<string, unknown>>)[option];

@@ -107,6 +107,7 @@ export function rangeOf(method: string, options: SelectionOptions, withoutFields
     throw invalid(`${method} requires a key, a prefix, or from and to; use { prefix: '' } to select all keys`);
   }
   if (named.length === 0) throw invalid(`${method}: ${given.join(', ')} must not be undefined`);
+
   const { key, prefix, from, to } = options as { readonly [Name in Field]?: Uint8Array };
   if (key !== undefined || prefix !== undefined) {
     if (named.length > 1) throw invalid(`${method} accepts only one of: a key, a prefix, or from and to`);
@@ -114,6 +115,7 @@ export function rangeOf(method: string, options: SelectionOptions, withoutFields
       ? prefixRange(prefix ?? EMPTY_BYTES)
       : { key: checks.sharedKey('key', key), rangeEnd: EMPTY_BYTES };
   }
+
   const missing = given.find((field) => (field === 'from' || field === 'to') && options[field] === undefined);
   if (missing !== undefined) {
     const meaning = missing === 'to' ? 'continue to the last key' : 'start at the first key';

@@ -43,12 +43,14 @@ export function bounded<Result>(
   Failure: BoundsError = StoreError,
 ): Promise<Result> {
   if (deadlineMs === Infinity && signal === undefined) return work();
+
   const timeoutError = (known: Outcome): StoreError =>
     new Failure('timeout', known, `no response within ${deadlineMs} ms`);
   const abortError = (known: Outcome): StoreError =>
     new Failure('cancelled', known, 'the caller aborted this call', { cause: signal?.reason });
   if (signal?.aborted === true) return Promise.reject(abortError('rejected'));
   if (deadlineMs <= 0) return Promise.reject(timeoutError('rejected'));
+
   return new Promise((resolve, reject) => {
     let stopTimer: (() => void) | undefined;
     let stopListening: (() => void) | undefined;
@@ -58,11 +60,13 @@ export function bounded<Result>(
       stopListening?.();
       settle(value);
     };
+
     const expire = (): void => end(reject, timeoutError(outcome));
     const restart = (): void => {
       stopTimer?.();
       stopTimer &&= clock.after(deadlineMs, expire);
     };
+
     if (deadlineMs !== Infinity) stopTimer = clock.after(deadlineMs, expire);
     if (signal !== undefined) stopListening = onAbort(signal, () => end(reject, abortError(outcome)));
     work(restart).then(

@@ -66,9 +66,11 @@ export class ConflictRetrier {
       return !names.some((name) => this.#locks.isLocked(name));
     });
     if (first !== CONFLICT) return first;
+
     const { deadlineMs: timeoutMs = Infinity, signal } = write.remaining();
     const earlier = timeoutMs === Infinity ? this.#locks.earlierWithDeadline(names) : [];
     if (earlier.length > 0) await bounded(this.#clock, write.remaining(), 'rejected', () => Promise.all(earlier));
+
     let queue = this.#locks.queueFor(names, timeoutMs);
     const hotKey = queue.name !== undefined && this.#locks.isLocked(queue.name) ? queue.name : undefined;
     if (!queue.mayJoin(timeoutMs)) {
@@ -78,6 +80,7 @@ export class ConflictRetrier {
       queue = this.#locks.queueFor(names, timeoutMs);
       if (!queue.mayJoin(timeoutMs - delayMs)) throw write.contentionError(hotKey);
     }
+
     const result = await this.#retryUnderLock(write, queue, names);
     if (result === CONFLICT) throw write.contentionError(hotKey);
     return result;
@@ -93,6 +96,7 @@ export class ConflictRetrier {
     const leftMs = (): number => write.remaining().deadlineMs ?? Infinity;
     const timeoutMs = leftMs();
     const lock = this.#locks.join(queue, names, timeoutMs);
+
     let gapMs = 0;
     let lockedAtMs: number | undefined;
     let stopTimer: (() => void) | undefined;
@@ -107,12 +111,14 @@ export class ConflictRetrier {
           if (queue.mayCommit(timeoutMs, leftMs())) sentMs = clock.nowMs();
           return sentMs !== undefined;
         });
+
         if (sentMs !== undefined) queue.recordCommitTime(Math.min(clock.nowMs() - sentMs, LOCK_HOLD_MS_MAX));
         const tookMs = clock.nowMs() - begunMs;
         if (result !== CONFLICT) {
           if (this.#random() < GAP_CHANCE) gapMs = Math.min(GAP_FACTOR * tookMs, PAUSE_MS_MAX);
           return result;
         }
+
         await this.#pause(Math.min(this.#random() * PAUSE_FACTOR * tookMs, leftMs()), write.remaining().signal);
       }
       queue.recordTimeout(timeoutMs);

@@ -63,9 +63,11 @@ export function copyOf<Type>(value: Type, origin?: SchemaInput, copies: Map<unkn
     return value;
   }
   if (copies.has(value)) return copies.get(value) as Type;
+
   const copy = shallowCopyOf(value);
   if (copy === undefined) return value;
   copies.set(value, copy);
+
   if (copy instanceof Map) {
     for (const [key, item] of copy) copy.set(key, copyOf(item, origin, copies));
   } else if (copy instanceof Set) {
@@ -78,6 +80,7 @@ export function copyOf<Type>(value: Type, origin?: SchemaInput, copies: Map<unkn
       Reflect.set(copy, field, copyOf(item, inner, copies));
     }
   }
+
   // Remove the finished copy from `copies`, because the map exists only to detect cycles. As a result, an object that
   // two fields share is copied twice.
   copies.delete(value);

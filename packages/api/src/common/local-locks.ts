@@ -168,11 +168,13 @@ export class LocalLocks {
     const acquired = new Promise((resolve) => {
       requestLocks = () => resolve((lock ??= this.#lockAll(names)).acquired);
     });
+
     const caller = { names, requestLocks, overtakes: 0 };
     if (queue.callers.add(caller).size === 1) {
       if (queue.name !== undefined) queues.set(queue.name, queue);
       requestLocks();
     }
+
     const leave = timeoutMs === Infinity || queue.name === undefined ? undefined : this.#trackCompletion(queue.name);
     const release = (): void => {
       leave?.();

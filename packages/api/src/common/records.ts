@@ -83,6 +83,7 @@ export function outlineOf(text: string, field: string): JsonOutline {
   let span: JsonOutline['span'];
   let from: number | undefined;
   let isWanted = false;
+
   for (let at = 0; at < text.length; at += 1) {
     const char = text[at];
     if (char === '"') {
@@ -101,5 +102,6 @@ export function outlineOf(text: string, field: string): JsonOutline {
       else level -= 1;
     }
   }
+
   return { depth, span, parts, otherParts: parts - spanParts };
 }

@@ -34,6 +34,7 @@ function createSharedListeners(signal: AbortSignal): SharedListeners {
     listeners.clear();
     signal.removeEventListener('abort', notify);
   };
+
   const shared = { listeners, notify };
   listenersBySignal.set(signal, shared);
   return shared;
@@ -132,6 +133,7 @@ export function linkSignals(...given: readonly (AbortSignal | undefined)[]): Lin
   checkOnRead(signal, () => {
     for (const source of sources) if (source.aborted) controller.abort(source.reason);
   });
+
   return {
     signal,
     abort: (reason) => controller.abort(reason),

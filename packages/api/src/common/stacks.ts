@@ -19,14 +19,17 @@ export function withCallerStack(error: unknown, mayBeFromCallback: boolean = fal
   if (!(error instanceof StoreError) || (mayBeFromCallback && error === STORE_CLOSED)) return error;
   const isShared = error === STORE_CLOSED || (thrownErrors.has(error) && !mayBeFromCallback);
   thrownErrors.add(error);
+
   const fresh = new Error(error.message);
   const callers = String(fresh.stack).match(/\n {4}at async .*/g);
   // A program may have replaced the format of stacks.
   if (callers === null || typeof error.stack !== 'string' || error.stack.includes(callers[0])) return error;
+
   if (!isShared) {
     Reflect.set(error, 'stack', error.stack + callers.join(''));
     return error;
   }
+
   const { stack: _, ...fields } = Object.getOwnPropertyDescriptors(error);
   Object.defineProperties(Object.setPrototypeOf(fresh, Object.getPrototypeOf(error)), fields);
   fresh.stack = `${error.name}: ${error.message}${callers.join('')}`;

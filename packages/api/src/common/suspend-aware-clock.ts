@@ -33,6 +33,7 @@ export function suspendAwareNow(
   let offsetMs = wallMs() - clock.nowMs();
   let uptimeOffsetMs = uptimeMs() - clock.nowMs();
   let sleptMs = 0;
+
   return () => {
     // Read the monotonic clock before and after the wall clock, so that a process pause between two readings does not
     // look like a jump.
@@ -44,6 +45,7 @@ export function suspendAwareNow(
       const sleepMs = Number.isNaN(uptimeOffsetMs - formerMs) ? jumpMs : Math.min(jumpMs, uptimeOffsetMs - formerMs);
       if (sleepMs > JUMP_MS_MIN && shouldCount()) sleptMs += sleepMs;
     }
+
     offsetMs = dateMs - beforeMs;
     return nowMs + sleptMs;
   };

@@ -86,6 +86,7 @@ export class WriteBatcher<Item, Result> {
         else write.reject(error);
       }
     }
+
     this.#inFlight--;
     this.flush();
   }

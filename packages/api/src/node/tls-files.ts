@@ -32,6 +32,7 @@ export function parseCertificates(file: TlsFile): readonly [X509Certificate, ...
   if (blocks.length !== text.split('-----BEGIN CERTIFICATE-----').length - 1) {
     throw unusableFileError(file, 'the file contains a truncated certificate');
   }
+
   const [first, ...others] = blocks.map((block) => {
     try {
       return new X509Certificate(block);
@@ -40,6 +41,7 @@ export function parseCertificates(file: TlsFile): readonly [X509Certificate, ...
     }
   });
   if (first !== undefined) return [first, ...others];
+
   if (text.includes('PRIVATE KEY-----')) {
     throw unusableFileError(file, 'expected a certificate, but found a private key');
   }

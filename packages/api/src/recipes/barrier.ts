@@ -33,10 +33,12 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
     count: BARRIER_CHECKS.count('count', count),
     mayWait: holdOptions.waitMs !== 0,
   };
+
   return await withWaitTimeout(store, checks.name('name', name), holdOptions, async (signal, onWaiting) => {
     // Mark this process as waiting before its first request. If `waitMs` runs out, the error is then `conflict` even if
     // the store has not responded yet.
     if (holdOptions.deadlineMs === undefined) onWaiting(NOT_ARRIVED_MESSAGE);
+
     for (;;) {
       const arrival = { ...holdOptions, waitMs: settings.mayWait ? Infinity : 0, signal };
       const value = encodeParticipant(store, 'barrier', settings.count);
@@ -67,6 +69,7 @@ async function waitUntilOpen(
   const { name } = arrived;
   const own = keyIdOf(octets(arrived.key));
   let isOpen = false;
+
   try {
     // Follow the barrier's keys from the revision at which this process arrived. The current keys are not enough: the
     // barrier may have opened meanwhile, and some processes may already have left.

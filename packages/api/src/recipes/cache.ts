@@ -144,6 +144,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       ...call,
     });
     const lastPut = keyValues[0]?.modRevision ?? 0;
+
     // The cache is up to date if it has reached the store's revision. It is also up to date if it has seen the latest
     // put and has as many keys as the store. Any later change would be a deletion, and a cache that missed a deletion
     // would have more keys than the store.
@@ -151,6 +152,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       this.#revision >= revision || (this.#revision >= lastPut && this.#keyCount === count && this.#revision > 0);
     // Revisions go back only in a restore, after which the cache must read all keys again.
     const isFromFormerCluster = (): boolean => knownRevision > revision && this.#fullReadCount === reads;
+
     while (this.#mayBeStale || isFromFormerCluster() || !isCurrent()) {
       if (this.#closed.signal.aborted) throw this.#closedError();
       if (call.signal?.aborted === true) throw cancelledError(call.signal);
@@ -178,6 +180,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     const controller = linkSignals(signal, this.#closed.signal);
     const deadline = startDeadline(this.#store, 'cache', controller, deadlineMs ?? DEADLINE_MS);
     const onProgress = deadlineMs === undefined ? onlyNewProgress(deadline.restart) : undefined;
+
     try {
       for await (const change of this.#changes(controller.signal, onProgress)) {
         deadline.clear();
@@ -207,6 +210,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       this.#mayBeStale = mayBeStale;
       this.#wake();
     };
+
     for (let warnedAt = 0; !signal.aborted; await pause(this.#store.clock, DENIED_PAUSE_MS, signal)) {
       try {
         yield* follow(this.#store, { prefix: this.#prefix }, { signal, onDoubt, onProgress });
@@ -238,6 +242,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
         else for (const names of [this.#values, this.#refused]) names.delete(this.#nameOf(keyValue.key));
       }
     }
+
     this.#revision = revision;
     this.#keyCount = state.size;
   }

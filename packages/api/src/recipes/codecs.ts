@@ -70,11 +70,13 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
   if (typeof (schema as Partial<Schema> | null)?.['~standard']?.validate !== 'function') {
     throw new StoreError('invalid', 'invalid', "schema is not a Standard Schema, such as Zod's z.object({ … })");
   }
+
   const check = async (value: unknown): Promise<Output> => {
     const result = await schema['~standard'].validate(value);
     if (result.issues !== undefined) throw invalid(result.issues.map(describeIssue).join('; '));
     return result.value;
   };
+
   return {
     encode: async (value) => {
       const json = jsonOf('the value', value);

@@ -33,6 +33,7 @@ export function storedTimesAfter(
   if (pattern.length >= TEXT_CHARS_MAX || years.length > YEAR_CHARS_MAX) {
     return 'the pattern is too long to compute its next run';
   }
+
   try {
     const times = new Cron(pattern, { timezone: timeZone });
     const isDate = times.getOnce() !== null;

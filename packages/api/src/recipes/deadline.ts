@@ -30,8 +30,10 @@ export function startDeadline(
     timeout = new StoreError('timeout', 'rejected', `${callName}: no response from the store within ${deadlineMs} ms`);
     controller.abort(timeout);
   };
+
   if (deadlineMs === 0) expire();
   let stop = deadlineMs === 0 || deadlineMs === Infinity ? undefined : store.clock.after(deadlineMs, expire);
+
   return {
     clear: () => {
       stop?.();

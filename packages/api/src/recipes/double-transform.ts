@@ -19,6 +19,7 @@ export async function findDoubleTransform(
   const output = await parse(json);
   const suspects = [...copiedAndChanged(old, JSON.parse(json), output, [])];
   if (suspects.length === 0) return undefined;
+
   try {
     // The schema changed each suspect field. Report a suspect only if both conditions hold:
     // - A second parse of the input (`again`) gives the field the same value as in `output`. This rules out randomly

@@ -67,8 +67,10 @@ export async function lead(store: BasicStore, name: string, work: LeaderWork, op
   const { signal, deadlineMs, as = store.processName, ...holdOptions } = checks.optionsOf('lead', options, LEAD_CHECKS);
   const run = checks.callback<LeaderWork>()('work', work);
   checks.name('name', name);
+
   const controller = linkSignals(signal, store.closing);
   const deadline = startDeadline(store, name, controller, deadlineMs);
+
   try {
     for (;;) {
       const candidacy = { ...holdOptions, signal: controller.signal };
@@ -83,6 +85,7 @@ export async function lead(store: BasicStore, name: string, work: LeaderWork, op
     deadline.clear();
     controller.end();
   }
+
   deadline.throwIfMissed();
 }
 
@@ -138,11 +141,13 @@ async function* observeLeaders(
   consumerDone: AbortSignal,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
   const { signal, deadlineMs } = checks.optionsOf('leader', options, LEADER_CHECKS);
+
   let last: KeyValue | undefined;
   let isFirst = true;
   const prefix = `${checks.name('name', name)}/`;
   const controller = linkSignals(signal);
   const deadline = startDeadline(store, name, controller, deadlineMs);
+
   try {
     for await (const { state } of follow(store, { prefix }, { signal: controller.signal, consumerDone })) {
       deadline.clear();

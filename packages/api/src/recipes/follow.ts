@@ -71,6 +71,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
 ): AsyncGenerator<FollowedChange, void, undefined> {
   const selection = keys as SelectionOptions;
   const controller = linkSignals(signal, consumerDone, store.closing);
+
   let readAt = startRevision;
   let limit = { deadlineMs };
   let mayBeStale = false;
@@ -78,21 +79,25 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
     mayBeStale = value;
     onDoubt?.(value);
   };
+
   const keysAt = (revision: number): Promise<RangeResult | undefined> =>
     retryUntilAborted(store, controller.signal, () =>
       store.kv.range(withIdleTimeout({ ...selection, revision, keysOnly, signal: controller.signal }, onProgress)),
     );
+
   try {
     while (!controller.signal.aborted) {
       try {
         const read = await bounded(store.clock, limit, 'rejected', () => keysAt(readAt));
         if (read === undefined) return;
         limit = { deadlineMs: Infinity };
+
         const revision = readAt === 0 ? read.revision : readAt;
         const state = new Map(read.keyValues.map((found) => [keyIdOf(found.key), found]));
         yield { state, revision, events: undefined };
         readAt = 0;
         setMayBeStale(false);
+
         const watch = store.watch({ ...selection, startRevision: revision + 1, signal: controller.signal });
         StoreWatch.onDoubt(watch, setMayBeStale);
         for await (const batch of watch.batches()) {
@@ -157,6 +162,7 @@ function* applyEvents(
       if (type === 'put') state.set(keyIdOf(keyValue.key), keysOnly ? { ...keyValue, value: NO_VALUE } : keyValue);
       else state.delete(keyIdOf(keyValue.key));
     }
+
     yield { state, revision, events: events.slice(begin, end) };
     begin = end;
   }

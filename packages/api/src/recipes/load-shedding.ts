@@ -36,6 +36,7 @@ export async function withLoadShedding<Result>(
 ): Promise<Result> {
   const { clock } = store;
   const all = WAITERS.get(store) ?? new Map<string, Waiters>();
+
   const found = all.get(name)?.queue;
   const spentMs = found?.mayJoin(limitMs) === false ? found.recheckDelayMs(limitMs) : 0;
   if (spentMs > 0) {
@@ -45,6 +46,7 @@ export async function withLoadShedding<Result>(
     if (signal?.aborted === true) throw cancelledError(signal);
     if (store.closing.aborted) throw withCallerStack(store.closing.reason);
   }
+
   const waiters = all.get(name) ?? { queue: new LocalWaitQueue(name), lastAcquiredMs: clock.nowMs() };
   const { queue } = waiters;
   if (!queue.mayJoin(limitMs - spentMs)) {
@@ -54,6 +56,7 @@ export async function withLoadShedding<Result>(
       `${name}: too many callers are waiting to acquire it within ${limitMs} ms`,
     );
   }
+
   WAITERS.set(store, all.set(name, waiters));
   queue.callers.add(wait);
   try {

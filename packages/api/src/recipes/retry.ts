@@ -67,6 +67,7 @@ export async function retryUntilAborted<Result>(
       if (signal.aborted) return undefined;
       if (!shouldRetry(error)) throw error;
     }
+
     await pause(store.clock, jittered(backoffMs(retries, PAUSE_MS, PAUSE_MS_MAX), store.random()), signal);
   }
   return undefined;

@@ -137,6 +137,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const checked = checks.optionsOf('update', options, PUT_OPTION_CHECKS);
     const left = shareDeadline(this.#store.clock, checked);
     const writes = BasicStore.writesOf(this.#store);
+
     const attempt: OptimisticWrite<Output>['attempt'] = async (mayCommit) => {
       const found = await this.#store.kv.get(this.#key, left());
       // Check for the marker key, which exists if an update with this `once` id was already applied.
@@ -144,6 +145,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       // the callback would be run on a value that is already updated.
       const applied = checked.once && (await writes.appliedAt(checked.once, [op.put(this.#key, '')], left()));
       if (applied) return await this.#resultOfRepeatedUpdate(applied, left);
+
       const { next, written } = await this.#applyChange(found, make);
       if (!mayCommit([keyIdOf(this.#key)])) return CONFLICT;
       const { succeeded } = await this.#store.kv.compareAndSet(this.#key, found?.modRevision ?? 0, next, {
@@ -153,11 +155,13 @@ export class Value<Input, Output = Input, Absent = undefined> {
         ...(found !== undefined && found.lease !== 0n && !hasLifetime(checked) && { keepLease: true }),
       } as PutOptions);
       if (!succeeded) return CONFLICT;
+
       if (checked.once === undefined) return written;
       // The store may have skipped this write, because an earlier write had the same `once` id. Read the key again to
       // return the value that is really stored. An error of that read would wrongly say that nothing was written.
       return ((await this.get(left()).catch(() => undefined)) as Output | undefined) ?? written;
     };
+
     const contentionError = (): StoreError => {
       const message = `the update cannot commit within ${checked.deadlineMs} ms, so nothing was written`;
       return new StoreError('timeout', 'rejected', `${message}: other writes keep changing ${textOf(this.#key)}`);
@@ -179,6 +183,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       deadlineMs,
       onError = (error: unknown) => warn(`following ${textOf(this.#key)}`, error),
     } = checks.optionsOf('follow', options, FOLLOW_CHECKS);
+
     let last: KeyValue | undefined;
     let isFirst = true;
     for await (const { state } of follow(this.#store, { key: this.#key }, { signal, deadlineMs, consumerDone: left })) {
@@ -186,6 +191,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       // Skip a value that was already yielded. After a compaction the key is read again, even if it has not changed.
       if (!isFirst && isSameWrite(found, last)) continue;
       [last, isFirst] = [found, false];
+
       let value: Output | undefined;
       try {
         value = await this.#decode(found);

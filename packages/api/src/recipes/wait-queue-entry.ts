@@ -113,6 +113,7 @@ export class WaitQueueEntry {
     const { name, key, revision, release } = this;
     const lease = this.#lease;
     const signalOf = (): AbortSignal => this.signal;
+
     let shownKey: string | undefined;
     const firstKey = (): string => {
       // After the release, the real key may belong to the next holder, which a late write of the application must not
@@ -121,6 +122,7 @@ export class WaitQueueEntry {
       lease.isExposed = true;
       return key;
     };
+
     const hold = {
       name,
       get key(): string {
@@ -170,11 +172,13 @@ export class WaitQueueEntry {
     this.#cancelWatchTimer?.();
     this.#removeCloseHook?.();
     lease.granted.stopKeepAlive();
+
     // A listener of the signal may call release() again, before this call has returned its promise.
     this.#released = Promise.resolve();
     this.#controller?.abort(this.#abortReason);
     this.#controller?.end();
     if (lost !== undefined) return;
+
     try {
       // If the application has seen the lease id, it may have attached other keys. Revoking the lease then deletes them
       // together with the lock key, so that the next holder finds none of them.
@@ -187,6 +191,7 @@ export class WaitQueueEntry {
     } catch {
       // The deletion may still be in flight, so the key must not be used again.
     }
+
     await discardLease(store, lease);
   }
 }

@@ -103,12 +103,14 @@ export function acquire(
   const mayWait = waitMs !== 0;
   const ttlSeconds = Math.ceil(ttlMs / 1000);
   const retriesOnOutage = mayWait || deadlineMs !== undefined;
+
   const wait = (spentMs: number): Promise<WaitQueueEntry> =>
     withWaitTimeout(store, name, { ...options, spentMs }, async (signal, onWaiting) => {
       for (;;) {
         const entered = await joinQueue(store, { name, value, ttlSeconds, retriesOnOutage }, signal);
         if (entered === undefined) throw signal.reason;
         const { entry, keysAhead } = entered;
+
         let isHeld = false;
         try {
           onJoined?.();
@@ -118,12 +120,14 @@ export function acquire(
         } finally {
           if (!isHeld) await abandon(store, entry);
         }
+
         // A waiter that has lost its key joins again at the back of the queue.
         if (!isHeld) continue;
         entry.watchForDeletion();
         return entry;
       }
     });
+
   const limitMs = Math.min(waitMs ?? Infinity, deadlineMs ?? Infinity);
   return limitMs === 0 || limitMs === Infinity
     ? wait(0)
@@ -148,6 +152,7 @@ export async function withWaitTimeout<Result>(
   const controller = signal === undefined && limitMs === Infinity ? undefined : linkSignals(signal, store.closing);
   const deadline = controller && startDeadline(store, name, controller, Math.ceil(limitMs - spentMs));
   let waitingFor = '';
+
   try {
     return await work(controller?.signal ?? store.closing, (description) => {
       waitingFor = description;
@@ -198,6 +203,7 @@ function joinQueue(store: BasicStore, settings: JoinSettings, signal: AbortSigna
         : error;
     }
   };
+
   const shouldRetry = (error: unknown): boolean =>
     needsNewLease(error) || (settings.retriesOnOutage && isTransient(error));
   return retryUntilAborted(store, signal, () => attempt(pool.take(settings.ttlSeconds)), shouldRetry);
@@ -223,12 +229,14 @@ async function writeEntry(
     const keyBytes = checks.key('key', key);
     const put = { key: keyBytes, value: checks.bytes('value', value), lease: lease.granted.id };
     const success = [{ requestRange: { ...queueRangeOf(name), countOnly: true } }, { requestPut: put }];
+
     // Closing the store ends a request anyway, so only another signal is worth a listener.
     const call = signal === store.closing ? {} : { signal };
     // An existing key would keep its create revision, and so overtake the waiters that joined since.
     const request = BasicStore.backendOf(store).txn({ compare: [when.absent(keyBytes)], success }, call);
     const { revision, succeeded, results } = await lease.unlessLost(request);
     if (!succeeded) throw new StoreError('lock-lost', 'rejected', `${key} exists already`);
+
     const keysAhead = results[0]?.kind === 'range' ? results[0].count : Infinity;
     return { entry: new WaitQueueEntry(store, { name, key, revision, keyBytes, lease }), keysAhead };
   } catch (error) {
@@ -284,12 +292,14 @@ async function waitForNotification(
   signal: AbortSignal,
 ): Promise<boolean> {
   if (store.clock.nowMs() < (NO_NOTIFICATIONS_UNTIL.get(store) ?? -Infinity)) return false;
+
   const range = prefixRange(checks.key('key', `${entry.name}/`));
   const controller = new AbortController();
   // An abort without a reason would build an error with a stack.
   const end = (): void => controller.abort(null);
   const stops = [onAbort(signal, end), onAbort(entry.leaseSignal, end)];
   const settings = { startRevision: entry.revision, previous: false, noPut: false, noDelete: false, holdersMax };
+
   try {
     if (controller.signal.aborted) return false;
     for await (const { events } of BasicStore.backendOf(store).watch(range, {
@@ -300,6 +310,7 @@ async function waitForNotification(
       if (event === undefined) continue;
       const { key, version } = event.keyValue;
       if (event.type !== 'put' || textOf(key) !== entry.key) return false;
+
       // A lock notification has version 0. A real put event means that the server ignored `holdersMax` and opened an
       // ordinary watch.
       if (version !== 0) NO_NOTIFICATIONS_UNTIL.set(store, store.clock.nowMs() + NOTIFICATION_RETRY_MS);
@@ -323,6 +334,7 @@ async function readUntilHolder(
 ): Promise<boolean> {
   const controller = linkSignals(signal, entry.signal);
   entry.watchForDeletion();
+
   try {
     while (!controller.signal.aborted) {
       const { ahead, revision } = await readEntriesAhead(store, entry, holdersMax, controller.signal);

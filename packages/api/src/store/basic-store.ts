@@ -154,6 +154,7 @@ export class BasicStore {
         this.#drained.signal,
       );
     }
+
     this.#closing.abort(reason);
     const done = linkSignals(this.#backend.closed);
     const all = Promise.allSettled([...this.#tasks, ...Array.from(this.#closeHooks, (release) => release())]);

@@ -34,6 +34,7 @@ export class Counters {
     if (isInTransactionScope() || Object.values(options).some((option) => option !== undefined)) {
       return await this.#write(key, by, options);
     }
+
     const id = keyIdOf(key);
     const waiting = this.#waiting.get(id);
     return await new Promise((resolve, reject) => {
@@ -54,6 +55,7 @@ export class Counters {
         this.#waiting.delete(id);
         return;
       }
+
       this.#waiting.set(id, []);
       try {
         const sum = batch.reduce((total, { by }) => total + by, 0);

@@ -135,6 +135,7 @@ export class EmulatedWrite {
       for (let attempts = 1; ; attempts += 1) {
         const result = await this.#attempt();
         if (result !== undefined) return result;
+
         const { signal } = this.#remaining();
         await pause(this.#backend.clock, this.#backend.random() * backoffMs(attempts, 1, PAUSE_MS_MAX), signal);
         if (signal?.aborted === true) throw cancelledError(signal);
@@ -158,6 +159,7 @@ export class EmulatedWrite {
     const exceeding = new Set(this.#extendedPuts.filter((one) => exceedsBound(one.requestPut ?? {}, values.get(one))));
     const refused = reached.find((one) => exceeding.has(one));
     if (refused !== undefined) throw outOfBoundsError(this.#request, refused);
+
     const plain = this.#copyPuts(values);
     for (const one of this.#extendedPuts) {
       const put = one.requestPut ?? {};
@@ -169,6 +171,7 @@ export class EmulatedWrite {
           : await this.#toStandardPut(put, present.get(one), values.get(one)),
       );
     }
+
     const compare = this.#extendedPuts.map((one, at) =>
       when.modRevision(this.#keys[at] as Uint8Array, '=', present.get(one)?.modRevision ?? 0),
     );
@@ -180,6 +183,7 @@ export class EmulatedWrite {
       if (exceeding.size > 0 && error instanceof StoreError && error.code === 'future-revision') return undefined;
       throw error;
     }
+
     const ran: Operation[] = [];
     const [inner] = withComputedValues([{ requestTxn: this.#request }], written.results, values, ran);
     for (const one of ran) {
@@ -206,6 +210,7 @@ export class EmulatedWrite {
         requestTxn: mapOperations(this.#request, (one) => (one.requestRange?.revision ? one : harmless)),
       });
     }
+
     const { results } = await this.#backend.txn({ success }, this.#remaining());
     const found = results.map((result) => (result.kind === 'range' ? result.keyValues[0] : undefined));
     const reached: Operation[] = [];

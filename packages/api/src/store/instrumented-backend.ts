@@ -62,6 +62,7 @@ export function instrumentBackend(backend: Backend): Backend {
   const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
   const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
   const run = tracedSender(closed);
+
   /**
    * Like run(), and reports the request to the enclosing transactions. `request` is false outside a transaction's
    * function.
@@ -73,9 +74,11 @@ export function instrumentBackend(backend: Backend): Backend {
     send: () => Promise<Result>,
   ): Promise<Result> =>
     request ? sendObserved(backend, request, () => run(event, call, send)) : run(event, call, send);
+
   /** The fast path of a put may decline, so its trace begins just after the put does. */
   const traceFastPut = <Result>(key: Bytes, call: CallOptions, sent?: Promise<Result>): Promise<Result> | undefined =>
     sent && run(CALL_TRACING.isOn && eventOf('put', key), call, () => sent);
+
   return {
     clock,
     name,

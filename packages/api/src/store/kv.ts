@@ -131,6 +131,7 @@ export class Kv {
       // endpoints.
       if (!lacksExtension(error)) throw withCallerStack(error);
     }
+
     try {
       const { revision, results, first } = await this.#put(toOwnedBytes(key), value, checked, []);
       if (first !== undefined) return { revision, created: first.note === CREATED, previous: undefined };
@@ -226,6 +227,7 @@ export class Kv {
     const sort = descending === true ? ({ by: 'key', descending } as const) : options.sort;
     const sortTarget = sort && SORT_TARGETS[sort.by];
     const sortOrder = sort && (sort.descending === true ? 'DESCEND' : 'ASCEND');
+
     const rest = rangeAfter(selected, after as Uint8Array | undefined, sortOrder === 'DESCEND');
     if (rest === undefined) {
       // The empty page still needs a revision. etcd denies an empty range to every user but root, so this read asks for
@@ -233,6 +235,7 @@ export class Kv {
       const probe = this.#backend.range({ key: selected.key, revision, serializable, countOnly: true }, options);
       return probe.then((result) => ({ ...result, count: 0 }));
     }
+
     const { key, rangeEnd } = rest;
     return this.#backend.range(
       { key, rangeEnd, revision, serializable, limit, keysOnly, countOnly, sortTarget, sortOrder },
@@ -280,6 +283,7 @@ export class Kv {
     let { after } = options;
     const reads = new RevisionReads(this.#backend, options.revision, isSerializable(options));
     let limit = keysOnly === true ? pageKeys : Math.min(pageKeys, FIRST_PAGE_KEYS);
+
     for (;;) {
       const paged = withIdleTimeout({ ...options, after, limit });
       let page: RangeResult;
@@ -292,9 +296,11 @@ export class Kv {
         limit = Math.ceil(limit / 8);
         continue;
       }
+
       yield* page.keyValues;
       const last = page.keyValues.at(-1);
       if (!page.more || last === undefined) return;
+
       const bytes = page.keyValues.reduce((sum, found) => sum + found.key.length + found.value.length, 0);
       limit = Math.max(1, Math.min(pageKeys, Math.floor((PAGE_BYTES * page.keyValues.length) / bytes)));
       after = last.key;
@@ -310,8 +316,9 @@ function keysOf(name: string, keys: unknown): readonly Uint8Array[] {
 function checkSortOptions(method: string, { sort, descending, after }: RangeOptions): void {
   if (sort === undefined) return;
   if (descending !== undefined) throw invalid(`${method} accepts descending or sort, not both`);
-  if (after !== undefined && sort.by !== 'key')
+  if (after !== undefined && sort.by !== 'key') {
     throw invalid(`${method} accepts the after option only when sorting by key`);
+  }
 }
 
 /**

@@ -90,8 +90,10 @@ export class LeaseKeeper implements LeaseBackend {
     const granted = await this.#calls.grant(ttlSeconds, options.id, options, () => {
       requestedMs = this.#clock.nowMs();
     });
+
     const lease = this.#track(granted, requestedMs);
     if (options.keepAlive) this.#startRenewing(lease);
+
     const { signal } = lease.lost;
     return {
       id: lease.id,
@@ -200,6 +202,7 @@ export class LeaseKeeper implements LeaseBackend {
     // A lease that ended while this process was paused must not be renewed.
     this.#checkExpiry(lease);
     if (!this.#renewing.has(lease)) return;
+
     const requestedMs = this.#clock.nowMs();
     const intervalMs = lease.ttlMs / RENEWALS_PER_TTL;
     let dueMs: number;
@@ -214,6 +217,7 @@ export class LeaseKeeper implements LeaseBackend {
       lease.problem = error;
       dueMs = this.#clock.nowMs() + lease.ttlMs / RETRIES_PER_TTL;
     }
+
     if (this.#renewing.has(lease)) this.#renewAt(lease, dueMs);
   }
 

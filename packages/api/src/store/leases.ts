@@ -73,6 +73,7 @@ export class Leases {
     if (typeof time === 'number' && ttlMs !== undefined) throw invalid('grant accepts seconds or ttlMs, not both');
     if (typeof time !== 'number' && ttlMs === undefined) throw invalid('grant requires ttlMs, the time to live');
     const ttlSeconds = typeof time === 'number' ? checkSeconds('ttlSeconds', time) : Math.ceil((ttlMs ?? 0) / 1000);
+
     const granted = await this.#backend.grant(ttlSeconds, { ...checked, id, keepAlive });
     const revoke = (call?: CallOptions): Promise<void> => this.revoke(granted.id, call);
     return {

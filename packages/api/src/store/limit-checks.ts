@@ -61,6 +61,7 @@ export class LimitChecks {
         ignoreLease: true,
       },
     }));
+
     const done = await this.#extension.use(() => this.#writes.run({ compare: [], success, failure: [] }, call));
     return (done?.results ?? []).map((one) => (one.kind === 'put' && one.value ? parseDecimal(one.value) : undefined));
   }

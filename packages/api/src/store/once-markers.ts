@@ -51,10 +51,12 @@ export class OnceMarkers {
     const own = changed.length === 0 ? [] : [scopedMarkerOf(once, changed)];
     const shared = [octets(`${PREFIX}${once}/${digestOf(changed.flat())}`)];
     const first = this.#mayUseSharedMarker ? [...own, ...shared] : own;
+
     try {
       return await request(first);
     } catch (error) {
       if (!mayBeCausedByMarker(error)) throw error;
+
       const isDenied = error.code === 'permission-denied';
       for (const markers of isDenied ? [own, shared] : [shared, own]) {
         if (markers === first) continue;

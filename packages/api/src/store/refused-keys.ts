@@ -47,6 +47,7 @@ function duplicatesIn(branch: readonly Operation[]): readonly string[] {
       putAt.set(start, at);
     }
   }
+
   for (const [at, operation] of branch.entries()) {
     if (duplicates.length > 0) break;
     for (const span of spansOf(operation, 'requestDeleteRange')) {

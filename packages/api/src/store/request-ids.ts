@@ -195,12 +195,15 @@ export class DeduplicatedWrite {
       case 'unknown':
         this.isOutcomeUnknown = true;
         return session !== undefined && failure.isTransient ? 'retry' : 'unknown';
+
       case 'refused':
         if (failure.isTransient) return 'retry';
         return this.isOutcomeUnknown ? 'unknown' : 'fail';
+
       case 'final':
         this.succeeded();
         return 'fail';
+
       case 'unsupported':
         // A member that lags behind an upgrade refuses a request id that another member may have accepted.
         if (this.isOutcomeUnknown) return this.isDeduplicated ? 'retry' : 'unknown';
@@ -208,9 +211,11 @@ export class DeduplicatedWrite {
         this.#issuer.markUnsupported();
         this.#switchSession(undefined);
         return 'resend';
+
       case 'session-lost':
         break;
     }
+
     if (this.isOutcomeUnknown) return 'unknown';
     if (session === undefined) return 'fail';
     this.#renewals += 1;

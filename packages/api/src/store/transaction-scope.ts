@@ -53,6 +53,7 @@ export async function runInTransactionScope<Result>(
   work: () => Promise<Result>,
 ): Promise<Result> {
   if (scopes === undefined) return await work();
+
   const scope: Scope = { closed, outer: currentScope(), observer };
   openScopes += 1;
   try {

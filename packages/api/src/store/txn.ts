@@ -73,8 +73,9 @@ export class Txn {
 }
 
 export function checkedCondition(condition: Condition): Condition {
-  if (!isUint8Array(condition?.key))
+  if (!isUint8Array(condition?.key)) {
     throw checks.invalidValue('a condition', condition, 'a condition created with `when`');
+  }
   return condition;
 }
 

@@ -142,6 +142,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     } = this.#options;
     const { signal } = this.#ended;
     this.#unsubscribers = [this.#options.signal, closed].map((one) => onAbort(one, () => this.#end()));
+
     try {
       if (signal.aborted) return;
       const settings = { ...this.#options, startRevision, previous, noPut, noDelete, signal, onDoubt: this.#onDoubt };

@@ -190,6 +190,7 @@ export class Writes implements TxnSender {
     // Record the `once` id in the transaction's failure branch only if that branch modifies keys. A branch that only
     // reads is safe to repeat.
     const ifFalse = failure.some(isWrite) ? marked(FALSE) : [];
+
     const guarded = this.#extendedPuts.txn(
       {
         compare: [
@@ -202,6 +203,7 @@ export class Writes implements TxnSender {
       remaining(),
       typeof note?.text === 'object' ? { in: noted, of: note.text } : undefined,
     );
+
     const { revision: now, results } = await guarded.catch(async (error: unknown) => {
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
       // This may be a retry that is invalid only because the first attempt succeeded. Before reporting the error, look
@@ -210,10 +212,12 @@ export class Writes implements TxnSender {
       if (markerIn(lookup.results) !== undefined) return lookup;
       throw error;
     });
+
     const inner = nestedResultOf(results, now);
     if (inner !== undefined) {
       return { ...inner, results: inner.results.slice((inner.succeeded ? ifTrue : ifFalse).length) };
     }
+
     // The write was skipped for one of two reasons: its `once` id was already used, or the lock in its `fence` option
     // is lost. Check the `once` id first. A retry of a write that succeeded must not fail just because the lock has
     // since been released.

@@ -86,7 +86,7 @@ export async function programs(signal: AbortSignal): Promise<void> {
 
   const either: AnyStore = testStore();
   await either.close();
-  // oxlint-disable-next-line no-redundant-type-constituents -- the linter cannot resolve `quorate`, which the test installs
+  // oxlint-disable-next-line no-redundant-type-constituents -- `quorate` resolves only once the test installs it
   const all: readonly (AnyStore & AnyClientStore & AnyTestStore)[] = [
     either,
     await open({ dir: 'a' }),

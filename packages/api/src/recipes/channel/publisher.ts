@@ -73,6 +73,7 @@ export class Publisher {
       this.#wake();
       done(error);
     };
+
     const endMs = clock.nowMs() + deadlineMs;
     const call: Call = { name, endMs, signal, bytes: undefined, isSent: false, stopTimer: undefined, settle };
     this.#calls.add(call);

@@ -90,6 +90,7 @@ export async function addJob(
   } catch (error) {
     if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
   }
+
   const [result] = await addJobs(store, keys, [{ ...withExplicitId(), skipsDedupKey: true }], remaining());
   dedupKeys.areDenied = true;
   return result as AddResult;
@@ -135,6 +136,7 @@ export async function addJobs(
     throw error instanceof StoreError && error.outcome === 'unknown' ? unknownOutcomeError(jobs, error) : error;
   });
   await register(store, keys.name, remaining());
+
   let part = 0;
   return jobs.map(({ id, token }) => {
     if (token === undefined) return { id, added: true };
@@ -163,6 +165,7 @@ async function write(
       const compare = skipsDedupKey ? jobKeys.map((key) => when.absent(key)) : unusedIdConditions(keys, id);
       return { compare, success, failure: isRepeated ? jobKeys.map((key) => op.get(key)) : [] };
     });
+
   const random = jobs.filter(({ token }) => token === undefined);
   const ids = random.filter(({ hasOwnCaller }, at) => at === 0 || hasOwnCaller).map(({ id }) => id);
   if (ids.length === 0) {
@@ -170,6 +173,7 @@ async function write(
       send(store, explicitIdParts(isRetry), bounds),
     );
   }
+
   const [dedupKeys, names] = [DedupKeys.of(store, keys.name), ids.map((id) => keys.dedupKey(id))];
   const compare = [...names, ...ids.map((id) => keys.of('jobs', id))].map((key) => when.absent(key));
   const writeWithDedupKeys = (): Promise<FallbackResult<readonly PartResult[]>> => {
@@ -180,6 +184,7 @@ async function write(
       send(store, [...explicitIdParts(isRetry), last], isRetry ? limited(bounds) : bounds),
     );
   };
+
   const written = await writeWithDedupKeys().catch((error: unknown) => {
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
     dedupKeys.loseLease();

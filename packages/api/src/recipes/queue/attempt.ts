@@ -121,6 +121,7 @@ export class Attempt<Type> {
     const { store, queue } = this.#worker;
     const timeoutMs = this.#job.timeoutMs ?? queue.timeoutMs;
     if (timeoutMs === undefined) return this.#callHandler();
+
     return new Promise((resolve, reject) => {
       const stopTimer = store.clock.after(timeoutMs, () => {
         this.#timeoutError = new StoreError(
@@ -129,6 +130,7 @@ export class Attempt<Type> {
           `the job has exceeded its time limit of ${timeoutMs} ms`,
         );
         reject(this.#timeoutError);
+
         // The claim lasts until the failure is recorded, which an outage can delay. Writes with `fence: job` must fail
         // from now on.
         const { id, revision } = this.claim;
@@ -136,6 +138,7 @@ export class Attempt<Type> {
         this.#handlerSignal?.abort(this.#timeoutError);
         this.#handlerSignal?.end();
       });
+
       void this.#callHandler().then(resolve, reject).finally(stopTimer);
     });
   }
@@ -144,13 +147,16 @@ export class Attempt<Type> {
     const { queue, handler } = this.#worker;
     const stored = this.#job.value;
     const value = (queue.codec ? await queue.codec.decode(octets(JSON.stringify(stored))) : stored) as Type;
+
     // An aborted signal fires no further event, so a handler that started now could wait for ever.
     if (this.#interruption !== 'none' || this.#timeoutError !== undefined) {
       throw new Error('the worker has lost the job, or is stopping');
     }
+
     this.#handlerState = 'running';
     const completion = new CompletionWrites();
     const context = handlerContextOf(completion, () => this.#signalForHandler());
+
     try {
       const job = this.#jobForHandler(value);
       const result = await JOB_TRACING.run({ name: queue.keys.name, id: job.id, attempt: job.attempt }, () =>
@@ -254,9 +260,11 @@ export class Attempt<Type> {
     const pauseMs = backoffMs(failures - 1, queue.retryAfterMs, queue.retryAfterMaxMs);
     const retryAfterMs = isLast ? undefined : (jobError?.retryAfterMs ?? pauseMs);
     const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };
+
     // The hook may pause the queue or end the process, so the next job is not claimed before it is called.
     if (onFailure !== undefined) claims.slots.delete(claim);
     if (!(await claims.record(claim, job, outcome))) return;
+
     const { group } = job;
     const failed = { id: claim.id, value: job.value as Type, attempt, retryAfterMs, ...(group && { group }) };
     const hook = store.running(callHook(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed)));

@@ -23,6 +23,7 @@ export async function addInBatches(
   const left = shareDeadline(store.clock, call);
   const results: AddResult[] = [];
   let jobsMax = OPERATIONS_MAX;
+
   while (results.length < jobs.length) {
     const batch = batchOf(jobs.slice(results.length, results.length + jobsMax));
     try {

@@ -156,6 +156,7 @@ export class Claims {
       const isGrowing = steps.some(({ resultRecord }) => resultRecord !== undefined);
       return this.#trackUnknownClaim(this.#write(compare, operations, isGrowing));
     };
+
     const { succeeded, revision, results } = await this.#withDoneLease(steps, write);
     this.#expectsPostponed ||= !succeeded;
     return succeeded ? steps.map(({ next }, index) => claimIn(next, revision, results[index])) : undefined;
@@ -169,6 +170,7 @@ export class Claims {
     const { claim } = done;
     // The last write below has its operations in both branches, and so would carry the result record twice.
     if (done.resultRecord !== undefined && (await this.finishWith(done, new CompletionWrites()))) return;
+
     const write = async (lease: bigint): Promise<TxnResult> => {
       const finishing = this.#finishOperations({ ...done, resultRecord: undefined }, lease);
       if (!this.#expectsPostponed) {
@@ -180,9 +182,11 @@ export class Claims {
         if (plain.succeeded) return plain;
         this.#expectsPostponed = true;
       }
+
       const all = [...finishing, op.delete(this.#postponedKey(claim))];
       return await commit(this.#store, [this.#isClaimHeld(claim)], all, [op.txn(this.#isUntouched(claim), all)]);
     };
+
     await this.#writeResult(claim, () => this.#withDoneLease([done], write));
   }
 
@@ -201,14 +205,17 @@ export class Claims {
         return this.#write(compare, [op.txn(conditions, all)], mayNeedSpace || resultRecord !== undefined);
       });
     };
+
     const write = (lease: bigint): Promise<TxnResult> =>
       writeWithRecord(done.resultRecord, lease).catch((error: unknown) => {
         if (done.resultRecord === undefined || !lacksSpace(error)) throw error;
         this.#warn('cannot retain a finished job', error);
         return writeWithRecord(undefined, lease);
       });
+
     const shouldRetry = mayNeedSpace ? isTransient : isRetryable;
     const written = await this.#writeResult(claim, () => this.#withDoneLease([done], write), shouldRetry);
+
     const [inner] = written?.results ?? [];
     if (inner?.kind !== 'txn') return written === undefined;
     if (inner.succeeded) return true;
@@ -228,6 +235,7 @@ export class Claims {
     const { id, stored, crashes } = claim;
     const job = crashes.alone + crashes.shared === 0 ? undefined : jobIn(stored);
     this.#expectsPostponed ||= reason !== undefined;
+
     if (job === undefined) {
       const marking = reason === undefined ? [] : [op.put(this.#postponedKey(claim), reason)];
       await this.#writeIfClaimHeld(claim, [
@@ -237,6 +245,7 @@ export class Claims {
       ]);
       return;
     }
+
     const counted = withCrashes(job, crashes);
     await this.record(
       claim,
@@ -269,11 +278,13 @@ export class Claims {
         op.put(keys.of('failed', id), text, ttlMs === undefined ? {} : { ttlMs }),
       ];
     };
+
     const delayOrLeave = isRetried
       ? delayOperations(this.#store, keys, id, outcome.retryAfterMs)
       : dequeueOperations(keys, id, job);
     const ending = [...this.#releaseOperations(claim), op.delete(this.#postponedKey(claim)), ...delayOrLeave];
     if (!isRetried) ending.push(...this.#resultOperations(id, undefined));
+
     try {
       const withStack = stack && [...moveOperations({ ...job, stack }), ...ending];
       return await this.#writeIfClaimHeld(claim, [...moveOperations(job), ...ending], withStack);
@@ -312,8 +323,9 @@ export class Claims {
   ): Promise<Result | undefined> {
     return retryUntilAborted(this.#store, signal, write, (error) => {
       if (!shouldRetry(error)) return false;
-      if (error instanceof StoreError && error.kind === 'no-space')
+      if (error instanceof StoreError && error.kind === 'no-space') {
         this.#warn('is waiting for free space in the store', error);
+      }
       return true;
     });
   }
@@ -355,6 +367,7 @@ export class Claims {
     const slot = this.slots.get(claim);
     const next = slot?.choose(done !== undefined);
     if (slot === undefined || next === undefined) return await write(undefined, []);
+
     try {
       const written = await this.#trackUnknownClaim(write(next, [this.#claimOperation(next, done)]));
       const [inner] = written.results;
@@ -393,11 +406,13 @@ export class Claims {
       when.version(keys.marker('alone', id), '=', crashes.alone),
       when.version(keys.marker('shared', id), '=', crashes.shared),
     ];
+
     const operations = [
       op.get(at),
       op.put(claim, this.#store.processName, { lease: lease.id }),
       op.put(keys.marker(runMode, id), ''),
     ];
+
     const { rateLimit } = this.#queue;
     if (rateLimit !== undefined) {
       const ttlMs = Math.ceil(rateLimit.perMs);
@@ -405,11 +420,13 @@ export class Claims {
       conditions.push(when.absent(permitKey));
       operations.push(op.put(permitKey, '', { ttlMs }));
     }
+
     const group = isSuccessor ? done?.job.group : undefined;
     if (done === undefined || group === undefined) {
       conditions.push(when.absent(keys.behind(id)));
       return op.txn(conditions, operations);
     }
+
     const groupPrefix = keys.groupPrefix(group);
     conditions.push(when.value(groupPrefix, '=', done.claim.id), when.modRevision(groupPrefix + id, '=', modRevision));
     operations.push(op.delete(groupPrefix + id), op.delete(keys.behind(id)), op.put(groupPrefix, id));

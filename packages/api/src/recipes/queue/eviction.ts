@@ -109,6 +109,7 @@ export class Eviction {
     const [store, prefix] = [this.#store, this.#keys.of(RESULTS, '')];
     const signal = store.closing;
     this.#bytes = 0;
+
     // etcd may report its size only to root.
     const quota = await BasicStore.backendOf(store)
       .quota?.({ signal })
@@ -119,6 +120,7 @@ export class Eviction {
       this.#evictionsDue = 0;
       return;
     }
+
     const { count } = await store.kv.range({ prefix, countOnly: true, signal });
     const retained = Math.max(RETAINED_RESULTS_MIN, (RETAINED_QUOTA_SHARE * bytesMax) / this.#meanBytes);
     const limit = Math.floor(
@@ -126,10 +128,12 @@ export class Eviction {
     );
     if (limit <= 0) return;
     this.#checkLater();
+
     const historyShare = historyBytes / bytesMax;
     if (share >= STILL_FULL && historyShare > HISTORY_SHARE_MAX) await this.#requestCompaction();
     if (share - historyShare < NEARLY_FULL) this.#evictionsDue = 0;
     if (share < threshold || share - historyShare < Math.min(threshold, STILL_FULL - HISTORY_SHARE_MAX)) return;
+
     this.#evictionsDue = Math.min(0, this.#evictionsDue - limit);
     const oldest = { prefix, sort: { by: 'mod' }, limit, keysOnly: true } as const;
     const { keyValues } = await store.kv.range({ ...oldest, signal, deadlineMs: SORT_DEADLINE_MS });
@@ -137,6 +141,7 @@ export class Eviction {
       'is deleting its oldest results early',
       `the store has used ${Math.round(100 * share)} % of its quota; lower keepDoneMs, or raise the quota`,
     );
+
     // A later job with the same id may have replaced a result meanwhile.
     const deletions = keyValues.map(({ key, modRevision }) =>
       op.txn([when.modRevision(key, '=', modRevision)], [op.delete(key)]),

@@ -118,6 +118,7 @@ export async function stateCountsOf(
     .txn()
     .do(...prefixes.map((prefix) => op.range({ prefix, countOnly: true })), op.get(keys.paused))
     .commit(call);
+
   const [jobs = 0, running = 0, delayed = 0, failed = 0, done = 0, workers = 0, paused = 0] = results.map((result) =>
     result.kind === 'range' ? result.count : 0,
   );
@@ -143,17 +144,21 @@ export async function jobOf<Type>(
     )
     .commit(call);
   const [queued, failed, done, claim, delay, alone, postponed] = results.map(firstKeyValueOf);
+
   const found = queued ?? failed ?? done;
   const job = found && parse(found.value);
   if (job === undefined) return undefined;
+
   const ended = failed === undefined ? 'done' : 'failed';
   const state = queued === undefined ? ended : claim ? 'running' : delay ? 'delayed' : 'waiting';
   const crashes = crashesOf({ alone, shared: undefined, claim }).alone;
   const { group, attempts, addedAt, failedAt, doneAt } = job;
+
   // A worker of 0.9.0 rewrites a failed job, and leaves its `postponed` marker. An import writes the marker before the
   // job's first version.
   const isPostponed = queued && postponed && (queued.version === 1 || postponed.modRevision >= queued.modRevision);
   const error = isPostponed ? truncateText(textOf(postponed.value)) : errorOf(job);
+
   const optional = {
     group,
     attempts,
@@ -232,6 +237,7 @@ export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState,
     const groups = await store.kv.range({ prefix: keys.groups, revision: backlog.revision, ...call });
     return inGroupOrder(waiting, keys, groups.keyValues);
   }
+
   const prefix = keys.of(KEY_KIND_BY_STATE[state], '');
   const { keyValues } = await store.kv.range({ prefix, keysOnly: state !== 'delayed', ...call });
   // The value of a delay is the time at which it ends. The other keys are read without values.
@@ -258,6 +264,7 @@ function inGroupOrder(waiting: readonly RankedJob[], keys: QueueKeys, groups: re
       };
     })
     .toSorted((one, other) => one.revision - other.revision || one.sequence - other.sequence);
+
   const jobs = new Map(waiting.map(({ id, priority }, position) => [id, { id, priority, position, round: 0 }]));
   const lastByGroup = new Map<
     string,
@@ -275,6 +282,7 @@ function inGroupOrder(waiting: readonly RankedJob[], keys: QueueKeys, groups: re
     // A job that is running or delayed is not listed, but takes the group's first round.
     lastByGroup.set(groupPrefix, job ?? last ?? { priority: Infinity, position: -1, round: 0 });
   }
+
   return [...jobs.values()]
     .toSorted((one, other) => other.priority - one.priority || one.round - other.round || one.position - other.position)
     .map(({ id }) => id);

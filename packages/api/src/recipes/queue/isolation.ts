@@ -4,7 +4,8 @@
  *
  * All workers of one store share an Isolation, whatever their queues. It goes through these phases:
  *
- *     open -- request() --> clearing -- the running jobs end --> cleared -- hold() --> held -- release() --> yielding --> open
+ *     open -- request() --> clearing -- the running jobs end --> cleared
+ *     cleared -- hold() --> held -- release() --> yielding --> open
  */
 import type { Clock } from '../../common/clock.js';
 import type { BasicStore } from '../../store/basic-store.js';

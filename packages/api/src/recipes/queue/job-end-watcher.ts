@@ -64,6 +64,7 @@ class JobEndWatcher {
     let waiter: Waiter;
     let stopListening: () => void;
     this.#quietRounds = 0;
+
     return new Promise<void>((resolve, reject) => {
       waiter = { resolve, reject };
       this.#waiters.set(key, waiters.add(waiter));
@@ -116,6 +117,7 @@ class JobEndWatcher {
     const pauseMs = backoffMs(this.#quietRounds++, REREAD_MS, REREAD_MS_MAX);
     const waitMs = Math.max(pauseMs, this.#waiters.size * REREAD_MS_PER_JOB);
     const stopTimer = this.#store.clock.after(waitMs, () => controller.abort());
+
     try {
       const deletions = this.#store.watch({
         prefix: this.#prefix,

@@ -38,8 +38,9 @@ export class JobError extends Error {
 
   constructor(message: string, options?: JobErrorOptions) {
     const { retry = true, retryAfterMs, postponeMs, cause } = checks.optionsOf('JobError', options, JOB_ERROR_CHECKS);
-    if (!retry && retryAfterMs !== undefined)
+    if (!retry && retryAfterMs !== undefined) {
       throw invalid('a JobError accepts retry: false or retryAfterMs, not both');
+    }
     if (postponeMs !== undefined && (!retry || retryAfterMs !== undefined)) {
       throw invalid('a JobError cannot combine postponeMs with retry: false or retryAfterMs');
     }

@@ -6,7 +6,8 @@
  *     <queue>/claims/<id>    the process that runs the job; ends with the worker's lease
  *     <queue>/delays/<id>    the time at which the job is due; expires then
  *     <queue>/failed/<id>    the job, after its last attempt has failed
- *     <queue>/done/<id>      the job's token, if it has one; kept for `rememberMs` to detect duplicate ids. A random id has none
+ *     <queue>/done/<id>      the job's token, if it has one; kept for `rememberMs` to detect duplicate ids.
+ *                            A random id has none
  *
  * Processes of release 0.3.0 share a queue through the keys above. They ignore the keys below, and keep fields that
  * they do not know.
@@ -20,10 +21,14 @@
  *     <queue>/.queue/added/<id>               a producer's deduplication key (dedup-keys.ts)
  *     <queue>/.queue/remembered/<random>      expires, and its lease ends the `done` keys of one worker and period
  *     <queue>/.queue/behind/<id>              the job waits for an earlier job of its group (dispatch/groups.ts)
- *     <queue>/.queue/groups/<group>/<id>      that job's position key; the value orders the positions of one transaction
- *     <queue>/.queue/groups/<group>/          the group lock: the id of the group's one job that may run, or see retainedLockValue()
- *     <queue>/.queue/clearing/<id>            a process ends its jobs, to run this one alone (crashing-jobs.ts); ends with the worker's lease
- *     <queue>/.queue/permits/<perMs>/<n>      a recent start of a job, under a rate limit; expires (dispatch/permits.ts)
+ *     <queue>/.queue/groups/<group>/<id>      that job's position key; the value orders the positions
+ *                                             of one transaction
+ *     <queue>/.queue/groups/<group>/          the group lock: the id of the group's one job that may run,
+ *                                             or see retainedLockValue()
+ *     <queue>/.queue/clearing/<id>            a process ends its jobs, to run this one alone (crashing-jobs.ts);
+ *                                             ends with the worker's lease
+ *     <queue>/.queue/permits/<perMs>/<n>      a recent start of a job, under a rate limit; expires
+ *                                             (dispatch/permits.ts)
  *     <queue>/.queue/results/<id>             a finished job, with `keepDoneMs`; expires
  *
  * The first four are a job's *markers*. A dispatcher watches keys without their values, so it needs only a marker's
@@ -120,6 +125,7 @@ function parseJob(text: string): StoredJob | undefined {
     const job = JSON.parse(text) as Record<keyof StoredJob | 'failuresInGroup', unknown>;
     job.failures ??= job.failuresInGroup;
     if (job.value === undefined || !Number.isInteger(job.failures)) return undefined;
+
     for (const name of ['excused', 'priority', 'attempts', 'timeoutMs', 'addedAt', 'failedAt', 'doneAt'] as const) {
       if (name in job && !isNumber(job[name])) job[name] = undefined;
     }
@@ -129,6 +135,7 @@ function parseJob(text: string): StoredJob | undefined {
     if ('error' in job) {
       job.error = typeof job.error === 'string' ? truncateText(job.error) : 'the stored error is not a string';
     }
+
     return job as StoredJob;
   } catch {
     return undefined;

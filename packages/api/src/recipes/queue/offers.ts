@@ -86,6 +86,7 @@ export class Offers {
     const store = this.#store;
     const { dispatch } = BasicStore.backendOf(store);
     if (dispatch === undefined) return await this.#followLocal(registration, signal);
+
     let localDispatch: LinkedSignal | undefined;
     let failures = 0;
     const onConnected = (): void => {
@@ -94,6 +95,7 @@ export class Offers {
       localDispatch = undefined;
       failures = 0;
     };
+
     while (!signal.aborted) {
       const isRefused = await this.#runStream(registration, true, signal, dispatch, onConnected).then(
         () => false,
@@ -103,6 +105,7 @@ export class Offers {
         localDispatch = linkSignals(signal);
         this.#followLocal(registration, localDispatch.signal).catch((error: unknown) => this.#deps.fail(error));
       }
+
       const pauseMs = isRefused ? RETRY_AFTER_REFUSAL_MS : backoffMs(failures++, PAUSE_MS, PAUSE_MS_MAX);
       await pause(store.clock, jittered(pauseMs, store.random()), signal);
     }
@@ -201,9 +204,11 @@ export class Offers {
         onConnected?.();
         this.#switchTo(link);
       }
+
       link.wanted -= response.offers.length;
       this.#receive(response, isFirst);
     };
+
     try {
       await dispatch({ ...registration, receive }, signal);
     } finally {

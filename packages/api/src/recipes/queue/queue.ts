@@ -145,9 +145,11 @@ export class Queue<Type, Input = Type> {
     if (retryAfterMaxMs < retryAfterMs) {
       throw checks.invalidValue('retryAfterMaxMs', retryAfterMaxMs, `at least retryAfterMs, which is ${retryAfterMs}`);
     }
+
     const keys = new QueueKeys(checks.name('name', name));
     const codec = schema && (schemaCodec(schema) as Codec<unknown, Type>);
     const doneLeases = checked.rememberMs === 0 ? undefined : doneLeasesOf(store, keys, checked.rememberMs ?? HOUR_MS);
+
     this.#store = store;
     this.#keys = keys;
     this.#queue = {
@@ -188,6 +190,7 @@ export class Queue<Type, Input = Type> {
       this.#batcher?.flush();
       return await this.#addOne(given);
     }
+
     this.#batcher ??= new WriteBatcher((all) => this.#addAll(all), BATCHED_ADDS_MAX, this.#store.draining);
     return await this.#batcher.add(given);
   }
@@ -358,6 +361,7 @@ export class Queue<Type, Input = Type> {
     const keys = this.#keys;
     const kinds = ['jobs', 'claims', 'delays', 'failed', 'done'] as const;
     const prefixes = kinds.map((kind) => keys.of(kind, ''));
+
     const nested = await queueBelow(this.#store, keys.name, [...prefixes, keys.internalPrefix], remaining());
     if (nested !== undefined) {
       const problem = `destroying ${describeValue(keys.name)} would also delete the queue ${describeValue(nested)}`;
@@ -367,6 +371,7 @@ export class Queue<Type, Input = Type> {
         `${problem}; destroy that queue first, or remove the jobs by their ids`,
       );
     }
+
     const deletions = prefixes.map((prefix) => op.delete({ prefix }));
     // The workers' keys sort last below `.queue/`, so this range deletes all other keys there.
     await commit(
@@ -376,6 +381,7 @@ export class Queue<Type, Input = Type> {
       [],
       remaining(),
     );
+
     await commit(this.#store, [], [unregisterOperation(this.#store, keys.name)], [], remaining()).catch(
       (error: unknown) => {
         if (!(error instanceof StoreError) || error.kind !== 'denied') {
@@ -409,6 +415,7 @@ export class Queue<Type, Input = Type> {
     const store = this.#store;
     const id = given ?? fallbackId ?? crypto.randomUUID();
     const token = given === undefined ? undefined : newToken(store);
+
     const job = {
       failures: 0,
       addedAt: store.clock.dateMs(),
@@ -419,6 +426,7 @@ export class Queue<Type, Input = Type> {
       token,
       randomId: given === undefined || undefined,
     };
+
     const keys = this.#keys;
     return {
       id,

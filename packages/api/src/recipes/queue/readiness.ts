@@ -74,10 +74,12 @@ export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOpt
   const { clock } = store;
   const left = shareDeadline(clock, call);
   const counts = await stateCountsOf(store, keys, call);
+
   const isIdle = counts.paused || counts.waiting === 0;
   const recent = isAgeSampled(counts) && !isIdle ? cacheOf(store) : undefined;
   if (recent === undefined) READINESS_CACHES.get(store)?.delete(keys.prefix);
   if (isIdle) return { ...counts, ready: 0 };
+
   let found: Readiness | undefined = recent?.get(keys.prefix);
   if (found === undefined) {
     const { deadlineMs } = left();
@@ -88,6 +90,7 @@ export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOpt
       recent.set(keys.prefix, { ...found, readMs: clock.nowMs() });
     }
   }
+
   const { count, sinceMs } = found;
   const age = sinceMs !== undefined && { oldestReadyMs: Math.max(0, Math.round(clock.dateMs() - sinceMs)) };
   return { ...counts, ready: Math.min(counts.waiting, count), ...age };
@@ -113,11 +116,13 @@ async function readinessOf(reader: QueueReader, counts: Omit<QueueCounts, 'ready
   try {
     const all = prefixRange(octets(reader.keys.of('jobs', '')));
     const sample = await sampleOf(reader, all, SAMPLE_JOBS);
+
     // Only a worker's dispatcher grants group locks, so without a worker a group's first job may still be marked as
     // blocked.
     const mayHaveUnlockedGroups = counts.workers === 0 && sample.readyMin < counts.waiting;
     const firsts = mayHaveUnlockedGroups ? await firstJobsOfUnlockedGroups(reader, counts.delayed > 0) : [];
     count = sample.readyMin + firsts.length;
+
     const { jobs, ready, revision } = sample.ready.length > 0 ? sample : await search(reader, all, sample);
     if (ready.length + firsts.length === 0) return { count, isComplete: true };
     const sinceMs = await readySince(reader, [...ready, ...firsts], jobs.keyValues, revision);
@@ -146,6 +151,7 @@ async function sampleOf(reader: QueueReader, range: KeyRange, limit: number): Pr
     prefixes.map((prefix) => ({ key: moved(range.key, prefix), rangeEnd: moved(range.rangeEnd, prefix), limit })),
   );
   const [jobs, ...others] = found as [RangeResult, ...RangeResult[]];
+
   const idOf = ({ key }: KeyValue, at: number): string => textOf(key).slice(prefixes[at]?.length);
   const held = new Set(others.flatMap(({ keyValues }, at) => keyValues.map((one) => idOf(one, at + 1))));
   const unseen = others.reduce((sum, { count, keyValues }) => sum + count - keyValues.length, 0);
@@ -183,6 +189,7 @@ async function firstJobsOfUnlockedGroups(reader: QueueReader, hasDelays: boolean
   const { keys } = reader;
   const all = prefixRange(octets(keys.groups));
   const groups = new Map<string, KeyValue[]>();
+
   for (let [key, reads] = [all.key, 0]; reads < GROUP_READS_MAX; reads++) {
     const [{ keyValues, count }] = (await reader.read([
       { ...all, key, limit: POSITIONS_PER_READ_MAX, keysOnly: false },
@@ -194,9 +201,11 @@ async function firstJobsOfUnlockedGroups(reader: QueueReader, hasDelays: boolean
         groups.set(groupPrefix, [position]);
       }
     }
+
     if (groupPrefix === undefined || count <= POSITIONS_PER_READ_MAX) break;
     key = prefixRange(octets(groupPrefix)).rangeEnd;
   }
+
   const firsts = [...groups].flatMap(([groupPrefix, positions]) => {
     if (textOf((positions[0] as KeyValue).key) === groupPrefix) return [];
     const [{ key, modRevision }] = positions.toSorted(
@@ -208,6 +217,7 @@ async function firstJobsOfUnlockedGroups(reader: QueueReader, hasDelays: boolean
       line: { prefix: groupPrefix, places: positions },
     };
   });
+
   if (!hasDelays) return firsts;
   const delays = await reader.get(firsts.map(({ id }) => keys.of('delays', id)));
   return firsts.filter((_, at) => delays[at] === undefined);

@@ -53,6 +53,7 @@ export async function readySince(
     const own = markers.slice(MARKER_KINDS.length * at, MARKER_KINDS.length * (at + 1));
     return { ...job, revision: Math.max(job.revision, ...own.map((marker) => marker?.modRevision ?? 0)) };
   });
+
   let low = Math.min(...jobs.map(({ revision }) => revision));
   let [high, isCompacted] = [Math.max(low, latest), false];
   // Most jobs are ready from their last write on, so the search begins there.
@@ -61,6 +62,7 @@ export async function readySince(
     if (found !== undefined && found.length > 0) [jobs, high] = [found, at];
     else [low, isCompacted] = [at + 1, found === undefined];
   }
+
   const { id, revision: written } = jobs.reduce((one, other) => (other.revision < one.revision ? other : one));
   const revision = isCompacted ? Math.max(written, await groupLockRevisionOf(reader, id)) : high;
   const dateMs = await reader.dateOf(revision);
@@ -88,6 +90,7 @@ async function readyAt(reader: QueueReader, jobs: readonly ReadyJob[], revision:
       : { key: octets(group.prefix), rangeEnd: new Uint8Array([...(group.places.at(-1) as KeyValue).key, 0]) },
   ]);
   const found = await reader.read(ranges.map((range) => ({ ...range, revision, countOnly: true })));
+
   return written.filter(({ line: group }, at) => {
     const [delays, claims, inGroup] = found.slice(3 * at, 3 * at + 3).map(({ count }) => count);
     // A key that has left the group since then belonged to a job before this one.

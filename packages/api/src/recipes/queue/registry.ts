@@ -41,8 +41,10 @@ export async function register(store: BasicStore, name: string, call: CallOption
     lately = { names: new Set(), untilMs: nowMs + REWRITE_MS };
     recentlyRegistered.set(store, lately);
   }
+
   if (lately.names.has(name)) return;
   lately.names.add(name);
+
   try {
     // prepare() may run inside store.transact(). This write must not be reported as a mistaken call outside the
     // transaction.

@@ -25,10 +25,12 @@ export async function removeJob(
   const claimKey = keys.of('claims', id);
   const markers = [keys.marker('alone', id), keys.marker('shared', id), keys.marker('postponed', id)];
   const others = [claimKey, keys.of('delays', id), ...markers];
+
   const read = await commit(store, [], [op.get(keys.of('jobs', id)), op.get(claimKey)], [], remaining());
   const [queued, claim] = read.results.map(firstKeyValueOf);
   const job = (queued && unparsedJobIn(queued.value)) ?? { failures: 0, group: undefined };
   const groupPrefix = job.group === undefined ? undefined : keys.groupPrefix(job.group);
+
   const own = [...jobKeys, ...others, ...(groupPrefix === undefined ? [] : [keys.behind(id), groupPrefix + id])].map(
     (key) => op.delete(key),
   );
@@ -41,6 +43,7 @@ export async function removeJob(
           op.put(groupPrefix, keys.retainedLockValue(claim.lease, claim.createRevision)),
         ]
       : deletions;
+
   const compare = groupPrefix === undefined ? [] : [when.createRevision(claimKey, '=', claim?.createRevision ?? 0)];
   const write = (success: readonly Operation[]): Promise<TxnResult> => commit(store, compare, success, [], remaining());
   const { succeeded, results } = await write([...operations, freeIdOperation(keys.dedupKey(id))]).catch(

@@ -35,6 +35,7 @@ export function recordOf(stored: Uint8Array, result: unknown, doneAt: number): U
     const whole = encoded(value, ending);
     return whole.length <= BYTES_MAX ? whole : encoded('null', ending);
   };
+
   try {
     const record = fitting(result === undefined ? {} : { result: jsonOf('the result', result) });
     if (record.length <= BYTES_MAX) return record;
@@ -53,6 +54,7 @@ export async function waitUntilFinished<Type>(
 ): Promise<QueuedJob<Type> | undefined> {
   const controller = linkSignals(signal, store.closing);
   const deadline = startDeadline(store, keys.name, controller, deadlineMs);
+
   const wait = async (): Promise<{ readonly job: QueuedJob<Type> | undefined }> => {
     for (;;) {
       await waitForJobEnd(store, keys, id, controller.signal);
@@ -61,6 +63,7 @@ export async function waitUntilFinished<Type>(
       if (job === undefined || job.state === 'done' || job.state === 'failed') return { job };
     }
   };
+
   try {
     const ended = await retryUntilAborted(
       store,

@@ -34,13 +34,16 @@ export async function windowOf(store: BasicStore, keys: QueueKeys, options: Wind
       id: textOf(found.key).slice(prefix.length),
       revision: found.createRevision,
     }));
+
     const end = more ? jobs.at(-1)?.id : undefined;
     // A key that is not UTF-8 is no job, and its text may sort before it. The same window must not follow for ever.
     const isPast = end !== undefined && Buffer.compare(Buffer.from(end), Buffer.from(after ?? '')) > 0;
     return { jobs, next: isPast ? end : undefined };
   };
+
   const { jobs, next } = await read(state);
   if (state !== 'waiting' || jobs.length === 0) return { jobs, next };
+
   const others = await Promise.all([read('running', next), read('delayed', next)]);
   const taken = new Set(others.flatMap((window) => window.jobs.map(({ id }) => id)));
   return { jobs: jobs.filter(({ id }) => !taken.has(id)), next };

@@ -71,6 +71,7 @@ export class WorkerLease {
     while (!signal.aborted) {
       const lease = await claims.withRetries(signal, () => leasesWithReserve(store).unused({ ttlMs, signal }));
       if (lease === undefined) return;
+
       this.#latestLease = lease;
       const held = linkSignals(signal, lease.signal);
       this.#replaceLease = () => held.abort();
@@ -78,6 +79,7 @@ export class WorkerLease {
         const record = JSON.stringify({ ...this.#worker, endsKeptTurns: true });
         const put = op.put(queue.keys.worker(lease.id), record, { lease: lease.id });
         await claims.withRetries(held.signal, () => commit(store, [], [put], [], { signal: held.signal }));
+
         this.#usableLease = lease;
         onLease(lease, held.signal);
         await register(store, queue.keys.name, { signal: held.signal });

@@ -35,6 +35,7 @@ export async function work<Type>(
   const taken = checks.optionsOf('work', options, WORK_CHECKS);
   const { parallel = 1, ttlMs = 10_000, graceMs = 0, signal, deadlineMs, onFailure } = taken;
   const handler = checks.callback<JobHandler<Type>>()('handler', given);
+
   const controller = linkSignals(signal, store.draining);
   const interrupted = linkSignals(store.closing);
   const cleanUps = [() => controller.end(), () => interrupted.end()];
@@ -42,6 +43,7 @@ export async function work<Type>(
     if (graceMs === 0) interrupted.abort(controller.signal.reason);
     else cleanUps.push(store.clock.after(graceMs, () => interrupted.abort(controller.signal.reason), true));
   });
+
   const deadline = startDeadline(store, queue.keys.name, controller, deadlineMs);
   const claims = new Claims(store, queue);
   const context = {
@@ -53,6 +55,7 @@ export async function work<Type>(
     interrupted: interrupted.signal,
     hooks: new Set<Promise<void>>(),
   };
+
   try {
     await new Worker(context, parallel, ttlMs, controller).run(deadline.clear);
     deadline.throwIfMissed();
@@ -115,6 +118,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
       // A handler that outlasts close() keeps this method from reaching its end.
       if (abandoned.length > 0) await Promise.all([...abandoned, this.#releaseUnknownClaims()]);
     });
+
     const onLease = ({ id: lease }: Lease, held: AbortSignal): void => {
       onConnected();
       const permits = queue.rateLimit?.count ?? 0;
@@ -122,6 +126,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
       this.#offers.follow(registration, held).catch(this.fail);
     };
     await this.#workerLease.keep(signal, onLease).catch(this.fail);
+
     this.#isolation.withdraw(this);
     await Promise.all(this.#slots);
     forget();
@@ -143,6 +148,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
     while (this.#slots.size < this.parallel) {
       const claiming = this.#recover() ?? this.#takeNext();
       if (claiming === undefined) return;
+
       this.#isolation.enter();
       const slot = this.#runSlot(claiming)
         .catch(this.fail)
@@ -226,10 +232,12 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
       const freeSlots = isolation.isOpen ? this.parallel - this.#slots.size + Number(isRecording) : 1;
       const offer = successor ?? offers.first(freeSlots);
       if (offer === undefined) return undefined;
+
       if (!this.#mustRunAlone(offer)) {
         isolation.withdraw(this);
         return this.#choiceOf(offer, lease, isolation.isSingle ? 'alone' : 'shared');
       }
+
       // The process may be idle once this slot has recorded its result.
       if (isRecording) return undefined;
       if (isolation.mayRequest && isolation.isIdle) isolation.request(this);
@@ -273,6 +281,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
     let next: ChosenJob | undefined;
     let taken = 'apart' as NextClaimResult;
     this.#offers.claimed(claim.revision);
+
     const choose = (allowSuccessor: boolean): ChosenJob | undefined => {
       claims.slots.delete(claim);
       // A job whose claim response was lost gets the slot first, or it would wait for the end of the backlog.
@@ -282,6 +291,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
       return next;
     };
     claims.slots.set(claim, { choose, onClaimed: (won) => (taken = won) });
+
     await this.#attempt(claim, async (done) => {
       // The write below deletes the claim. The dispatcher's report of that deletion must not count as the loss of the
       // job.
@@ -290,9 +300,11 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
       if (chosen !== undefined) taken = await this.#completions.add({ ...done, next: chosen });
       if (taken === 'apart') await claims.finish(done);
     });
+
     claims.slots.delete(claim);
     this.#release(claim.id, claim.revision);
     if (next === undefined) return undefined;
+
     // The release may have revealed a claim whose response was lost, which another slot can run.
     this.fill();
     // Only the write of the result could pass the group lock to the group's next job.
@@ -324,6 +336,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
     try {
       if (job === undefined) this.#skip(claim, NOT_A_JOB);
       if (job === undefined || this.#controller.signal.aborted) return await claims.release(claim);
+
       const attempt = new Attempt(this.#context, claim, job, finish);
       this.#attempts.set(id, attempt);
       this.#reconcileClaim(id);

@@ -47,6 +47,7 @@ export async function isCountdown(
   const [longest] = [...slotsWithCount(slots, count), ...near].toSorted(
     (one, other) => periodOf(other) - periodOf(one) || other.modRevision - one.modRevision,
   );
+
   if (longest === undefined) return false;
   const { remainingSeconds } = await store.leases.timeToLive(longest.lease, call);
   // The store rounds down, so a slot with 0 seconds still counts.

@@ -40,12 +40,14 @@ export async function checkOnClient(
     if (free === 0) {
       return { allowed: false, remaining: 0, retryAfterMs: await msUntilFreeSlot(store, taken, remainingTime()) };
     }
+
     // Pick a random slot, leaving out those known to be occupied. The randomness makes collisions between concurrent
     // callers rare. In an empty window callers must collide, so that only one period gets these keys.
     let slot = window.slots.length === 0 ? 0 : Math.floor(store.random() * (count - taken.length));
     for (const occupied of taken.map(({ number }) => number).toSorted((one, other) => one - other)) {
       if (occupied <= slot) slot += 1;
     }
+
     const value = await slotValue(store, allPeriodSlots, count, ttlMs, remainingTime());
     const isTaken = await takeSlot(store, `${window.prefix}${slot}`, value, ttlMs, condition, remainingTime());
     if (isTaken) return { allowed: true, remaining: free - 1, retryAfterMs: 0 };
@@ -114,15 +116,18 @@ async function windowOf(
   if (first !== undefined && !areSeparateLimits(periodOf(first) || ttlMs, ttlMs)) {
     return { window: plain, condition: whenUnchanged(first) };
   }
+
   const others = await store.kv.range({ ...periodsRange(prefix), limit: LISTED_MAX, ...remainingTime() });
   const read = async (at: string): Promise<SlidingWindow> =>
     others.count > LISTED_MAX
       ? await readWindow(store, at, count, remainingTime)
       : { prefix: at, slots: slotsAmong(others.keyValues, at), unlisted: 0 };
+
   const own = await read(periodPrefix(prefix, ttlMs));
   const allPeriodSlots = [...plain.slots, ...others.keyValues];
   const [ownFirst] = own.slots;
   if (ownFirst !== undefined) return { window: own, condition: whenUnchanged(ownFirst), allPeriodSlots };
+
   for (const at of new Set([
     prefix,
     ...others.keyValues.flatMap(({ key }) => periodPrefixIn(prefix, textOf(key)) ?? []),
@@ -132,6 +137,7 @@ async function windowOf(
       return { window: at === prefix ? plain : await read(at), condition: whenUnchanged(slots[0]) };
     }
   }
+
   if (first !== undefined) return { window: own, condition: whenUnchanged(first), allPeriodSlots };
   return { window: plain, condition: when.createRevision(slotRange(own.prefix), '=', 0) };
 }

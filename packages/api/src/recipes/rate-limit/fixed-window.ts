@@ -65,6 +65,7 @@ export class FixedWindows {
         `resetAt is ${given}, and it is now ${now}; allowed: the time of the next reset, as a Date or in milliseconds since 1970`,
       );
     }
+
     const remaining = await this.#consume(
       { key: `${prefix}until-${resetAtMs}`, count, ttlMs: leftMs + RETENTION_MS },
       call,
@@ -104,6 +105,7 @@ export class FixedWindows {
         open = fitting;
       }
     }
+
     return checks.map((check) => {
       const remaining = results.get(check);
       if ((remaining ?? 0) === 0) this.#markExhausted(check.key);
@@ -115,6 +117,7 @@ export class FixedWindows {
   async #incrementCounters(checks: readonly WindowCheck[], call: Bounds): Promise<Map<WindowCheck, number>> {
     const windows = new Map<string, [WindowCheck, ...WindowCheck[]]>();
     for (const check of checks) if (windows.get(check.key)?.push(check) === undefined) windows.set(check.key, [check]);
+
     // A transaction puts a key only once, so a window's checks become one increment. Each of them must stay within its
     // own count.
     const success = Array.from(windows, ([key, own]) => {
@@ -122,6 +125,7 @@ export class FixedWindows {
       return op.increment(key, own.length, { max, ttlMs: own[0].ttlMs });
     });
     const { results } = await BasicStore.writesOf(this.#store).run({ compare: [], success, failure: [] }, call);
+
     const remaining = new Map<WindowCheck, number>();
     for (const [at, own] of [...windows.values()].entries()) {
       const result = results[at];

@@ -71,11 +71,13 @@ class RateLimiter {
     this.#perMsDrift.record(name, ttlMs);
     const remainingTime = shareDeadline(this.#store.clock, call);
     const prefix = `${PREFIX}${name}/`;
+
     const result =
       (isBucket ? await this.#tokenBuckets.take({ key: `${prefix}${BUCKET_KEY}`, count, ttlMs }, call) : undefined) ??
       (await this.#slidingWindows
         .take({ key: prefix, count, ttlMs }, isBucket ? remainingTime() : call)
         .catch(ignoreNoSpace));
+
     if (result === undefined) return await checkOnClient(this.#store, prefix, count, ttlMs, remainingTime);
     return { allowed: result >= 0, remaining: Math.max(0, result), retryAfterMs: Math.max(0, -result) };
   }
@@ -103,8 +105,10 @@ export async function rateLimit(
   const ttlMs = resetAt === undefined ? Math.ceil(RATE_LIMIT_CHECKS.perMs('perMs', perMs)) : undefined;
   const name = checks.name('name', given);
   const isBucket = algorithm === 'token-bucket';
+
   let limits = LIMITERS.get(store);
   if (limits === undefined) LIMITERS.set(store, (limits = new RateLimiter(store)));
+
   try {
     if (ttlMs === undefined) return await limits.checkFixedWindow(name, count, resetAt, call);
     return await limits.checkPerPeriod(name, count, ttlMs, isBucket, call);

@@ -29,14 +29,17 @@ export function checkSchedule(
   if (stopping.aborted) return;
   const { names, warned } = stores.get(store) ?? { names: new Set<string>(), warned: new Set<Mistake>() };
   stores.set(store, { names, warned });
+
   const warnOf = (mistake: Mistake): void => {
     if (warned.has(mistake)) return;
     warned.add(mistake);
     warnOfMistake('QUORATE_SCHEDULE', `the schedule ${JSON.stringify(name)} ${MISTAKES[mistake]}`);
   };
+
   if (names.has(name)) warnOf('name');
   if (endsWithYear(pattern)) warnOf('year');
   if (timeZone === '') warnOf('zone');
+
   names.add(name);
   onAbort(stopping, () => names.delete(name));
 }

@@ -65,17 +65,20 @@ export class SchedulePlan {
   update(state: ScheduleState, requestedMs: number, nowMs: number): void {
     if (this.#startedAt !== undefined) this.#adoptLegacyRun(state, this.#startedAt);
     this.#startedAt = undefined;
+
     const lastRevision = state.last?.modRevision ?? 0;
     const isWrong = isLastRunInFuture(state, nowMs);
     while (this.isDue || this.nextMs <= requestedMs) {
       if (isWrong && !this.isDue) this.#warn(state.lastMs);
       this.#lastRevisionWhenDue ??= lastRevision;
+
       const isCovered = !isWrong && state.lastMs >= this.nextMs;
       // A clock that was set back reaches the time of a finished run again.
       const isDone = state.runs.some((run) => run.plannedAt === this.nextMs && !run.triggered && !isMissed(run));
       // If `last` was written after the planned time, a run was in progress at that time, so skip it whatever value was
       // written.
       if (!isCovered && !isDone && !state.paused && lastRevision === this.#lastRevisionWhenDue) return;
+
       this.nextMs = this.#nextTimeAfter(
         Math.max(this.nextMs, isCovered && state.isLastMsEndTime ? state.lastMs : requestedMs),
       );

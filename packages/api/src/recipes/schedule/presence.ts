@@ -35,6 +35,7 @@ export async function publishPresence(
     await retryUntilAborted(store, held, () => commit(store, [], puts, [], { signal: held }), isRetryable);
     await new Promise<void>((resolve) => void onAbort(held, resolve));
   };
+
   while (!signal.aborted) await withLease(store, PRESENCE_TTL_MS, signal, register);
 }
 
@@ -55,6 +56,7 @@ export async function withLease(
     isRetryable,
   );
   if (lease === undefined) return;
+
   const held = linkSignals(signal, lease.signal);
   try {
     await use(lease, held.signal);

@@ -81,9 +81,11 @@ export class Runner {
   async run(state: ScheduleState, wanted: PendingRun): Promise<void> {
     const { store, ttlMs, attempts, stopping } = this.#participant;
     if (state.begun !== undefined && state.begun.counted >= attempts) return await this.#giveUp(state, state.begun);
+
     await withLease(store, ttlMs, stopping, async (lease, held) => {
       const locked = await this.#lockAndBegin(state, wanted, lease, held);
       if (locked === undefined) return;
+
       this.#current = locked;
       try {
         await store.running(this.#attempt(locked));
@@ -127,6 +129,7 @@ export class Runner {
       counted: (wanted.counted ?? 0) + 1,
       lastVersion: state.last?.version ?? 0,
     };
+
     const writes = [op.put(key, store.processName, { lease: lease.id }), op.put(keys.begun, JSON.stringify(begun))];
     if (begun.triggered && begun.attempt === 1) writes.push(op.delete(keys.trigger));
     // The failure branch finds the key of an earlier try whose response was lost.
@@ -134,6 +137,7 @@ export class Runner {
     const result = await retryUntilAborted(store, signal, take, isRetryable);
     // The transaction may have been applied although its process was told to stop.
     if (result === undefined && stopping.aborted) await this.#refundAttempt(begun);
+
     const revision = result?.succeeded === true ? result.revision : firstKeyValueOf(result?.results[0])?.createRevision;
     if (revision === undefined) return undefined;
     return { key, revision, lease, begun, state, controller: linkSignals(lease.signal, interrupted) };
@@ -145,6 +149,7 @@ export class Runner {
     const { signal } = locked.controller;
     // An aborted signal fires no further event, so a function that started now could wait for ever.
     if (stopping.aborted || signal.aborted) return await this.#refundAttempt(begun);
+
     const startedMs = store.clock.nowMs();
     let recorded: Promise<boolean> | undefined;
     let isSignalRead = false;
@@ -158,6 +163,7 @@ export class Runner {
       if (!signal.aborted) await end().catch(() => {});
       locked.controller.abort(new StoreError('lock-lost', 'rejected', 'the lock was released'));
     };
+
     const run: Run = {
       name: keys.lock,
       key,
@@ -172,11 +178,13 @@ export class Runner {
       release,
       [Symbol.asyncDispose]: release,
     };
+
     // Refund the attempt as soon as the run is interrupted, because the process may exit before the function ends.
     let refund: Promise<void> | undefined;
     const unsubscribe = onAbort(interrupted, () => {
       refund = this.#refundAttempt(begun);
     });
+
     let failure: { readonly error: unknown } | undefined;
     try {
       await RUN_TRACING.run({ name: this.#participant.name }, () => work(run));
@@ -185,6 +193,7 @@ export class Runner {
     }
     unsubscribe();
     await refund;
+
     // An error after an abort does not fail the run. The run stays unfinished and is retried.
     if (failure !== undefined && signal.aborted && recorded === undefined) return;
     // A failed run is recorded too. Otherwise each process would repeat the run and hit the same error.
@@ -219,6 +228,7 @@ export class Runner {
     if (await this.#commitRuns([when.createRevision(key, '=', revision)], writes, runs, locked.lease.signal)) {
       return true;
     }
+
     const isStillBegun = [
       when.exists(keys.begun),
       when.createRevision(keys.begun, '<', revision + 1),

@@ -93,6 +93,7 @@ export class Schedule {
     const { holder, paused, triggeredAt, runs, processes, badKeys } = state;
     const settings = processes.at(-1) ?? state.settings;
     if ((settings ?? state.last ?? holder ?? badKeys[0]) === undefined) return undefined;
+
     const begun = state.begun && toStartedRun(state.begun);
     const nowMs = this.#store.clock.dateMs();
     const hasNoProcess = processes.length === 0 && holder === undefined;
@@ -100,6 +101,7 @@ export class Schedule {
     const dates = hasNoProcess ? [nowMs, sinceMs] : [nowMs];
     const times = settings === undefined || paused ? [] : await timesAfter(settings, dates);
     const [nextAt, dueAt] = typeof times === 'string' ? [] : times;
+
     const optional = {
       pattern: settings?.pattern,
       timeZone: settings?.timeZone,
@@ -153,6 +155,7 @@ export class Schedule {
     const [store, keys] = [this.#store, this.#keys];
     const remaining = shareDeadline(store.clock, checks.optionsOf('destroy', options, CALL_OPTION_CHECKS));
     const deletions = [op.delete(keys.last), op.delete({ prefix: keys.own })];
+
     for (;;) {
       const { holder, processes, unchanged } = await readScheduleState(store, keys, remaining(), true);
       const process = holder === undefined ? processes[0]?.process : truncateText(textOf(holder.value));
@@ -163,6 +166,7 @@ export class Schedule {
           `${process} is still running the schedule ${this.#name}: stop its processes first`,
         );
       }
+
       if ((await commit(store, unchanged, deletions, [], remaining())).succeeded) return;
     }
   }

@@ -42,16 +42,20 @@ export async function schedule(
     catchUp = false,
     onError: hook = (error: unknown) => warn(`the schedule ${name}`, error),
   } = checks.optionsOf('schedule', options, SCHEDULE_CHECKS);
+
   // Import lazily: few programs need the cron library.
   const { parseCron: timesOf } = await import('../cron.js');
   const times = timesOf(checks.text('pattern', pattern), timeZone);
   checks.callback()('work', work);
   const keys = keysOf(checks.name('name', name));
+
   const startedAt = store.clock.dateMs();
   if (deadlineMs !== undefined) await waitForStore(store, name, deadlineMs, signal);
+
   const interrupted = linkSignals(signal, store.closing);
   const stopping = linkSignals(interrupted.signal, store.draining);
   checkSchedule(store, { name, pattern, timeZone }, stopping.signal);
+
   const signals = { stopping: stopping.signal, interrupted: interrupted.signal };
   const onError = (error: unknown): void => void callHook(`onError of the schedule ${name}`, () => hook(error));
   const scheduler = new Scheduler(
@@ -60,11 +64,13 @@ export async function schedule(
     startedAt,
   );
   const settings = { process: store.processName, startedAt, pattern, timeZone, ttlMs, attempts };
+
   const errors: unknown[] = [];
   const failed = (error: unknown): void => {
     if (!stopping.signal.aborted || !(error instanceof StoreError)) errors.push(error);
     interrupted.abort(error);
   };
+
   const read = (): Promise<ScheduleState> => readScheduleState(store, keys, { signal: stopping.signal }, true);
   const found = await retryUntilAborted(store, stopping.signal, read).catch(failed);
   if (found !== undefined) {
@@ -75,6 +81,7 @@ export async function schedule(
       publishPresence(store, keys, settings, misses.sinceMs, interrupted.signal).catch(failed),
     ]);
   }
+
   stopping.end();
   interrupted.end();
   if (errors.length > 0) throw errors[0];
@@ -127,6 +134,7 @@ class Scheduler {
         const state = await retryUntilAborted(store, signal, () => readScheduleState(store, keys, { signal }));
         if (state === undefined) return;
         if (this.#plan.replanIfClockSetBack()) continue;
+
         const wanted = this.#nextPendingRun(state, requestedMs);
         const miss = this.#unlessPlanned(misses.findFirst(state, requestedMs));
         // The next run would hide the missed run, so handle the missed run first, even if another process might still
@@ -136,6 +144,7 @@ class Scheduler {
           else await this.#runner.recordMissedRun(state, miss);
           continue;
         }
+
         if (wanted === undefined && this.#plan.nextMs === Infinity) return;
         if (wanted !== undefined && state.holder === undefined) await this.#runner.run(state, wanted);
         else await this.#sleep(this.#plan.isDue ? Infinity : Math.min(this.#plan.nextMs, miss?.certainAt ?? Infinity));

@@ -8,11 +8,13 @@
  * of their run to `last`, and ignore the keys below.
  *
  *     .schedule/begun               the run that has begun and not ended (BegunRun); outlives its process
- *     .schedule/runs                the last runs that have ended, newest first; written together with `last`, except for a miss
+ *     .schedule/runs                the last runs that have ended, newest first; written together with `last`,
+ *                                   except for a miss
  *     .schedule/trigger             the time at which somebody asked for a run
  *     .schedule/paused              planned runs are skipped
  *     .schedule/resumed             the time at which the last pause ended
- *     .schedule/settings            the settings of the process that joined last, and `since` when the pattern has been the same
+ *     .schedule/settings            the settings of the process that joined last, and `since` when the pattern
+ *                                   has been the same
  *     .schedule/processes/<lease>   the settings of a process that takes part; ends with the process
  */
 import type { CallOptions } from '../../arguments/call-options.js';
@@ -184,12 +186,14 @@ export async function readScheduleState(
     op.get(key),
   );
   const listed = withProcesses ? [op.range({ prefix: keys.processes, limit: PROCESSES_MAX })] : [];
+
   const { results, revision } = await store
     .txn()
     .do(op.range(lockRange), op.range({ key: keys.paused, keysOnly: true }), ...singles, ...listed)
     .commit(call);
   const found = results.map((result) => (result.kind === 'range' ? result.keyValues : []));
   const [paused, last, begunKey, runsKey, trigger, resumed, settingsKey] = found.slice(1).map(([first]) => first);
+
   const badKeys: Uint8Array[] = [];
   const read = <Value>(at: KeyValue | undefined, parse: (record: unknown) => Value | undefined): Value | undefined => {
     // A run's record contains the lock key, and JSON escaping can turn one character into six.
@@ -197,10 +201,12 @@ export async function readScheduleState(
     if (at !== undefined && value === undefined) badKeys.push(at.key);
     return value;
   };
+
   const [holder] = queueOf(keys.lock, found[0] ?? []);
   const lastMs = last === undefined ? Number.NaN : Date.parse(textOf(last.value));
   const begun = read(begunKey, parseBegunRun);
   const settings = read(settingsKey, parseSettings);
+
   return {
     unchanged: [{ key: keys.last }, lockRange, { prefix: keys.own }].map((range) =>
       when.modRevision(range, '<', revision + 1),

@@ -72,6 +72,7 @@ export class OutsideCallDetector {
       warnOnce(this.#backend, 'read', spanOf(success[0]?.requestRange ?? compare[0] ?? {}).start);
       return undefined;
     }
+
     const write: OutsideWrite = { changed, revision: Infinity };
     warnOnce(this.#backend, 'write', last.start);
     this.#writes.push(write);

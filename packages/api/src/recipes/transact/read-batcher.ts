@@ -59,6 +59,7 @@ export class ReadBatcher {
     do await this.#firstRead;
     while (this.#firstRead !== undefined);
     if (this.#openBatch?.ranges === ranges) this.#openBatch = undefined;
+
     const reading = runOutsideTransactionScope(() => this.#request(ranges));
     if (this.revision === 0) {
       const ended = (): void => {
@@ -66,6 +67,7 @@ export class ReadBatcher {
       };
       this.#firstRead = reading.then(ended, ended);
     }
+
     try {
       return await reading;
     } catch (error) {

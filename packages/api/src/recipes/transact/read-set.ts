@@ -154,6 +154,7 @@ export class ReadSet {
       this.#prefetched.delete(keyIdOf(key));
       return found;
     });
+
     const others = keys.filter((_, at) => fetched[at] === undefined);
     // The prefetch may have failed because of its size, or of a key that this attempt does not need. Then read again.
     const [known, rest] = await Promise.all([
@@ -161,6 +162,7 @@ export class ReadSet {
       others.length === 0 ? [] : this.#read(others),
     ]);
     if (known === undefined) return await this.#read(keys);
+
     let next = 0;
     return known.map((found, at) => (fetched[at] === undefined ? rest[next++] : found));
   }

@@ -48,6 +48,7 @@ export async function transact<Result>(
   const checked = checks.optionsOf('transact', options, COMMIT_CHECKS);
   const deadlineMs = checked.deadlineMs ?? BasicStore.backendOf(store).callTimeoutMs ?? DEADLINE_MS;
   const call = new TransactCall(store, work, { ...checked, deadlineMs });
+
   try {
     return await BasicStore.writesOf(store).contention.run(call);
   } catch (cause) {
@@ -88,9 +89,11 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     // id.
     const { revision, first } = await this.#lookUpOnce();
     if (first !== undefined) return savedResultOf(first) as Result;
+
     const backend = BasicStore.backendOf(this.#store);
     const [reads, writes] = [new ReadSet(backend, this.remaining, revision, this.#recentReadSets[0]), new WriteSet()];
     this.#recentReadSets = [reads, ...this.#recentReadSets.slice(0, 2)];
+
     let ran: { readonly result: Result } & Pick<Transaction, 'success'>;
     try {
       ran = await this.#outsideCalls.observe(() =>
@@ -103,10 +106,12 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
       if (reads.isCompacted) return this.#conflict(reads);
       throw error;
     }
+
     const { result, success } = ran;
     if (reads.isCompacted) return this.#conflict(reads);
     if (success.length === 0) return result;
     if (!mayCommit(reads.contendedKeys((span) => writes.changes(span)))) return this.#conflict(reads);
+
     const note = this.#onceScope && { text: result === undefined ? '' : jsonOf('with once, the result', result) };
     const commit = await this.#commit({
       compare: reads.conditions,

@@ -167,6 +167,7 @@ export class Tx {
           `tx.update() of ${textOf(typed.key)} was called inside its own callback and would deadlock: return the new value instead`,
         );
       }
+
       const run = (): Promise<unknown> =>
         this.#update(typed, make, settings).catch((error: unknown) => {
           this.#failedUpdate ??= { error };
@@ -215,6 +216,7 @@ export class Tx {
     const { key } = typed;
     const [own] = this.#writes.seenBy({ key });
     const [found] = (await this.#getMany([key], {})) as (KeyValue | undefined)[];
+
     const { next, written } = await typed.changed(found, (old) => {
       this.#updatingKeyId = keyIdOf(key);
       try {
@@ -223,10 +225,12 @@ export class Tx {
         this.#updatingKeyId = undefined;
       }
     });
+
     if (this.#writes.seenBy({ key })[0] !== own) {
       const advice = 'await the update first, or use tx.update() for both';
       throw invalid(`${textOf(key)} was written during its tx.update(), so one write would be lost: ${advice}`);
     }
+
     const mayExpire = found !== undefined && (own !== undefined || found.lease !== 0n);
     const settings = mayExpire && !hasLifetime(given) ? { keepLease: true } : given;
     this.#writes.write({ key, value: Promise.resolve(toOwnedBytes(next)), settings });
@@ -262,10 +266,12 @@ export class Tx {
       // The empty key never exists, like a deleted one.
       return { typed, key, id, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
     });
+
     const stored = await this.#reads.keys(
       wanted.filter(({ write }) => write === undefined).map(({ key }) => key),
       guard,
     );
+
     const results: unknown[] = [];
     let next = 0;
     for (const { typed, id, write } of wanted) {
@@ -282,18 +288,21 @@ export class Tx {
     const writes = this.#writes.seenBy(range);
     const deletions = writes.filter(({ value }) => value === undefined).length;
     const { keyValues: stored } = await this.#reads.range(range, { ...page, limit: limit && limit + deletions });
+
     const merged = new Map<string, KeyValue | undefined>(stored.map((found) => [keyIdOf(found.key), found]));
     for (const write of writes) merged.set(keyIdOf(write.key), await keyValueOf(write, keysOnly));
     const ids = [...merged.keys()].toSorted();
     const seen = (descending ? ids.toReversed() : ids)
       .flatMap((id) => merged.get(id) ?? [])
       .slice(0, limit || undefined);
+
     for (const found of seen) {
       const id = keyIdOf(found.key);
       this.#uses.noteRead(id, isGuarded);
       this.#uses.noteFound(id, found);
     }
     if (!isGuarded) return seen;
+
     const last = seen[limit - 1]?.key;
     const part = last === undefined ? range : rangeThrough(range, last, descending);
     const span = spanOf(part);

@@ -99,6 +99,7 @@ export class Backlog {
     ]);
     const { revision } = claims;
     const isLong = jobs.count > this.#pageJobs;
+
     const prefixes = [keys.marker('alone', ''), keys.marker('shared', ''), keys.paused, keys.permits];
     if (!isLong) {
       prefixes.push(
@@ -113,6 +114,7 @@ export class Backlog {
       Promise.all(prefixes.map((prefix) => store.kv.range({ prefix, revision, keysOnly: true, ...call }))),
       isLong ? undefined : store.kv.range({ prefix: keys.groups, revision, ...call }),
     ]);
+
     this.#isPartial = isLong;
     this.#loadBoundary = isLong ? QUEUE_START : undefined;
     for (const { keyValues } of [claims, ...others]) {
@@ -162,6 +164,7 @@ export class Backlog {
     const entries: BacklogJob[] = [];
     for (const entry of this.#unloaded) if (entries.push(entry) === LOOKUPS_MAX) break;
     const read = await Promise.all(entries.map(async (entry) => ({ entry, keys: await pages.job(entry.id) })));
+
     const current = read.filter(({ entry }) => entry.seenRevision <= revision);
     for (const { entry, keys } of current) {
       entry.addedRevision = 0;
@@ -170,6 +173,7 @@ export class Backlog {
       entry.isLoaded = true;
       for (const found of keys) this.#applyKey(found, true);
     }
+
     await onChanges(
       this.#takeChanges(
         this.revision,
@@ -181,6 +185,7 @@ export class Backlog {
   /** Loads further pages until enough jobs are ready. No event may be applied meanwhile. */
   async extend(store: BasicStore, call: CallOptions, onChanges: ChangeListener): Promise<void> {
     if (this.#loadBoundary === undefined) return;
+
     // The first page is short, so that the first job starts soon.
     const isFirst = this.#loadBoundary === QUEUE_START;
     if (!isFirst) {
@@ -188,6 +193,7 @@ export class Backlog {
       this.#pageJobs = Math.max(this.#pageJobs, Math.floor(count / PAGES_MAX));
       this.#readyMax = 2 * this.#pageJobs;
     }
+
     const pages = new PageReader(store, this.#keys, this.#pageJobs, this.revision, call);
     const priorities = await pages.priorities(this.#loadBoundary.priority);
     for (const priority of priorities) {
@@ -203,11 +209,13 @@ export class Backlog {
             jobs.flatMap((job) => this.#addEntry(job) ?? []),
           ),
         );
+
         // Workers may take the jobs as fast as they arrive. This loop would then read the whole queue in short pages.
         if (isFirst && next !== undefined) return;
         from = next;
       }
     }
+
     if (priorities.length < this.#pageJobs) this.#loadBoundary = undefined;
   }
 
@@ -316,16 +324,19 @@ export class Backlog {
       this.isPaused = exists;
       return 'pause';
     }
+
     const name = this.#keys.parse(found.key);
     if (name === undefined) return this.#applyGroupOrPermitKey(found, exists);
     const entry = this.#entryForUpdate(name.id);
     // The revision that adds or deletes a job writes all its other keys too.
     if (name.kind === 'jobs' && (!exists || found.version === 1)) entry.isLoaded = true;
+
     // The job's delay or group wait has ended, but its entry never knew of it. A page that was read since may have
     // missed the job's priority.
     const isMissed = name.kind === 'delays' ? !entry.isDelayed : name.kind === 'behind' && !entry.isBlockedByGroup;
     if (isMissed && !exists && entry.addedRevision > 0) entry.isLoaded = false;
     if (!exists && (name.kind === 'delays' || name.kind === 'claims')) entry.requeuedRevision = found.modRevision;
+
     this.#record(entry, name, exists ? found : undefined);
     return entry;
   }
@@ -414,6 +425,7 @@ export class Backlog {
       this.#changes.staleMarkers.push(ranked);
       this.#setPriority(entry, undefined, 0);
     }
+
     for (const kind of ['alone', 'shared', 'postponed'] as const) {
       const marker = entry[kind];
       // An import writes the `postponed` marker before its job.

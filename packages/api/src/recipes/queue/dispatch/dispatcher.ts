@@ -97,9 +97,11 @@ export class Dispatcher {
     const read = await retryUntilAborted(store, signal, () => backlog.read(store, withIdleTimeout({ signal })));
     if (read === undefined || signal.aborted) return;
     await this.#applyChanges(read);
+
     this.#hasRead = true;
     for (const worker of this.#workers) this.#assigner.join(worker);
     this.#groups.run().catch(this.fail);
+
     // The backend's watch can leave out the values, which store.watch() cannot.
     const settings = { ...KEYS_ONLY, startRevision: backlog.revision + 1, signal };
     for await (const { events } of BasicStore.backendOf(store).watch(
@@ -109,6 +111,7 @@ export class Dispatcher {
       const last = events.at(-1);
       if (last !== undefined) await this.#applyChanges(backlog.apply(events, last.keyValue.modRevision));
       if (backlog.hasUnloaded && !this.#isLookingUp) this.#lookUp().catch(this.fail);
+
       // The first pages are read once the watch has begun, so that a compaction meanwhile leaves no gap. The events
       // wait for a page.
       while (backlog.needsMorePages && !signal.aborted) {

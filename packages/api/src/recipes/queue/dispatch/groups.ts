@@ -93,6 +93,7 @@ export class Groups {
   async run(): Promise<void> {
     const [store, signal] = [this.#store, this.#signal];
     onAbort(signal, () => this.#wake());
+
     let hasGroups = false;
     while (!signal.aborted) {
       if (this.#scanned.length === 0) await retryUntilAborted(store, signal, () => this.#scan());
@@ -100,17 +101,21 @@ export class Groups {
       if (groups.size > 0) {
         this.#scanPauseMs = Math.max(SCAN_PAUSE_MS, SCAN_PAUSE_FACTOR * (store.clock.nowMs() - this.#scanBegunMs));
       }
+
       for (const groupPrefix of this.#changed) {
         this.#changed.delete(groupPrefix);
         if (groups.add(groupPrefix).size === BATCH_MAX) break;
       }
+
       hasGroups ||= groups.size > 0;
       await retryUntilAborted(store, signal, () => this.#advance([...groups]), isRetryable);
       if (this.#scanned.length > 0 || this.#scanFrom !== undefined || this.#isScanDue) continue;
+
       if (hasGroups) this.#scanLater();
       hasGroups = false;
       if (this.#changed.size === 0 && !signal.aborted) await new Promise<void>((resolve) => (this.#wake = resolve));
     }
+
     this.#stopTimer?.();
   }
 
@@ -136,6 +141,7 @@ export class Groups {
       this.#scanFrom = all.key;
       this.#scanBegunMs = this.#store.clock.nowMs();
     }
+
     const ages = new Map<string, number>();
     let key: Uint8Array | undefined = this.#scanFrom;
     for (let limit = SCANNED_MAX; key !== undefined && ages.size < SORTED_GROUPS_MAX; ) {
@@ -147,10 +153,12 @@ export class Groups {
           ages.set(groupPrefix, Math.min(found.modRevision, ages.get(groupPrefix) ?? Infinity));
         }
       }
+
       const last = more ? keyValues.at(-1)?.key : undefined;
       key = last && keyAfterPrefix(last, all.key.length);
       limit = Math.min(Math.max(SCANNED_MAX, SHORT_GROUP_JOBS_MAX * (ages.size - before)), SCAN_KEYS_MAX);
     }
+
     this.#scanFrom = key;
     this.#scanned = [...ages].toSorted(([, one], [, other]) => other - one).map(([groupPrefix]) => groupPrefix);
   }
@@ -183,9 +191,11 @@ export class Groups {
       if (await this.#isLockInUse(groupPrefix, lock)) return undefined;
       return op.txn([when.modRevision(groupPrefix, '=', lock.modRevision)], [op.delete(groupPrefix)]);
     }
+
     this.#retainedLocks.delete(groupPrefix);
     const first = await this.#firstOf(groupPrefix, read, false);
     if (first === undefined) return undefined;
+
     const { id, revision } = first;
     return op.txn(
       [when.absent(groupPrefix), when.modRevision(groupPrefix + id, '=', revision)],
@@ -253,6 +263,7 @@ export class Groups {
       this.#cachePositions(groupPrefix, []);
       return inOrder(groupPrefix, keyValues)[0];
     }
+
     const kept = this.#cachedPositions.get(groupPrefix) ?? [];
     for (let first = kept.at(-1); first !== undefined; first = kept.at(-1)) {
       const read = await this.#range({ key: octets(groupPrefix + first.id), keysOnly: true, serializable });
@@ -264,11 +275,13 @@ export class Groups {
       kept.pop();
       this.#cachedPositionCount -= 1;
     }
+
     const positions = { ...positionRangeOf(groupPrefix), serializable };
     const limit = SHORT_GROUP_JOBS_MAX + Math.floor(count / PAGES_MAX);
     const oldest = await this.#range({ ...positions, sortTarget: 'MOD', sortOrder: 'ASCEND', limit, keysOnly: true });
     const maxModRevision = oldest.keyValues.at(-1)?.modRevision;
     if (maxModRevision === undefined) return undefined;
+
     // The limit may have cut through the jobs of one transaction, which only their values put in order.
     const front = inOrder(groupPrefix, (await this.#range({ ...positions, maxModRevision })).keyValues).slice(0, limit);
     this.#cachePositions(

@@ -106,15 +106,18 @@ export class JobAssigner {
       if (offer?.state === 'open') this.#shuffler.onClaim(worker === undefined, holding);
       if (offer !== undefined && offer.worker === worker) this.#offers.end(offer);
     }
+
     for (const job of entries) {
       for (const offer of this.#offers.ofJob(job.id)) this.#withdraw(offer);
       this.#overdue.delete(job);
       this.#backlog.updateReadiness(job);
     }
+
     for (const { periodMs, permit, isTaken } of permits) {
       const invalidatedJobId = this.#offers.permitsOf(periodMs).onChange(permit, isTaken);
       if (invalidatedJobId !== undefined) this.#withdraw(this.#offers.reservingOfferOf(invalidatedJobId));
     }
+
     this.#assignJobs();
     for (const claim of claims) this.#offerNextInGroup(claim);
     this.#respond();
@@ -124,9 +127,11 @@ export class JobAssigner {
     const { wanted = 0, spares = 0, taken = [], declined = [], returned = [], skipped = [] } = request;
     const offers = this.#offers;
     if (!this.#workers.has(worker)) return;
+
     worker.claimedRevision = request.claimedRevision ?? 0;
     worker.keepsSpares = request.keepsSpares === true;
     worker.isUnresponsive = false;
+
     for (const { id = '', revision = 0 } of skipped) this.#backlog.skip(id, revision);
     for (const id of taken) {
       const offer = offers.get(id, worker);
@@ -143,9 +148,11 @@ export class JobAssigner {
       if (offer?.state === 'declined') offers.move(offer, 'lapsed');
       else if (offer !== undefined && reservesJob(offer)) offers.end(offer);
     }
+
     adjustDemand(this.#jobDemand, worker, wanted);
     // A slot that has become free needs no prefetched job any more.
     if (worker.keepsSpares) adjustDemand(this.#prefetchDemand, worker, spares - wanted);
+
     this.#assignJobs();
     this.#respond();
   }

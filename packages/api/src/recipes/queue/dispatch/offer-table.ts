@@ -7,7 +7,8 @@
  *     lapsed      Expired: other workers may get the job, but this one may still count on it.
  *     declined    Like a lapsed offer, and this worker does not get the job again.
  *
- *     spare, successor -- taken --> open -- unused for too long --> lapsed <-- returned -- declined <-- declined -- any state
+ *     spare, successor -- taken --> open -- unused for too long --> lapsed
+ *     any state -- declined --> declined -- returned --> lapsed
  *
  * An offer in the first three states *holds* its job and a permit, so that no other worker gets them. Such an offer
  * ends when the worker claims or returns the job, or the dispatcher withdraws it. Every offer ends when its job changes

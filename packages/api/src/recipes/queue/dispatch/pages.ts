@@ -89,12 +89,14 @@ export class PageReader {
     const range = prefixRange(octets(this.#keys.priorities));
     let found = highest < 0 ? [] : [0];
     const cut = (): number[] => found.toSorted((one, other) => other - one).slice(0, this.#size);
+
     for (let [key, limit] = [range.key, MARKERS_PER_READ_MIN]; ; ) {
       const { keyValues, more } = await this.#range({ ...range, key, limit });
       const names = keyValues.map((marker) => this.#keys.parse(textOf(marker.key)));
       const seen = new Set(names.map((name) => name?.priority ?? 0));
       for (const priority of seen) if (priority !== 0 && priority <= highest) found.push(priority);
       if (found.length > 2 * this.#size) found = cut();
+
       const last = keyValues.at(-1);
       if (!more || last === undefined) return cut();
       key = keyAfterPrefix(last.key, range.key.length);
@@ -111,8 +113,10 @@ export class PageReader {
     // A few priority markers are cheaper to read all at once than to look up for each job.
     const excludesLower = markers.count >= this.#size;
     const excluded = excludesLower ? mergeExclusions(delays, markers) : delays;
+
     const sorted = await this.#sortInStore(priority, from, this.#size, excluded);
     const page = await this.#pageOf(priority, sorted, excluded, priority === 0 && !excludesLower);
+
     const all = mergeExclusions(delays, markers);
     if (page.jobs.length > 0 || page.next === undefined || !canExclude || all.count <= SKIPPED_PAGES_MAX * this.#size) {
       return page;
@@ -152,12 +156,14 @@ export class PageReader {
     const keys = this.#keys;
     const [first, last] = [found[0], found.at(-1)].map((state) => state && rankRevisionOf(priority, state));
     if (first === undefined || last === undefined) return { jobs: [], next: undefined };
+
     if (more && first === last) {
       // One transaction has added more jobs than a page holds.
       const all = await this.#sortInStore(priority, first, 0, excluded, last);
       const whole = await this.#pageOf(priority, all, excluded, priority === 0);
       return { jobs: whole.jobs, next: last + 1 };
     }
+
     const lower = mayHaveLower ? await this.#lowerBetween(first, last) : undefined;
     const start = this.#prefixOf(priority).length;
     let own = found.map((state) => ({ id: state.key.slice(start), state })).filter(({ id }) => !lower?.has(id));
@@ -165,6 +171,7 @@ export class PageReader {
       const excludingKeys = await this.#get(own.map(({ id }) => prefix + id));
       own = own.filter((_, index) => excludingKeys[index] === undefined);
     }
+
     const jobs = priority === 0 ? [] : await this.#get(own.map(({ id }) => keys.of('jobs', id)));
     const hasPostponed = (await this.#count(keys.marker('postponed', ''))) > 0;
     const postponed = hasPostponed ? await this.#get(own.map(({ id }) => keys.marker('postponed', id))) : [];
@@ -197,6 +204,7 @@ export class PageReader {
         : ({ sortTarget: 'MOD', minModRevision: from, maxModRevision: to } as const);
     const range = prefixRange(octets(this.#prefixOf(priority)));
     const request = { ...range, ...order, sortOrder: 'ASCEND', limit } as const;
+
     // The filter costs the store a lookup for each job, so it pays only if the jobs to skip could fill a page.
     const others = (): Promise<RangeResult> => this.#range({ ...request, unlessUnder: excluded.prefixes.map(octets) });
     const filtered = excluded.count < this.#size ? undefined : await this.#filter.use(others);
@@ -217,6 +225,7 @@ export class PageReader {
         .toSorted((one, other) => rankRevisionOf(priority, one) - rankRevisionOf(priority, other))
         .slice(0, this.#size);
     };
+
     for await (const { id, keyValue } of this.#ids(this.#prefixOf(priority))) {
       for (const other of others) {
         while (other.id !== undefined && other.id < id) other.id = (await other.ids.next()).value?.id;
@@ -225,6 +234,7 @@ export class PageReader {
       if (rankRevision < from || rankRevision > this.#revision || others.some((other) => other.id === id)) continue;
       if (found.push(stateOf(keyValue)) > 2 * this.#size) cut();
     }
+
     cut();
     return { found, more };
   }
