@@ -49,6 +49,7 @@ export async function connect(
   const others = typeof second === 'object' ? second : undefined;
   const endpoints = typeof to === 'string' ? to.split(',').map((one) => one.trim()) : to;
   const first = Array.isArray(endpoints) ? { endpoints } : (to as ClientOptions<Password>);
+
   const client = new Client(others ? { ...others, ...first } : first);
   try {
     await wireOf(client).calls.detectFeatures();

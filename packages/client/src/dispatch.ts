@@ -13,6 +13,7 @@ export async function runDispatchStream(calls: Calls, worker: DispatchWorker, si
   try {
     // The stream has no deadline, because a worker waits until an endpoint can be reached.
     const stream = await calls.stream(SERVICES['quoratepb.Queue'].Dispatch, call, Infinity);
+
     let hasSuccessors = false;
     const ask: SendToDispatcher = (request) => {
       // If the worker returns an offered job, send its writes through the dispatcher's member again. The dispatcher
@@ -21,6 +22,7 @@ export async function runDispatchStream(calls: Calls, worker: DispatchWorker, si
       if (hasSuccessors && request.returned?.length) calls.router?.suspendLeaderRoute();
       void stream.send(request);
     };
+
     ask({ queue, lease, permits, periodMs });
     for await (const response of stream) {
       hasSuccessors ||= response.spares.some(({ follows }) => follows !== '');
@@ -29,6 +31,7 @@ export async function runDispatchStream(calls: Calls, worker: DispatchWorker, si
   } catch (error) {
     if (signal.aborted) return;
     if (!(error instanceof ClientError)) throw error;
+
     // A client with a certificate has no token to renew, and only needs a new stream.
     const isOutdated = calls.discardInvalidToken(error) || error.refusal === 'InvalidAuthToken';
     if (isTransient(error) || REFUSALS[error.refusal].retry === 'later' || isOutdated) return;

@@ -61,6 +61,7 @@ export class GrpcWire implements Wire {
       idle: () => this.#renewals.end(),
       lossOf,
     });
+
     this.calls = new Calls(config, this.leases);
     this.#renewals = new Renewals(this.calls);
     this.callTimeoutMs = config.settings.callTimeoutMs;

@@ -77,6 +77,7 @@ export class Maintenance {
     const validated = optionsOf('status', options, CALL_CHECKS);
     const lastWrite = validated.endpoint === undefined ? this.#calls.router?.lastWrite() : undefined;
     const response = await this.#calls.call(METHODS.Status, {}, validated);
+
     const { header, version, leader, raftTerm, raftIndex, raftAppliedIndex, isLearner, errors } = response;
     return {
       clusterId: header?.clusterId ?? 0n,
@@ -155,6 +156,7 @@ export class Maintenance {
     const results = await Promise.allSettled(
       this.#calls.origins.map(async (endpoint) => ({ endpoint, ...(await this.status({ ...call, endpoint })) })),
     );
+
     const leaders = results
       .flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
       .filter(({ memberId: id, leaderId }) => id === leaderId)
@@ -162,6 +164,7 @@ export class Maintenance {
       .toSorted((a, b) => b.raftTerm - a.raftTerm);
     const [leader] = leaders;
     if (leader !== undefined) return leader.endpoint;
+
     const reasons = results.flatMap((result) => (result.status === 'rejected' ? [String(result.reason)] : []));
     const message = `none of the endpoints is the leader${reasons.length > 0 ? `: ${reasons.join('; ')}` : ''}`;
     throw new ClientError(GRPC_CODES.FAILED_PRECONDITION, 'rejected', message);
@@ -208,6 +211,7 @@ async function* readSnapshot(calls: Calls, given: CallOptions): AsyncGenerator<S
       return { stream: opened, first: await opened.next() };
     },
   );
+
   try {
     for (let next = first; next.done !== true; next = await stream.next()) {
       const { blob, remainingBytes } = next.value;

@@ -59,6 +59,7 @@ export class Renewals {
         // one.
         this.#renew('spare', id, timeoutMs).then(resolve, () => {});
       });
+
       const renewed = (seconds: number): void => {
         if (!isLate) this.#end('spare');
         resolve(seconds);
@@ -70,6 +71,7 @@ export class Renewals {
   /** Sends one renewal. Aborts the stream if it is open and receives no response at all for `timeoutMs`. */
   async #renew(kind: StreamKind, id: bigint, timeoutMs: number): Promise<number> {
     const renewals = this.#streams.get(kind) ?? this.#open(kind);
+
     let stopTimer: (() => void) | undefined;
     const armTimer = (responses: number | undefined): void => {
       stopTimer = systemClock.after(timeoutMs, () => {
@@ -82,6 +84,7 @@ export class Renewals {
       });
     };
     armTimer(renewals.responses);
+
     try {
       return await new Promise((resolve, reject) => {
         renewals.waiters.set(id, [...(renewals.waiters.get(id) ?? []), { resolve, reject }]);
@@ -143,8 +146,10 @@ export class Renewals {
     const stream = await (kind === 'spare'
       ? this.#calls.dedicatedStream(KEEP_ALIVE, options)
       : this.#calls.stream(KEEP_ALIVE, { ...options, onUnresponsive: abandonCall }));
+
     renewals.stream = stream;
     for (const [id, waiters] of renewals.waiters) for (const _ of waiters) void stream.send({ ID: id });
+
     for await (const { ID: id, TTL: seconds } of stream) {
       this.#calls.hasReachedVoter = true;
       renewals.responses += 1;

@@ -119,6 +119,7 @@ export class WatchStreams {
     const backoff = this.#calls.backoff();
     const onUnresponsive = (unresponsive: GrpcCall): void => void this.#failOverIfResumable(unresponsive);
     const call = { signal, metadata: requireLeader ? { hasleader: 'true' } : {}, onUnresponsive, isUrgent };
+
     while (!cancellation.isCanceled) {
       let stream: Stream | undefined;
       let wasCreated = false;
@@ -129,6 +130,7 @@ export class WatchStreams {
         await stream.send({
           createRequest: { fragment: true, instances: this.#settings.onDoubt !== undefined, ...request },
         });
+
         for await (const batch of this.#read(stream)) {
           wasCreated = true;
           backoff.reset();
@@ -142,6 +144,7 @@ export class WatchStreams {
       } finally {
         stream?.cancel();
       }
+
       this.#settings.onDoubt?.(true);
       this.resumptions += 1;
       await cancellation.wait(backoff.nextMs(stream === undefined));
@@ -189,21 +192,25 @@ export class WatchStreams {
       const { created, fragment, events, header } = response;
       const revision = header?.revision ?? 0;
       this.#calls.highWater.observe(header);
+
       if (created) {
         const rewind = await this.#clusterGuard.checkRewind(response, this.#calls, this.#range, this.#settings.signal);
         if (rewind === 'unknown') return;
         const mismatch = rewind ?? this.#clusterGuard.checkDirectories(response, this.#settings);
         if (mismatch !== undefined) throw mismatch;
+
         this.#calls.hasReachedVoter = true;
         if (this.#nextRevision === 0) this.#nextRevision = Math.max(revision, this.#lastWrite?.(header) ?? 0) + 1;
         yield { revision: this.#nextRevision - 1, events: [] };
         continue;
       }
+
       const all = incomplete.length === 0 ? events : [...incomplete, ...events];
       const lastRevision = all.at(-1)?.kv?.modRevision ?? 0;
       const isComplete = (event: WireEvent): boolean => !fragment || (event.kv?.modRevision ?? 0) < lastRevision;
       const complete = all.filter(isComplete);
       incomplete = all.filter((event) => !isComplete(event));
+
       // Take the revision from the last complete event. The header's revision can be newer, so use the header only if
       // the response has no events.
       const upTo = complete.at(-1)?.kv?.modRevision ?? (all.length === 0 ? revision : 0);

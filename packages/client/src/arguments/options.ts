@@ -25,6 +25,7 @@ const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw checks.invalidValue(name, value, "an object of strings, such as { hasleader: 'true' }");
   }
+
   const entries = Object.entries(value);
   for (const [header, content] of entries) {
     if (!METADATA_NAME.test(header)) {

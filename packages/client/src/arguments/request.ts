@@ -24,6 +24,7 @@ const fieldsByMessage = new Map<string, ReadonlyMap<string, FieldCheck>>();
 function fieldsOf(message: string): ReadonlyMap<string, FieldCheck> | undefined {
   const known = fieldsByMessage.get(message);
   if (known !== undefined) return known;
+
   const table = (MESSAGES as Readonly<Record<string, Readonly<Record<string, Field>>>>)[message];
   if (table === undefined) return undefined;
   const fields = new Map(
@@ -34,6 +35,7 @@ function fieldsOf(message: string): ReadonlyMap<string, FieldCheck> | undefined 
       field.repeated === true ? listCheckOf(checkOf(field)) : checkOf(field),
     ]),
   );
+
   fieldsByMessage.set(message, fields);
   return fields;
 }

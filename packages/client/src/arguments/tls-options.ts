@@ -114,6 +114,7 @@ export function tlsConnectOptionsOf(options: TlsOptions): TlsConnectOptions {
   if (material.crl !== undefined && ('bun' in process.versions || 'deno' in process.versions)) {
     throw invalidRequest('tls.crl requires Node.js: Bun and Deno would accept a revoked certificate');
   }
+
   const context = new ReloadingSecureContext(material, { ca: caFile, cert: certFile, key: keyFile });
   return {
     get secureContext(): SecureContext {

@@ -87,6 +87,7 @@ export class HttpCalls {
     const onProgress = onProgressOf(options);
     const isReadOnly = isRead(method, request);
     const limits = { deadlineMs, ...(signal === undefined ? {} : { signal }) };
+
     const ended = new AbortController();
     const exchange = {
       method,
@@ -95,6 +96,7 @@ export class HttpCalls {
       signal: ended.signal,
       endMs: systemClock.nowMs() + deadlineMs,
     };
+
     try {
       return await bounded(systemClock, limits, isReadOnly ? 'rejected' : 'unknown', (restart) =>
         this.#send(exchange, async (response) => {
@@ -105,6 +107,7 @@ export class HttpCalls {
             restart?.();
             onProgress(text.length);
           }
+
           const [line = ''] = text.split('\n');
           this.#hasReachedVoter ||= needsVoter(method, request);
           return decodeResponse(method.response, line, response.url);
@@ -130,9 +133,11 @@ export class HttpCalls {
     const body = requests.map((request) => JSON.stringify(method.request.toJson(request))).join('\n');
     const exchange = { method, body, isReadOnly: true, signal, endMs: 0 };
     const limits = { deadlineMs: this.callTimeoutMs, signal };
+
     try {
       const response = await bounded(systemClock, limits, 'rejected', () => this.#send(exchange, async (same) => same));
       this.#hasReachedVoter = true;
+
       let rest = '';
       for await (const piece of textChunksOf(response, true)) {
         const lines = (rest + piece).split('\n');
@@ -182,6 +187,7 @@ export class HttpCalls {
       // Log in before choosing the endpoint, because a login switches to the next endpoint if the current one is down.
       const token = isLogin ? undefined : await this.#getToken();
       exchange.endpointIndex ??= this.#currentIndex;
+
       try {
         return await consume(await this.#post(endpoints[exchange.endpointIndex] ?? '', exchange, token));
       } catch (error) {
@@ -189,6 +195,7 @@ export class HttpCalls {
           mayRenew = false;
           continue;
         }
+
         failures += 1;
         const mayRepeat = error instanceof ClientError && error.outcome === 'rejected' && error.kind === 'unavailable';
         if (!mayRepeat || exchange.signal.aborted) throw error;
@@ -196,6 +203,7 @@ export class HttpCalls {
           if (error.refusal !== 'RateLimited' || systemClock.nowMs() + RATE_LIMIT_MS >= exchange.endMs) throw error;
           await pause(systemClock, RATE_LIMIT_MS, exchange.signal);
         }
+
         this.#failOver(exchange, error);
         exchange.endpointIndex = (exchange.endpointIndex + 1) % endpoints.length;
       }
@@ -222,6 +230,7 @@ export class HttpCalls {
     const { auth } = this.#options;
     if (auth === undefined) return Promise.resolve(undefined);
     if (this.#token !== undefined) return this.#token;
+
     this.#isLoggingIn = true;
     this.#token = passwordOf(auth, { deadlineMs: this.callTimeoutMs })
       .then((password) => this.call(SERVICES['etcdserverpb.Auth'].Authenticate, { name: auth.user, password }))
@@ -235,6 +244,7 @@ export class HttpCalls {
       .finally(() => {
         this.#isLoggingIn = false;
       });
+
     this.#token.catch(() => {
       this.#token = undefined;
     });

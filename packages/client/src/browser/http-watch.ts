@@ -92,11 +92,13 @@ class WatchBuffer implements Subscriber {
       return;
     }
     if (created) void this.#checkRewind(response);
+
     // Prefer the last event's revision. The header's revision can be newer, so resuming from it could skip events.
     const revision = events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0;
     if (created ? this.#isCreated : revision < this.#nextRevision) return;
     this.#isCreated = true;
     if (!created || this.#nextRevision === 0) this.#nextRevision = revision + 1;
+
     const batch = { revision: this.#nextRevision - 1, events: eventsOf(events) };
     this.#unread.push(batch);
     this.#unreadBytes += bytesOf(batch);

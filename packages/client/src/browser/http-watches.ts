@@ -99,12 +99,14 @@ export class HttpWatches {
     // Wait one microtask, so that watches started in the same tick are handled together.
     await Promise.resolve();
     if (this.#isUpdating) return;
+
     this.#isUpdating = true;
     while (this.#hasChanged && this.#cancelRetry === undefined) {
       this.#hasChanged = false;
       // A watch without a start revision misses every write made before its stream opens. If such a watch is waiting,
       // open its stream at once instead of waiting for the compaction check below.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
+
       const streams = [...this.#streams];
       const compacted = await Promise.all(
         this.#needsMerge(streams) ? streams.map((one) => this.#mayBeCompacted(one)) : [],
@@ -114,8 +116,10 @@ export class HttpWatches {
         const movable = streams.filter((_, index) => !compacted[index]);
         if (this.#needsMerge(movable)) for (const stream of movable) this.#close(stream);
       }
+
       if (this.#waiting.size > 0) await this.#open();
     }
+
     this.#isUpdating = false;
   }
 
@@ -132,6 +136,7 @@ export class HttpWatches {
       (a, b) => a.startRevision - b.startRevision,
     );
     if (oldest === undefined) return false;
+
     const isCompacted = (revision: number): Promise<boolean> =>
       this.calls
         .call(
@@ -145,6 +150,7 @@ export class HttpWatches {
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
             (error instanceof ClientError && isTransient(error)),
         );
+
     // Avoid reading at `startRevision` if possible: that revision may not exist yet, and browsers log every failed read
     // to the console. Try the revision before it first. If that one is not compacted, neither is `startRevision`.
     return (await isCompacted(Math.max(1, oldest.startRevision - 1))) && (await isCompacted(oldest.startRevision));
@@ -178,6 +184,7 @@ export class HttpWatches {
     const unanswered = [...stream.subscribers];
     const byId = new Map<number, Subscriber | undefined>();
     const requests = unanswered.map((one) => ({ createRequest: one.request() }));
+
     for await (const response of this.calls.stream(
       SERVICES['etcdserverpb.Watch'].Watch,
       requests,
@@ -188,11 +195,13 @@ export class HttpWatches {
       // because the response for a rejected watch has no id.
       const subscriber = created ? unanswered.shift() : byId.get(watchId);
       if (created && !canceled) byId.set(watchId, subscriber);
+
       if (subscriber !== undefined && stream.subscribers.has(subscriber)) this.#deliver(subscriber, response);
       else if (events.length > 0 && !stream.isStale) {
         stream.isStale = true;
         void this.#update();
       }
+
       if (created && unanswered.length === 0) {
         if (this.#cancelRetry === undefined) this.#retries = 0;
         onCreated();

@@ -31,6 +31,7 @@ export class BrowserStore extends Store {
       keepAliveOnce: async (id, call) =>
         (await calls.call(SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { ID: id }, call)).TTL,
     });
+
     const watches = new HttpWatches(calls);
     const backend = new WireBackend({
       name: `browser/${crypto.randomUUID()}`,
@@ -39,6 +40,7 @@ export class BrowserStore extends Store {
       call: (method, request, options) => calls.call(method, request, options),
       watch: (range, settings) => watchOf(watches, range, settings),
     });
+
     super(backend);
     this.#backend = backend;
     this.#calls = calls;
@@ -69,12 +71,14 @@ export async function connect(
   const listed = typeof to === 'string' ? to.split(',') : to;
   const first = Array.isArray(listed) ? { endpoints: listed } : (to as HttpOptions<Password>);
   const options = others ? { ...others, ...first } : first;
+
   const { endpoints } = options as HttpOptions;
   if (!Array.isArray(endpoints) || endpoints.length === 0) throw invalidRequest('connect requires an address');
   const addresses = endpoints.map((one: string) => {
     const address = one.trim().replace(/\/$/, '');
     return address === '' || address.includes('://') ? address : `http://${address}`;
   });
+
   const calls = new HttpCalls({ ...(options as HttpOptions<Password>), endpoints: addresses });
   await calls.call(SERVICES['etcdserverpb.Maintenance'].Status, {});
   return new BrowserStore(calls);

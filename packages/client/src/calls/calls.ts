@@ -96,11 +96,13 @@ export class Calls {
     security.watchExpiry?.(this.closing);
     this.user = (metadata) =>
       auth?.user ?? (metadata?.has('token') || metadata?.has('authorization') ? undefined : security.commonName);
+
     const deps: ConnectionDependencies = { settings, security, leaseClock, probe: (one) => this.#probe(one) };
     this.#endpoints = new Endpoints(origins, deps);
     this.router = origins.length > 1 ? new WriteRouter(origins, deps, (one) => this.#statusForRoute(one)) : undefined;
     this.#limiter = new ConcurrencyLimiter(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
+
     const logins = auth && new Logins(auth, settings.callTimeoutMs, this.closing);
     // A login has its own deadline, because several calls may be waiting for the same token.
     this.#tokens = new TokenCache(
@@ -140,6 +142,7 @@ export class Calls {
     const local = isAnyEndpoint && isRepeatable ? localReadOf(method, request) : undefined;
     if (local?.revision === 0) this.router?.disableLeaderRoute();
     const metadata = metadataOf(options.metadata);
+
     const call = this.#begin(options.deadlineMs ?? this.settings.callTimeoutMs, options.signal);
     const onProgress = onProgressOf(options);
     if (onProgress !== undefined) call.useIdleTimeout(onProgress);
@@ -148,6 +151,7 @@ export class Calls {
       const failure = call.interruption as CallFailure;
       throw tracedError(failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED ? this.#limiter.refusal : failure, false);
     }
+
     const write = !isRepeatable && REQUEST_ID_PATHS.has(method.path) ? this.requestIds.begin() : undefined;
     const facts = this.#retryContextOf(options, isRepeatable, write);
     const onUnresponsive = isAnyEndpoint ? this.#failoverHandlerOf(facts, frame.length, options) : undefined;
@@ -157,11 +161,13 @@ export class Calls {
      * cluster.
      */
     let clusterId = 0n;
+
     try {
       for (;;) {
         try {
           const connection = this.#readyConnection(options) ?? (await this.#connect(call, options));
           if (!maySend(call, connection)) continue;
+
           const [requestId, isOutcomeUnknown] = [write?.requestId, write?.isOutcomeUnknown === true];
           onSend?.(isOutcomeUnknown);
           if (!isOutcomeUnknown) clusterId = this.highWater.highest?.clusterId ?? 0n;
@@ -170,6 +176,7 @@ export class Calls {
           const head = { path: method.path, metadata, token, limits: call, onUnresponsive, hasRequestId };
           const message = hasRequestId ? withRequestId(frame, requestId, isOutcomeUnknown ? clusterId : 0n) : frame;
           const send = (to: Connection): Promise<Response> => sendUnary(to, head, message, method.response);
+
           let response: Response | undefined;
           if (router !== undefined) {
             // Use the preferred endpoint instead of the leader if the write cannot be retried, so that it depends on
@@ -186,6 +193,7 @@ export class Calls {
             connection.memberId = headerOf(response)?.memberId ?? connection.memberId;
             if (isAnyEndpoint && isRepeatable) this.#recordReadSource(connection);
           }
+
           if (isAnyEndpoint) this.highWater.observe(headerOf(response));
           this.hasReachedVoter ||= needsVoter(method, request);
           write?.succeeded();
@@ -216,11 +224,13 @@ export class Calls {
     const metadata = metadataOf(options.metadata);
     const call = this.#begin(openingMs, options.signal);
     this.#limiter.beginStream();
+
     try {
       for (;;) {
         try {
           const connection = this.#readyConnection(options) ?? (await this.#connect(call, options));
           if (!maySend(call, connection)) continue;
+
           if (options.deadlineMs === undefined) call.deadlineMs = Infinity;
           const head = { path: method.path, metadata, token: this.#tokens.current, limits: call };
           const request = {
@@ -249,6 +259,7 @@ export class Calls {
     try {
       if (!this.#tokens.isUsable) await this.#tokens.fetch(connection);
       if (!connection.isOpen) throw notOpenFailure(connection);
+
       const call = this.#begin(Infinity, options.signal);
       this.#limiter.beginStream();
       const head = {
@@ -338,6 +349,7 @@ export class Calls {
       hasMoved ||= attempt.stage === 'sent';
       abandonCall(attempt);
     };
+
     return (attempt) => {
       move(attempt);
       if (attempt.isOver || facts.write?.requestId === undefined || facts.write.isDeduplicated) return;
@@ -374,6 +386,7 @@ export class Calls {
   ): Promise<Response> {
     const { highest } = this.highWater;
     if (highest === undefined) return await sent;
+
     try {
       const response = await sent;
       if (read.revision > 0 || !isBehind(headerOf(response), highest)) return response;
@@ -381,6 +394,7 @@ export class Calls {
       const isFuture = error instanceof UnaryAttemptFailure && refusalOf(error.failure) === 'FutureRevision';
       if (!isFuture || read.revision > highest.revision) throw error;
     }
+
     if (!connection.isOpen) throw notOpenFailure(connection);
     const fresh = await sendUnary(
       connection,
@@ -399,16 +413,19 @@ export class Calls {
     const message = (connection === undefined && this.outageReason?.()) || error.failure.message;
     const failure = { ...error.failure, message, expectsVoter: this.#expectsVoter(options) };
     const own = tracedError(failure, facts.isRepeatable, connection?.origin);
+
     const isRenewed = call.tokenRenewals < TOKEN_RENEWALS_MAX && this.discardInvalidToken(own);
     if (isRenewed) call.tokenRenewals += 1;
     const { verdict, failure: whole } = isRenewed
       ? { verdict: 'resend', failure: preserveUnknownOutcome(facts.write, failure) }
       : decideRetry(failure, facts);
     const clientFailure = whole === failure ? own : tracedError(whole, false, connection?.origin);
+
     // After a timeout, switch endpoints for the next call, because the member may still be unresponsive.
     const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
     const failedOver =
       connection && (timedOut || shouldTryOtherMember(failure, facts)) ? this.#endpoints.avoid(connection) : undefined;
+
     // If the deadline passes before a retry is sent, report the previous attempt's error, which is more useful. A
     // backoff does the same.
     if (timedOut && failure.stage === 'unsent' && call.lastError !== undefined) throw call.lastError;
@@ -416,6 +433,7 @@ export class Calls {
     // The server refused only the request id. That does not concern the caller, so resend without recording it as the
     // last error.
     if (verdict === 'resend' && !isRenewed) return Promise.resolve();
+
     call.backoff ??= this.backoff();
     const backoffMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
     // A write with an unknown outcome ignores `retry-after`, which is rounded up. Retrying sooner may settle the
@@ -440,8 +458,10 @@ export class Calls {
       throw new UnaryAttemptFailure(unsentFailure(GRPC_CODES.UNAVAILABLE, messageOf(error), error), undefined);
     });
     if (connection === undefined) throw interruptionFailure(call);
+
     if (this.#tokens.isUsable) return connection;
     if (!maySend(call, connection)) return await this.#connect(call, options);
+
     try {
       await call.waitFor(this.#tokens.fetch(connection));
     } catch (error) {
@@ -490,6 +510,7 @@ export class Calls {
     timeoutMs: number,
   ): Promise<Response> {
     if (!connection.isOpen) throw notOpenFailure(connection);
+
     const call = this.#pending.add(timeoutMs, undefined);
     try {
       const head = { path: method.path, metadata: undefined, token, limits: call, onUnresponsive: abandonCall };

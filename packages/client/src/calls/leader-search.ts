@@ -35,6 +35,7 @@ export async function findLeader(
   const { status: known, tookMs: preferredMs } = await timedStatus(deps, preferred);
   if (known === undefined || known.leader === 0n || !preferred.isOpen) return undefined;
   if (known.header?.memberId === known.leader) return { link: preferred, term: known.raftTerm };
+
   // Dial only endpoints with the same URL scheme. With another (TLS certificate, Unix socket), the client may count as
   // a different user.
   const dialed = deps.origins
@@ -44,6 +45,7 @@ export async function findLeader(
     for (const connection of dialed) if (connection !== kept) connection.destroy();
   };
   const stopTimer = setStallTolerantTimeout(SEARCH_TIMEOUT_MS + ROUND_TRIPS_MAX * preferredMs, closeAllBut);
+
   const link = await Promise.any(
     dialed.map(async (connection) => {
       await connection.ready;
@@ -55,6 +57,7 @@ export async function findLeader(
       return connection;
     }),
   ).catch(() => undefined);
+
   stopTimer();
   closeAllBut(link);
   return link && { link, term: known.raftTerm };

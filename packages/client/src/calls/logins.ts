@@ -38,6 +38,7 @@ export class Logins {
   async logIn(authenticate: Authenticate): Promise<Token> {
     const waitMs = this.#nextLoginAtMs - performance.now();
     if (waitMs > 0) await pause(systemClock, waitMs, this.#limits.signal);
+
     let token: Token;
     try {
       ({ token } = await authenticate({
@@ -49,6 +50,7 @@ export class Logins {
       if (refusal === undefined || refusal === 'AuthFailed') throw this.#recordFailure(error);
       if (refusal !== 'AuthNotEnabled') throw error;
     }
+
     this.#hasLoggedIn = true;
     this.#failures = 0;
     return token;

@@ -91,6 +91,7 @@ export class PendingCall implements CallLimits {
           reject(lastError);
         },
       });
+
       if (timer === undefined) resolve();
       void failedOver?.then((hasMoved) => {
         if (!hasMoved) return;

@@ -59,8 +59,10 @@ export function localReadOf({ path }: Pick<AnyMethod, 'path'>, request: unknown)
     if (range.serializable !== true) return undefined;
     return { revision: range.revision ?? 0, linearizable: () => ({ ...range, serializable: false }) };
   }
+
   const txn = request as MessageInit<TxnRequest>;
   if (path !== '/etcdserverpb.KV/Txn' || !isSerializable(txn) || !hasOperations(txn)) return undefined;
+
   const { compare = [], success = [], failure = [] } = txn;
   const revisions = [...success, ...failure].map(({ requestRange }) => requestRange?.revision ?? 0);
   return {

@@ -19,11 +19,13 @@ export async function retryStreamOpen<Result>(
   const endMs = performance.now() + (options.deadlineMs ?? calls.settings.callTimeoutMs);
   const cancellation = new Cancellation(calls.closing, options.signal);
   const backoff = calls.backoff();
+
   for (;;) {
     try {
       return await attempt(endMs - performance.now());
     } catch (error) {
       if (!(error instanceof ClientError) || !(isRetryable(error) || calls.discardInvalidToken(error))) throw error;
+
       const pauseMs = backoff.nextMs(false);
       if (pauseMs >= endMs - performance.now()) throw error;
       await cancellation.wait(pauseMs);

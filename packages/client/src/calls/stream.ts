@@ -97,6 +97,7 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
       this.#call.resume();
     }
     if (message !== undefined) return { done: false, value: message };
+
     const failure = this.#failure;
     if (failure === undefined) return { done: true, value: undefined };
     // Throw the error only once. Later reads report the end of the stream.
@@ -126,11 +127,13 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
       this.#call.cancel(GRPC_CODES.INTERNAL, `the response is malformed: ${String(error)}`);
       return;
     }
+
     const reader = this.#readers.shift();
     if (reader !== undefined) {
       reader(message);
       return;
     }
+
     this.#unreadMessages.push(message);
     this.#unreadBytes += bytes.length;
     const isFull = this.#unreadMessages.length >= MESSAGES_WAITING_MAX || this.#unreadBytes >= BYTES_WAITING_MAX;

@@ -59,6 +59,7 @@ export class WriteRouter {
         if (call.interruption !== undefined || preferred !== this.#preferred || !target.isOpen) {
           return Promise.resolve(resolve(undefined));
         }
+
         return exchange(target).then(
           (response) => {
             observeResponse(preferred, target, headerOf(response));
@@ -116,6 +117,7 @@ export class WriteRouter {
       retire: (link) => link.retire(),
       abandon: (link) => link.destroy(),
     });
+
     const previous = this.#preferred;
     this.#preferred = { connection, route, lastWriteHeader: undefined, lastWriteAtMs: 0 };
     previous?.route.close();

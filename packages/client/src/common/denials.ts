@@ -32,6 +32,7 @@ function mostDistinct(descriptions: readonly string[]): readonly string[] {
     shared: 0,
     isChosen: false,
   }));
+
   for (let left = Math.min(KEYS_MAX, keys.length); left > 0; left -= 1) {
     const next = keys
       .filter(({ isChosen }) => !isChosen)
@@ -39,6 +40,7 @@ function mostDistinct(descriptions: readonly string[]): readonly string[] {
     next.isChosen = true;
     for (const one of keys) one.shared = Math.max(one.shared, sharedLength(one.key, next.key));
   }
+
   return keys.filter(({ isChosen }) => isChosen).map(({ text }) => text);
 }
 

@@ -38,6 +38,7 @@ export class ClientError extends StoreError {
       message,
       cause,
     );
+
     this.name = 'ClientError';
     this.grpcCode = grpcCode;
     this.refusal = refusal;

@@ -35,6 +35,7 @@ function resultOf(response: ResponseOp): OperationResult {
   if (responseTxn !== undefined) {
     return { kind: 'txn', succeeded: responseTxn.succeeded, results: responseTxn.responses.map(resultOf) };
   }
+
   const previous = responsePut?.prevKv && keyValueOf(responsePut.prevKv);
   if (responsePut === undefined || responsePut.value.length === 0) return { kind: 'put', previous };
   return { kind: 'put', previous, value: bufferOf(responsePut.value) };

@@ -156,6 +156,7 @@ export class WireBackend implements Backend {
     if (!isRepeated || prevKv !== undefined) {
       return { revision, created: (prevKv?.version ?? 0) === 0, previous: undefined };
     }
+
     // Read the key to learn whether the retried put created it. In a rolling upgrade, one member may omit the previous
     // key-value pair, and a 0.7.0 member then responds to the retry as if the key were new.
     const createdAt = async (at: number): Promise<number> =>

@@ -44,11 +44,13 @@ export class Cancellation {
     const stop = (): void => {
       for (const signal of this.#signals) signal.removeEventListener('abort', once);
     };
+
     for (const signal of this.#signals) {
       // Many calls may share a signal, so disable Node.js's leak warning for more than 10 listeners.
       setMaxListeners(0, signal);
       signal.addEventListener('abort', once);
     }
+
     if (this.isCanceled) once();
     return stop;
   }

@@ -145,6 +145,7 @@ export class Connection implements CallConnection {
     this.#socket = socket;
     this.#callsLeft = deps.connectionCallsMax ?? CONNECTION_CALLS_MAX;
     this.#closeReason = earlyCloseError(origin, isSecure);
+
     this.#output = new Output(
       socket,
       { pool: POOL, scheduleFlush: () => afterPolling(this.#pollThenFlush), written: () => this.#resume() },
@@ -156,6 +157,7 @@ export class Connection implements CallConnection {
     this.#reader = new FrameReader(this.#receiver, FRAME_BYTES_DEFAULT);
     this.#heartbeat = this.#newHeartbeat(origin);
     this.#detector = this.#newDetector();
+
     let isAfterTls = false;
     socket.once(isSecure ? 'secureConnect' : 'connect', () => {
       isAfterTls = isSecure;
@@ -168,6 +170,7 @@ export class Connection implements CallConnection {
     );
     socket.once('end', () => this.destroy());
     this.#startTicks();
+
     this.closed = new Promise((resolve) => {
       socket.once('close', () => resolve());
     });
@@ -233,10 +236,12 @@ export class Connection implements CallConnection {
     const call = new GrpcCall(this, request, deps, this.#deps.settings.messageBytesMax);
     this.#sender.queued.add(call);
     this.#output.schedule();
+
     this.#newCalls += 1;
     this.#hasNewSignal ||= request.limits.signal !== undefined;
     this.#callsLeft -= 1;
     if (this.#callsLeft === 0) this.#state = 'retired';
+
     if (request.isLongLived === true) this.#longLivedCount += 1;
     if (request.isUrgent === true) this.countWaiting(1);
     this.#callCount += 1;
@@ -404,6 +409,7 @@ export class Connection implements CallConnection {
     this.#newCalls = 0;
     this.#hasNewSignal = false;
     this.#isFlushing = true;
+
     // Requests wait while the socket is backed up, because nothing could take them back from the socket's own queue.
     if (this.#socket.writableLength === 0) {
       // After the process was busy or paused, a lease may have expired although its timer has not fired.
@@ -411,10 +417,11 @@ export class Connection implements CallConnection {
       this.#sender.fill(!this.#detector.isUnresponsive);
     }
     this.#isFlushing = false;
+
     this.#output.flush();
-    if (this.#socket.writableLength > UNWRITTEN_BYTES_MAX)
+    if (this.#socket.writableLength > UNWRITTEN_BYTES_MAX) {
       this.#fail(new Error('the server is not reading from the connection'));
-    else if (this.#needsAnotherWrite) this.#resume();
+    } else if (this.#needsAnotherWrite) this.#resume();
   }
 
   #onGoAway(lastStreamId: number, reason: string): void {

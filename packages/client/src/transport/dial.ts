@@ -29,6 +29,7 @@ export function dial(
 ): DialResult {
   const path = socketPathOf(origin);
   if (path !== undefined) return { socket: connectPlainly({ path }), isSecure: false, authority: 'localhost' };
+
   const [, scheme, bracketed, plain = '', port = ''] = /^(https?):\/\/(?:\[(.*)\]|(.*)):(\d+)$/.exec(origin) ?? [];
   const isSecure = scheme === 'https';
   const address = {
@@ -37,6 +38,7 @@ export function dial(
     lookup: rotatingLookup(dials),
     autoSelectFamilyAttemptTimeout: addressMs,
   };
+
   // SNI allows only host names, not IP addresses.
   const sni = isIP(address.host) === 0 ? { servername: address.host } : {};
   const socket = isSecure
@@ -45,6 +47,7 @@ export function dial(
   if (isSecure && process.versions['bun'] !== undefined) verifyIdentity(socket as TLSSocket, address.host, security);
   socket.setNoDelay(true);
   socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+
   const name = security.servername ?? (bracketed === undefined ? plain : `[${bracketed.replace(/%.*/, '')}]`);
   return { socket, isSecure, authority: `${name}:${port}` };
 }

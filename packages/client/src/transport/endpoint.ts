@@ -88,6 +88,7 @@ export class Endpoint {
     const old =
       [...this.#activeConnections].find(({ isUnresponsive, isRetired }) => isUnresponsive && !isRetired) ?? this.ready;
     if (old === undefined || !this.#tryBeginRedial()) return false;
+
     const fresh = await this.#dial().catch(() => undefined);
     if (fresh === undefined) return false;
     // The old connection stays until the new one has had a response, because a member at its connection limit accepts a
@@ -96,6 +97,7 @@ export class Endpoint {
       fresh.destroy();
       return false;
     }
+
     for (const connection of this.#activeConnections) connection.retire();
     this.#activate(fresh);
     return true;
@@ -120,6 +122,7 @@ export class Endpoint {
 
   async #dial(): Promise<Connection> {
     if (this.#isClosed) throw new Error('the client is closed');
+
     // Node.js gives up on an address after 250 ms if the name has another, so a distant member needs a longer timeout
     // on every second attempt.
     const addressMs =
@@ -130,11 +133,13 @@ export class Endpoint {
       this.#deps,
       this.#onUnresponsive,
     );
+
     this.#allConnections.add(connection);
     void connection.closed.then(() => {
       this.#allConnections.delete(connection);
       this.#activeConnections.delete(connection);
     });
+
     await connection.ready;
     this.#dialsSinceSuccess = 0;
     return connection;

@@ -127,12 +127,14 @@ function firstOpen(candidates: readonly Endpoint[]): Promise<{ endpoint: Endpoin
     const reasons: string[] = [];
     let [begun, failed, isFound] = [0, 0, false];
     let stopTimer: (() => void) | undefined;
+
     const next = (): void => {
       stopTimer?.();
       if (failed === candidates.length) return reject(new Error(`no endpoint can be reached: ${reasons.join('; ')}`));
       const index = begun;
       const endpoint = candidates[index];
       if (endpoint === undefined || isFound) return;
+
       begun += 1;
       if (begun < candidates.length) stopTimer = setStallTolerantTimeout(HEAD_START_MS, next);
       endpoint.open().then(
@@ -148,6 +150,7 @@ function firstOpen(candidates: readonly Endpoint[]): Promise<{ endpoint: Endpoin
         },
       );
     };
+
     next();
   });
 }

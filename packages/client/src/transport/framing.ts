@@ -121,11 +121,13 @@ export class MessageReader {
   }
 
   #lengthAt(bytes: Buffer, start: number): number {
-    if (bytes[start] !== 0)
+    if (bytes[start] !== 0) {
       throw new FrameError('the response is compressed, but the client did not request compression');
+    }
     const length = readU32(bytes, start + 1);
-    if (length > this.#bytesMax)
+    if (length > this.#bytesMax) {
       throw new FrameError(`the response is ${length} bytes, which exceeds the limit of ${this.#bytesMax}`);
+    }
     return length;
   }
 }

@@ -71,6 +71,7 @@ export class Heartbeat {
 
   #check(): void {
     if (!this.#deps.isBusy()) return this.stop();
+
     const bytesRead = this.#deps.bytesRead();
     if (bytesRead !== this.#bytesRead) {
       this.#bytesRead = bytesRead;
@@ -78,6 +79,7 @@ export class Heartbeat {
       this.#isPingPending = false;
       return;
     }
+
     this.#silentChecks += 1;
     if (!this.#isPingPending) {
       if (this.#silentChecks >= this.#silentChecksMax) this.#ping();

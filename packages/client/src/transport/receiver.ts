@@ -56,6 +56,7 @@ export class Receiver implements FrameSink {
       );
       return this.#continuation(this.#partialBlock, flags, bytes, start, end);
     }
+
     expect(this.hasSettings || (type === FrameType.settings && flags === Flag.none), 'a frame before SETTINGS');
     switch (type) {
       case FrameType.data:

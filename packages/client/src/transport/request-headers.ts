@@ -44,8 +44,9 @@ export function metadataOf(given: Readonly<Record<string, string>> | undefined):
   if (given === undefined) return undefined;
   const entries = Object.entries(given).map(([name, value]) => [name.toLowerCase(), value] as const);
   const bytes = entries.reduce((sum, [name, value]) => sum + name.length + value.length + ENTRY_OVERHEAD_BYTES, 0);
-  if (bytes > METADATA_BYTES_MAX)
+  if (bytes > METADATA_BYTES_MAX) {
     throw invalidRequest(`metadata has ${bytes} bytes, which exceeds the limit of ${METADATA_BYTES_MAX}`);
+  }
   return new Map(entries.filter(([name]) => !RESERVED.test(name)));
 }
 
@@ -107,11 +108,13 @@ export class RequestEncoder {
   #build({ path, metadata, token, hasRequestId }: RequestHead, timeoutMs: number): Uint8Array {
     const bytes = this.#mustEmptyTable ? [TABLE_SIZE_ZERO] : [];
     this.#mustEmptyTable = false;
+
     bytes.push(METHOD_POST, this.#scheme);
     this.#pushRepeating(bytes, ':authority', this.#authority);
     this.#pushRepeating(bytes, ':path', path);
     this.#pushRepeating(bytes, 'content-type', 'application/grpc');
     this.#pushRepeating(bytes, 'te', 'trailers');
+
     if (hasRequestId === true) this.#pushRepeating(bytes, 'grpc-encoding', REQUEST_ID_ENCODING);
     if (timeoutMs !== Infinity) pushLiteral(bytes, LITERAL, 'grpc-timeout', grpcTimeout(timeoutMs));
     if (token !== undefined) this.#pushRepeating(bytes, 'token', token);

@@ -66,6 +66,7 @@ function headOf(fields: readonly string[]): ResponseHead {
   let code: string | undefined;
   let message = '';
   const own: { isFinal?: true; refusal?: string; retryAfterMs?: number | undefined } = {};
+
   for (let at = 0; at < fields.length; at += 2) {
     const name = fields[at];
     const value = fields[at + 1] as string;
@@ -77,6 +78,7 @@ function headOf(fields: readonly string[]): ResponseHead {
     else if (name === REFUSAL_TRAILER) own.refusal = value;
     else if (name === 'retry-after') own.retryAfterMs = retryAfterMsOf(value);
   }
+
   if (code === undefined) return { httpStatus, isGrpc, status: undefined };
   const grpcCode = /^\d{1,9}$/.test(code) ? Number(code) : GRPC_CODES.UNKNOWN;
   return { httpStatus, isGrpc, status: { grpcCode, message: decodeMessage(message), ...own } };

@@ -101,11 +101,13 @@ export class Sender {
   fill(mayOpen: boolean): void {
     this.#writeBytesLeft = WRITE_BYTES_MAX;
     const nowMs = performance.now();
+
     // Older calls go first, so that the server holds few incomplete requests.
     for (const call of this.#sending) {
       call.request.limits.check(nowMs);
       if (!call.isOver && this.#writeData(call)) this.#sending.delete(call);
     }
+
     for (let call = this.queued.first; call !== undefined; call = this.queued.first) {
       if (!mayOpen || this.#writeBytesLeft <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
       call.request.limits.check(nowMs);
@@ -137,17 +139,21 @@ export class Sender {
     for (let first = outbox[0]; first !== undefined; first = outbox[0]) {
       const bytes = Math.min(first.length, FRAME_BYTES_DEFAULT, this.#initialWindow + call.sendCredit, this.#window);
       if (bytes <= 0 || this.#writeBytesLeft <= 0) return false;
+
       const isWhole = bytes === first.length;
       if (isWhole) outbox.shift();
       else outbox[0] = first.subarray(bytes);
+
       call.queuedBytes -= bytes;
       call.sendCredit -= bytes;
       call.reportProgress(bytes);
       this.#window -= bytes;
+
       call.isLocalClosed = call.isEnding && outbox.length === 0;
       const flags = call.isLocalClosed ? Flag.endStream : Flag.none;
       this.#writeFrame(FrameType.data, flags, call.id, isWhole ? first : first.subarray(0, bytes));
     }
+
     if (call.isEnding && !call.isLocalClosed) {
       call.isLocalClosed = true;
       this.#writeFrame(FrameType.data, Flag.endStream, call.id, NO_BYTES);
@@ -167,6 +173,7 @@ export class Sender {
 }
 
 function checkWindow(bytes: number): void {
-  if (bytes > WINDOW_BYTES_MAX)
+  if (bytes > WINDOW_BYTES_MAX) {
     throw new ConnectionError(ErrorCode.flowControlError, 'a flow-control window larger than 2^31-1');
+  }
 }

@@ -126,9 +126,11 @@ export class UnresponsiveDetector {
       this.#idleMs = 0;
       return false;
     }
+
     // Count a tick as idle only if no data arrived during it.
     if (this.#hasDataThisTick) this.#hasDataThisTick = false;
     else this.#idleMs += TICK_MS;
+
     if (this.isPingPending) this.#checkPingTimeout();
     else if (this.#isOpen && this.#idleMs >= FIRST_PING_AFTER_MS && this.#mayPingWithoutStrike) this.ping();
     else if (this.#isOpen && this.#idleMs >= RECHECK_MS && !this.#hasPingStrike) {
