@@ -39,6 +39,7 @@ export class KeyvStore {
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: KeyvStoreOptions) {
     this.#keys = new PrefixedStore(store, checks.optionsOf('KeyvStore', options, ADAPTER_CHECKS).prefix ?? 'keyv/');
+
     Object.defineProperty(this, 'namespace', {
       enumerable: true,
       configurable: true,
@@ -50,6 +51,7 @@ export class KeyvStore {
         this.#isAttaching = false;
       },
     });
+
     // Only Keyv 6 reads this property. It then looks for methods, and calls on().
     Object.defineProperty(this, 'capabilities', { get: () => this.#prepareForKeyv6() });
   }
@@ -111,6 +113,7 @@ export class KeyvStore {
    */
   #prepareForKeyv6(): undefined {
     if (this.#afterInspection !== undefined) return;
+
     const has = async (key: string): Promise<boolean> => (await this.get(key)) !== undefined;
     const methods = {
       // Keyv mistakes a store for a Map unless has() is declared `async`.
@@ -121,6 +124,7 @@ export class KeyvStore {
       deleteMany: (keys: readonly string[]) => Promise.all(keys.map((key) => this.delete(key))),
     };
     for (const [name, method] of Object.entries(methods)) if (!(name in this)) Reflect.set(this, name, method);
+
     const hasMany: unknown = Reflect.get(this, 'hasMany');
     if (this.#keyv6Count > 0) Reflect.set(this, 'hasMany', undefined);
     this.#afterInspection = () => {

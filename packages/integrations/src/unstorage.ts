@@ -52,6 +52,7 @@ export function storageDriver(
       given?.ttl ? given.ttl * 1000 : ttlMs,
     );
   };
+
   return {
     name: 'quorate',
     flags: { ttl: true },
@@ -74,6 +75,7 @@ export function storageDriver(
         ending.abort();
       };
       watches.add(end);
+
       const watch = { prefix, signal: ending.signal };
       const opened = await keys.store;
       const batches = opened.watch(watch).batches();

@@ -72,6 +72,7 @@ export class WaitingCalls {
       if (call.write !== undefined && call.write.extent >= (last?.write?.extent ?? 0)) last = call;
     }
     if (last?.write === undefined) return;
+
     const lastAt = calls.indexOf(last);
     const nextWrite = calls.findIndex(({ write }, at) => write !== undefined && at > lastAt);
     const covered = nextWrite < 0 ? calls : calls.slice(0, nextWrite);
