@@ -2,7 +2,7 @@
  * Ensures that a shared data directory has a host (the process that runs its member), for as long as one store has it
  * open.
  *
- *     attach to the host --(no host listens)--> lock the directory --(a host is starting or closing)--> pause, and begin again
+ *     attach to the host --(no host listens)--> lock the directory --(a host is starting or closing)--> pause, retry
  *            |                                        |
  *     guest, until the host has gone           host, until the store closes or the member stops
  *
@@ -94,16 +94,19 @@ export class Attachment {
       this.#role = present;
       if (this.outageReason !== undefined) warn(`${this.#options.dir} has a host again. ${AFTER_OUTAGE_WARNING}`);
       this.outageReason = undefined;
+
       const stop = onAbort(signal, () => void present.close(this.#closeTimeoutMs));
       const error = await present.ended;
       stop();
       this.#role = undefined;
       if (error === undefined) continue;
+
       this.outageReason = error.message;
       this.#warn(error);
       // Let another process try first, and avoid a busy loop if the member stops after every start.
       await backOff(Infinity, signal);
     }
+
     this.file.close();
   }
 
@@ -124,6 +127,7 @@ export class Attachment {
         if (String(error) !== reported && !signal.aborted) this.#warn(error as Error);
         reported = String(error);
       }
+
       await backOff(failures, signal);
     }
     return undefined;
@@ -148,6 +152,7 @@ async function attachInitially(options: OpenOptions, file: SocketFile, timeoutMs
   let endMs = performance.now() + timeoutMs;
   let warningMs = endMs;
   let renewedMs: number | undefined;
+
   for (let failures = 0; ; failures += 1) {
     const waiting = linkSignals(
       signal,
@@ -157,10 +162,12 @@ async function attachInitially(options: OpenOptions, file: SocketFile, timeoutMs
       const found = await attachOrHost(options, file, waiting.signal);
       if (!(found instanceof DirectoryInUse)) return found;
       signal?.throwIfAborted();
+
       if (options.requestTimeoutMs === undefined && failures > 0 && found.renewedMs !== renewedMs) {
         endMs = performance.now() + timeoutMs;
       }
       ({ renewedMs } = found);
+
       if (performance.now() >= endMs) throw hostTimeoutError(found, timeoutMs);
       if (performance.now() >= warningMs) {
         warningMs = Infinity;
@@ -168,6 +175,7 @@ async function attachInitially(options: OpenOptions, file: SocketFile, timeoutMs
           `open() is still waiting for the host, which is running but not yet accepting connections: ${found.message}`,
         );
       }
+
       await backOff(failures, waiting.signal);
     } finally {
       waiting.end();

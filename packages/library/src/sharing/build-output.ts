@@ -27,6 +27,7 @@ export function warnOfBuildOutput(dir: string): void {
     // The store is open already, and advice must not make open() fail.
     return;
   }
+
   const folder = enclosingBuildOutput(real);
   if (folder === undefined) return;
   process.emitWarning(

@@ -39,6 +39,7 @@ export class Guest {
         const message = text.slice(text.indexOf('\n') + 1);
         return message === '' ? undefined : new Error(message);
       });
+
       socket.setEncoding('utf8').on('data', (more: string) => {
         text += more;
         if (!text.endsWith('\n')) return;
@@ -51,6 +52,7 @@ export class Guest {
       socket.on('error', (error: NodeJS.ErrnoException) => {
         if (error.code === 'EACCES') reject(permissionError(file, error));
       });
+
       socket.write(Uint8Array.of(HELLO));
       const removeAbortListener = onAbort(signal, () => socket.destroy());
       void ended.then(() => {

@@ -65,9 +65,11 @@ export class Host {
     this.#onFault = deferredErrorHandler(onFault);
     this.#endpoint = new TrustedEndpoint(member, { electionMs, onFault: this.#onFault });
     this.#greeting = `${JSON.stringify(greetingOf(options))}\n`;
+
     // Ignore a failure to accept a connection, for example for lack of file descriptors. The guest connects again.
     this.#server.on('error', () => {});
     member.door.onStop(() => void this.#stopServing());
+
     // Disconnect the guests only once the member has stopped, because none could lock the directory and take over
     // earlier.
     this.ended = member.stopped.then(async (error) => {
@@ -149,6 +151,7 @@ export class Host {
     this.#sockets.add(socket);
     socket.on('error', () => socket.destroy());
     socket.once('close', () => this.#sockets.delete(socket));
+
     socket.once('data', (head: Buffer) => {
       if (head[0] === HELLO) {
         this.#guests.add(socket);

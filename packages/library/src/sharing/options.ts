@@ -80,6 +80,7 @@ export function compareWithHost(options: OpenOptions, host: Greeting): void {
       ),
     );
   }
+
   const differences = [...COMPARED_OPTIONS, 'backupUrl' as const]
     .filter((option) => own[option] !== host[option])
     .map(

@@ -47,6 +47,7 @@ class AttachedStore extends ClientStore implements SharedStore {
 export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   const options = sharedOptions(given);
   const attachment = await Attachment.open(options);
+
   const client = new Client({
     endpoints: [socketEndpoint(attachment.file.address)],
     callTimeoutMs: memberSettings(options).requestTimeoutMs,
