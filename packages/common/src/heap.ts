@@ -71,10 +71,12 @@ export class Heap<Item extends HeapItem> {
       if (right !== undefined && this.#isBefore(right, items[below] as Item)) below++;
       const child = items[below] as Item;
       if (!this.#isBefore(child, item)) break;
+
       items[position] = child;
       child.heapIndex = position;
       position = below;
     }
+
     items[position] = item;
     item.heapIndex = position;
   }
