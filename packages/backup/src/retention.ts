@@ -125,13 +125,13 @@ export async function verifyRetentionPlan(
   const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
   if (timeline.fulls.some((one) => hasUnresolvedMismatch(one) && one.index <= (plan.earliest?.index ?? 0))) {
-    throw new ArchiveError('ambiguous', 'a full backup has come into dispute');
+    throw new ArchiveError('ambiguous', 'a full backup has an unresolved state mismatch');
   }
-  if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full backup that was to stay has vanished');
+  if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full backup to be retained is missing');
   // The plan may have missed that a clone of the cluster could have written this backup, because only the whole log
   // shows that.
   const full = oldest.find((one) => !isSuspect(one))?.name;
-  if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full backup that was to stay is in doubt');
+  if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full backup to be retained is in doubt');
   await requireRestorable(archive, remaining, { depth: 'listed', signal });
   await requireRestorable(archive, remaining, { depth: 'read', full, isFullBackupOnly: true, checkState, signal });
 }

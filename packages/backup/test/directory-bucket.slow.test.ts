@@ -72,7 +72,7 @@ test('a bare mount point is neither written to nor taken for empty, until its di
   await bucket.put('a', Uint8Array.of(1));
   renameSync(root, `${root}-disk`);
   mkdirSync(root);
-  const expected = { kind: 'no-bucket', message: /no longer the one with the backup: mount its disk/ };
+  const expected = { kind: 'no-bucket', message: /no longer contains the current backup: mount its disk/ };
   for (const request of [() => bucket.put('b', Uint8Array.of(1)), () => bucket.has('a'), () => namesIn(bucket)]) {
     await assert.rejects(request, expected);
   }
@@ -106,7 +106,7 @@ test("root follows no other user's link", { skip: process.geteuid?.() !== 0 && '
     utimesSync(path.join(outside, 'old'), 1, 1);
     symlinkSync(outside, path.join(root, link));
     lchownSync(path.join(root, link), 65_534, 65_533);
-    const refusal = { kind: 'denied', message: /is a link of the user 65534/ };
+    const refusal = { kind: 'denied', message: /is a symlink owned by user 65534/ };
     await assert.rejects(bucket.put('a/verified/1', Uint8Array.of(1)), refusal);
     await assert.rejects(bucket.delete(`${link}/old`), refusal);
     assert.deepEqual(readdirSync(outside), ['old']);

@@ -58,7 +58,7 @@ for (const keys of [[], [KEY]]) {
     const { archive } = inMemory(keys);
     const { bytes } = await archive.sealLog(REF.timeline, REF.writer, logOf(Uint8Array.of(1)));
     const elsewhere = { ...REF, timeline: id('2') };
-    await assert.rejects(archive.openLog(elsewhere, bytes), { kind: 'foreign', message: /under another name/ });
+    await assert.rejects(archive.openLog(elsewhere, bytes), { kind: 'foreign', message: /under a different name/ });
     // The digest of the name in the header is no secret.
     const forged = Buffer.from(bytes);
     forged.set((await archive.sealLog(id('2'), REF.writer, logOf(Uint8Array.of(1)))).bytes.subarray(14, 22), 14);
@@ -132,10 +132,13 @@ test('sizes are checked before anything is allocated or inflated', async () => {
     changed.writeUInt32LE(size, SIZE_AT);
     return changed;
   };
-  await assert.rejects(archive.openLog(REF, claiming(2 ** 32 - 1)), /claims 4294967295 bytes, and the limit is/);
+  await assert.rejects(
+    archive.openLog(REF, claiming(2 ** 32 - 1)),
+    /declared size of 4294967295 bytes exceeds the limit/,
+  );
   await assert.rejects(archive.openLog(REF, claiming(100)), /does not decompress to 100 bytes/);
   await archive.bucket.put(`timelines/${id('1')}.json`, Buffer.alloc(5000));
-  await assert.rejects(archive.readTimeline(id('1')), { kind: 'damaged', message: /more than 4096 bytes/ });
+  await assert.rejects(archive.readTimeline(id('1')), { kind: 'damaged', message: /larger than 4096 bytes/ });
 });
 
 test('a writer cannot seal a log file that a reader would refuse', async () => {
@@ -143,8 +146,8 @@ test('a writer cannot seal a log file that a reader would refuse', async () => {
   const log = logOf(Uint8Array.of(1));
   const seal = (changes: Partial<LogContent>): Promise<unknown> =>
     archive.sealLog(id('1'), id('a'), { ...log, ...changes });
-  await assert.rejects(seal({ marks: [momentAt(1)] }), /last mark is not at the last entry/);
-  await assert.rejects(seal({ marks: [momentAt(1), { ...momentAt(2), timeMs: 5 }] }), /goes back/);
+  await assert.rejects(seal({ marks: [momentAt(1)] }), /last time mark is not at the last entry/);
+  await assert.rejects(seal({ marks: [momentAt(1), { ...momentAt(2), timeMs: 5 }] }), /is out of order/);
   await assert.rejects(seal({ marks: [{ ...momentAt(2), timeMs: 0.5 }] }), /out of range/);
   await assert.rejects(seal({ entries: log.entries.map((entry) => ({ ...entry, index: 1 })) }), /not consecutive/);
 });

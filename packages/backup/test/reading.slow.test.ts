@@ -150,7 +150,7 @@ describe('lost and damaged files', () => {
     await assert.rejects(restore(archive), {
       kind: 'missing',
       lastGood: momentAt(40),
-      message: /41 to 45, .* rehearsal/,
+      message: /41 to 45, .* `quorate backup verify`/,
     });
     await writer.full(60);
     await assert.rejects(restore(archive, at(55)), {

@@ -92,6 +92,6 @@ test('a read that hangs is reported, and a signal ends it or its pause at once',
     bench.after(40_001, () => stop.abort(new Error('stopped')));
     await assert.rejects(bench.finish(bench.bucket.get('a', 1, stop.signal)), { message: 'stopped' });
     assert.deepEqual([bench.nowMs, bench.timers.size], [40_001, 0]);
-    assert.match(bench.problems[0] ?? '', /ECONNREFUSED|has not responded within 30 s/);
+    assert.match(bench.problems[0] ?? '', /ECONNREFUSED|did not respond within 30 s/);
   }
 });

@@ -67,7 +67,7 @@ test("a role's credentials are fetched once, at the first request, and sign it",
   assert.deepEqual(state.tokens, ['arn:role first', 'first']);
   assert.deepEqual(state.keys, ['key1 session', 'key1 session', 'key2 session', 'key2 session']);
   state.status = 403;
-  const message = /gave no credentials: status 403$/;
+  const message = /failed to get credentials from \S+: status 403$/;
   await assert.rejects((await open(web)).put('a', Uint8Array.of(1)), { kind: 'denied', message });
   state.status = 503;
   await assert.rejects((await open(agent)).put('a', Uint8Array.of(1)), { kind: 'unavailable' });
@@ -104,7 +104,7 @@ test('a named profile is never replaced by another', async (t) => {
   const { state, file, open } = await mock(t);
   writeFileSync(file, '[admin]\naws_access_key_id=admin\naws_secret_access_key=x');
   const env = { AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: 'readonly' };
-  await assert.rejects(open(env), { kind: 'invalid-setting', message: /AWS_PROFILE names a profile that .* lacks/ });
+  await assert.rejects(open(env), { kind: 'invalid-setting', message: /the profile named by AWS_PROFILE is not in/ });
   await (await open(env, { credentialsFile: file })).put('a', Uint8Array.of(1));
   assert.deepEqual(state.keys, ['admin undefined']);
 });
@@ -120,9 +120,9 @@ test("an env file's key serves, unless the environment names credentials", async
 
 test('a role without a whole address is an invalid setting', () => {
   for (const [env, message] of [
-    [{ AWS_WEB_IDENTITY_TOKEN_FILE: 'file' }, /needs AWS_ROLE_ARN/],
-    [{ AWS_WEB_IDENTITY_TOKEN_FILE: 'file', AWS_ROLE_ARN: 'arn:role' }, /needs AWS_ENDPOINT_URL_STS/],
-    [{ AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/path' }, /names no host/],
+    [{ AWS_WEB_IDENTITY_TOKEN_FILE: 'file' }, /requires AWS_ROLE_ARN/],
+    [{ AWS_WEB_IDENTITY_TOKEN_FILE: 'file', AWS_ROLE_ARN: 'arn:role' }, /require AWS_ENDPOINT_URL_STS/],
+    [{ AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/path' }, /does not include a host/],
     [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: '/path' }, /must be an HTTP URL/],
   ] as const) {
     assert.throws(() => roleCredentials(env), { kind: 'invalid-setting', message });
@@ -150,7 +150,7 @@ test('a key that may not be the intended one is named in one warning', async (t)
     ],
     [usual, { ...personal, ...key }, {}, /key used: .* takes precedence over AWS_PROFILE/],
     [section('production', 'used'), {}, {}, /key used: the profile \[production\] .* is the only one/],
-    [usual + section('default', 'later'), {}, {}, /key used: .* several sections/],
+    [usual + section('default', 'later'), {}, {}, /key used: .* defined more than once/],
     [`${section('default', 'used')}role_arn = arn:role`, {}, {}, /key used: .* role_arn/],
     [section('ops', 'used'), { AWS_PROFILE: 'ops' }, {}, /key used: .* role_arn/],
   ];

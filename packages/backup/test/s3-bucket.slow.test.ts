@@ -99,13 +99,13 @@ test('a listing in another order is read whole and sorted, or fails if names hav
     RETRY_POLICY,
     systemRetryHooks(() => {}),
   );
-  await assert.rejects(namesIn(retrying), /does not list names in order/);
+  await assert.rejects(namesIn(retrying), /returned names out of order/);
 });
 
 test('no other response passes for a short listing, a missing file or a stored one', async (t) => {
   const endless = page([], '<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>');
   for (const one of [reply(200, '<html></html>'), page(['1'], '<IsTruncated>true</IsTruncated>'), endless]) {
-    await assert.rejects(namesIn((await scripted(t, [one])).bucket), /not a listing of S3/);
+    await assert.rejects(namesIn((await scripted(t, [one])).bucket), /not an S3 listing/);
   }
   await assert.rejects(
     (await scripted(t, [reply(404, 'Not Found')])).bucket.get('a', 1),
@@ -137,7 +137,7 @@ test('every kind of request outlasts passing faults, also the first of a command
     const problems: string[] = [];
     const waiter = systemRetryHooks((problem) => problems.push(problem));
     assert.deepEqual(await request(new RetryingBucket((await scripted(t, replies)).bucket, policy, waiter)), expected);
-    assert.match(problems[0] ?? '', /failed: (status 503|the listing is cut off)/);
+    assert.match(problems[0] ?? '', /failed: (status 503|the listing is truncated)/);
   }
 });
 
@@ -189,6 +189,6 @@ test('the private CA also holds for the service that gives out credentials', asy
   const env = { AWS_ENDPOINT_URL: endpoint, AWS_WEB_IDENTITY_TOKEN_FILE: ca.write('token', 'x'), AWS_ROLE_ARN: 'role' };
   const put = async (caFile?: string) =>
     (await openArchive({ ...TARGET, s3: { endpoint, caFile } }, { env })).bucket.put('a', Buffer.of(1));
-  await assert.rejects(put(), { message: /gave no credentials: UNABLE_TO_VERIFY/ });
+  await assert.rejects(put(), { message: /failed to get credentials from \S+: UNABLE_TO_VERIFY/ });
   await put(ca.caFile);
 });

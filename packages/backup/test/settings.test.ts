@@ -60,7 +60,7 @@ test('a mistaken URL or endpoint is refused, and not repeated', () => {
   for (const s3 of [...endpoints, { region: 'a/b' }, { endpoint: 'http://127.0.0.1', addressing: 'host' } as const]) {
     assert.throws(() => addressOf('s3://b/p', s3), REFUSED);
   }
-  assert.throws(() => checkBackupTarget({ url: 's3://b/p' }, {}), /needs a key file, or 'none'/);
+  assert.throws(() => checkBackupTarget({ url: 's3://b/p' }, {}), /requires a key file, or 'none'/);
 });
 
 test('a credentials file may be a profile, variables or JSON', () => {

@@ -51,7 +51,11 @@ test('only a prefix without timelines is empty', async () => {
   }
   await assert.rejects(restore(archive), { kind: 'empty' });
   const full = await new Writer(archive).full(1, false);
-  await assert.rejects(restore(archive), { kind: 'missing', file: `${full}/done`, message: /no good moment/ });
+  await assert.rejects(restore(archive), {
+    kind: 'missing',
+    file: `${full}/done`,
+    message: /no earlier moment can be restored/,
+  });
 });
 
 test('the child is restored, and earlier moments come from the parent, also past the branch', async () => {
@@ -324,7 +328,7 @@ test('a restore passes over a suspect full, and names it if the older full is da
   assert.deepEqual((await restore(archive)).span, [0, 40]);
   const part = bucket.files.get(`${first}/000000`) ?? assert.fail();
   part[part.length - 1] = (part.at(-1) ?? 0) ^ 1;
-  await assert.rejects(restore(archive), /starts from the doubted full .*30-b/);
+  await assert.rejects(restore(archive), /starts from the suspect full .*30-b/);
 });
 
 test('retention that has not seen the whole log does not make a suspect full the oldest full', async () => {
@@ -369,12 +373,12 @@ test("a full is in doubt beside another copy's full, and also if release 0.6.0 w
 test('a later full of the other writer does not hide a suspect full', async () => {
   const { archive } = await withStray();
   await new Writer(archive, 'a').full(40, true, { writer: id('a'), foundIndex: 0 });
-  assert.match((await restore(archive)).reading.warnings.join(), /may be that of the other copy/);
+  assert.match((await restore(archive)).reading.warnings.join(), /may come from the other copy/);
 });
 
 test("moments before a suspect full warn too, and a chosen writer's suspect full is not passed over", async () => {
   const { archive } = await withStray();
-  assert.match((await restore(archive, at(15))).reading.warnings.join(), /may be that of the other copy/);
+  assert.match((await restore(archive, at(15))).reading.warnings.join(), /may come from the other copy/);
   assert.deepEqual((await restore(archive, at(30), { writers: [id('b')] })).span, [30, 30]);
 });
 
@@ -421,9 +425,9 @@ test('neither retention nor pruning relies on a full that a rehearsal has found 
   await flagDamagedFile(archive, await writer.full(110));
   const newest = await writer.full(120);
   const plan = planRetention(await listFullBackups(archive, id('2')), { nowMs: 130_000, keepMs: 15_000 });
-  await assert.rejects(verifyRetentionPlan(archive, id('2'), plan), /110-a.*verify` has failed at it/);
+  await assert.rejects(verifyRetentionPlan(archive, id('2'), plan), /110-a.*it failed `quorate backup verify`/);
   await flagDamagedFile(archive, newest);
-  await assert.rejects(prunedLongAfter(archive), /120-a.*verify` has failed at it/);
+  await assert.rejects(prunedLongAfter(archive), /120-a.*it failed `quorate backup verify`/);
 });
 
 test('retention keeps the full before a dispute, however many follow, and pruning keeps its timeline', async () => {
@@ -464,7 +468,7 @@ test("beside a copy with a longer log, only the chosen writer's files and notes 
     await recordLogEnd(archive, id('1'), { index: 25, keepMs: 0, writer: id('c') });
     assert.match((await restore(archive, LATEST, options)).reading.warnings.join(), /c{16} had reached entry 25/);
     bucket.files.delete(last);
-    await assert.rejects(restore(archive, LATEST, options), /entries 11 to 20, .* the note of writer a/);
+    await assert.rejects(restore(archive, LATEST, options), /entries 11 to 20, .* the end-of-log marker of writer a/);
   }
 });
 
@@ -474,6 +478,6 @@ test('a revision that a forced cluster has used again comes with a warning', asy
   await fill(archive, { ...childOf('1', '2', 10, 10), clusterId: 7 });
   const warningsAt = async (revision: number): Promise<string> =>
     (await restore(archive, { kind: 'revision', revision })).reading.warnings.join();
-  assert.match(await warningsAt(30), /timeline 1{16} may have another state at revision 30/);
+  assert.match(await warningsAt(30), /timeline 1{16} may have a different state at revision 30/);
   assert.equal(await warningsAt(50), '');
 });

@@ -126,21 +126,26 @@ function fromFile(
     const profile = chooseProfile(sections, wanted);
     const isReplaced = profile !== wanted && !isOwn;
     if (isReplaced && env['AWS_PROFILE']) {
-      throw invalidSetting(`AWS_PROFILE names a profile that ${file} lacks; profiles in ~/.aws/config are not read`);
+      throw invalidSetting(
+        `the profile named by AWS_PROFILE is not in ${file}; profiles in ~/.aws/config are not read`,
+      );
     }
     const credentials = parseCredentials(text, file, profile);
     last = { text, credentials };
     const warnAboutProfile = (problem: string): void =>
       warnIdentity?.(`the profile [${profile}] of ${file} ${problem}`, credentials.accessKeyId);
-    if (isReplaced) warnAboutProfile("is the only one, but Amazon's tools would not choose it; set AWS_PROFILE");
+    if (isReplaced)
+      warnAboutProfile('is used because it is the only one, but the AWS tools would not select it; set AWS_PROFILE');
     if (sections.filter(({ name }) => name === profile).length > 1) {
-      warnAboutProfile("has several sections: Quorate reads the first, but Amazon's SDK the last; keep one");
+      warnAboutProfile(
+        'is defined more than once: Quorate uses the first section and the AWS SDK the last; keep only one',
+      );
     }
     if (
       [sections, isOwn ? [] : await readConfig(env)].some((content) => profileFields(content, profile).get('rolearn'))
     ) {
       warnAboutProfile(
-        'has a role_arn, which Quorate does not assume; use a profile without one, or the variables of a role',
+        "has a role_arn, but Quorate does not assume that role; use a profile without one, or set the role's environment variables",
       );
     }
     return credentials;
@@ -183,7 +188,8 @@ export function defaultCredentials(env: Environment, warnIdentity?: IdentityWarn
   const file = expandHome('~/.aws/credentials', env);
   if (existsSync(file)) return fromFile(file, env, warnIdentity);
   const advice =
-    'give an access key id with its secret, or a credentials file, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the variables of a role, or QUORATE_BACKUP_S3_AWS_SDK=true';
+    'specify an access key id and secret or a credentials file, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, ' +
+    "a role's environment variables, or QUORATE_BACKUP_S3_AWS_SDK=true";
   throw invalidSetting(`S3 needs credentials: ${advice}`);
 }
 
@@ -198,7 +204,7 @@ export function credentialSource(
 ): CredentialSource | undefined {
   const hasKey = (s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken) !== undefined;
   if (hasKey && s3.credentialsFile !== undefined) {
-    throw invalidSetting('give S3 either an access key or a credentials file, not both');
+    throw invalidSetting('specify either an S3 access key or a credentials file, not both');
   }
   const hasVariables = Boolean(env['AWS_ACCESS_KEY_ID'] || env['AWS_SECRET_ACCESS_KEY']);
   const file = s3.credentialsFile ?? (hasKey || hasVariables ? undefined : env['AWS_SHARED_CREDENTIALS_FILE']);

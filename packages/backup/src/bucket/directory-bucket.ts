@@ -163,7 +163,7 @@ export class DirectoryBucket implements Bucket {
         await makeDirectory(dirname(path));
         await chownToFolderOwner(temporary, dirname(path));
         if (!(await linkIntoPlace(temporary, path)) && !(await readFile(path)).equals(bytes)) {
-          throw new BucketError('exists', `${name} exists in ${this.url} with other bytes`);
+          throw new BucketError('exists', `${name} already exists in ${this.url} with different content`);
         }
         await ignoreErrors(UNSUPPORTED_CODES, sync(dirname(path)));
       } finally {
@@ -181,7 +181,7 @@ export class DirectoryBucket implements Bucket {
         await this.#checkRoot();
         return undefined;
       }
-      if (found.size > bytesMax) throw new BucketError('too-large', `${name} has more than ${bytesMax} bytes`);
+      if (found.size > bytesMax) throw new BucketError('too-large', `${name} is larger than ${bytesMax} bytes`);
       return ifExists(readFile(path));
     });
   }
@@ -262,7 +262,7 @@ export class DirectoryBucket implements Bucket {
     if (isCurrent) this.#checkedRootIdentity = identity;
     else if (this.#checkedRootIdentity !== undefined || last !== undefined) {
       const advice = `mount its disk, or create ${last ? `the empty file ${GENERATION_FILE_PREFIX}${last}` : `the folder ${TEMP_FOLDER}`} in it to continue there`;
-      throw new BucketError('no-bucket', `the directory ${root} is no longer the one with the backup: ${advice}`);
+      throw new BucketError('no-bucket', `the directory ${root} no longer contains the current backup: ${advice}`);
     }
   }
 
@@ -288,7 +288,10 @@ export class DirectoryBucket implements Bucket {
     for (let folder = dirname(file); folder.length > this.#root.length; folder = dirname(folder)) {
       const found = await ifExists(lstat(folder));
       if (found?.isSymbolicLink() === true && found.uid !== 0) {
-        throw new BucketError('denied', `${folder} is a link of the user ${found.uid}: run the command as that user`);
+        throw new BucketError(
+          'denied',
+          `${folder} is a symlink owned by user ${found.uid}: run the command as that user`,
+        );
       }
     }
   }

@@ -26,7 +26,8 @@ export class MemoryBucket implements Bucket {
     return this.#request('put', name, signal, () => {
       const stored = this.files.get(name);
       if (stored === undefined) this.files.set(name, new Uint8Array(bytes));
-      else if (Buffer.compare(stored, bytes) !== 0) throw new BucketError('exists', `${name} exists with other bytes`);
+      else if (Buffer.compare(stored, bytes) !== 0)
+        throw new BucketError('exists', `${name} already exists with different content`);
     });
   }
 
@@ -34,7 +35,7 @@ export class MemoryBucket implements Bucket {
     return this.#request('get', name, signal, () => {
       const stored = this.files.get(name);
       if (stored === undefined) return undefined;
-      if (stored.length > bytesMax) throw new BucketError('too-large', `${name} has more than ${bytesMax} bytes`);
+      if (stored.length > bytesMax) throw new BucketError('too-large', `${name} is larger than ${bytesMax} bytes`);
       return new Uint8Array(stored);
     });
   }

@@ -66,7 +66,7 @@ export function retryDelayMs(failures: number, { retryMsMax }: Pick<RetryPolicy,
 }
 
 export function timeoutMessage(limitMs: number): string {
-  return `the bucket has not responded within ${Math.round(limitMs / 1000)} s`;
+  return `the bucket did not respond within ${Math.round(limitMs / 1000)} s`;
 }
 
 /**

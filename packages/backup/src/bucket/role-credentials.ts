@@ -44,11 +44,11 @@ function urlFromEnv(env: Environment, variable: string): URL | undefined {
 function webIdentityFetcher(env: Environment): CredentialFetcher | undefined {
   const { AWS_WEB_IDENTITY_TOKEN_FILE: file, AWS_ROLE_ARN: role } = env;
   if (!file) return undefined;
-  if (!role) throw invalidSetting('AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN');
+  if (!role) throw invalidSetting('AWS_WEB_IDENTITY_TOKEN_FILE requires AWS_ROLE_ARN');
   const url = urlFromEnv(env, 'AWS_ENDPOINT_URL_STS') ?? urlFromEnv(env, 'AWS_ENDPOINT_URL');
   if (url === undefined) {
     throw invalidSetting(
-      'a web identity needs AWS_ENDPOINT_URL_STS, such as https://sts.eu-central-1.amazonaws.com, or QUORATE_BACKUP_S3_AWS_SDK=true',
+      'web identity credentials require AWS_ENDPOINT_URL_STS, such as https://sts.eu-central-1.amazonaws.com, or QUORATE_BACKUP_S3_AWS_SDK=true',
     );
   }
   return async (ca) => {
@@ -65,7 +65,7 @@ function webIdentityFetcher(env: Environment): CredentialFetcher | undefined {
     const [id, secret, token] = ['AccessKeyId', 'SecretAccessKey', 'SessionToken'].map((name) =>
       elementText(xml, name),
     );
-    const credentials = checkedCredentials(`the response of ${url.origin}`, id, secret, token);
+    const credentials = checkedCredentials(`the response from ${url.origin}`, id, secret, token);
     return { credentials, expiration: elementText(xml, 'Expiration') };
   };
 }
@@ -75,7 +75,8 @@ function containerFetcher(env: Environment): CredentialFetcher | undefined {
   if (url === undefined) {
     if (!env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI']) return undefined;
     throw invalidSetting(
-      "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI names no host: set AWS_CONTAINER_CREDENTIALS_FULL_URI to the agent's address and that path, or QUORATE_BACKUP_S3_AWS_SDK=true",
+      'AWS_CONTAINER_CREDENTIALS_RELATIVE_URI does not include a host: set AWS_CONTAINER_CREDENTIALS_FULL_URI ' +
+        "to the agent's address followed by that path, or set QUORATE_BACKUP_S3_AWS_SDK=true",
     );
   }
   const { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_AUTHORIZATION_TOKEN: given } = env;
@@ -85,7 +86,7 @@ function containerFetcher(env: Environment): CredentialFetcher | undefined {
       { method: 'GET', url, headers: token ? { authorization: token } : {}, body: undefined },
       ca,
     );
-    const credentials = parseCredentials(json, `the response of ${url.origin}`, 'default');
+    const credentials = parseCredentials(json, `the response from ${url.origin}`, 'default');
     return { credentials, expiration: /"Expiration"\s*:\s*"([^"]*)"/.exec(json)?.[1] };
   };
 }
@@ -94,7 +95,7 @@ async function requestCredentials(
   request: Pick<BucketRequest, 'method' | 'url' | 'headers' | 'body'>,
   ca: string | undefined,
 ): Promise<string> {
-  const failed = (problem: string): string => `${request.url.origin} gave no credentials: ${problem}`;
+  const failed = (problem: string): string => `failed to get credentials from ${request.url.origin}: ${problem}`;
   const limits = { bytesMax: RESPONSE_BYTES_MAX, timeoutMs: TIMEOUT_MS, ca: undefined, signal: undefined };
   const response = await send({ ...request, ...limits })
     .catch((error: NodeJS.ErrnoException) => {

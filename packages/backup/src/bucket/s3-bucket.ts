@@ -74,7 +74,7 @@ export class S3Bucket implements Bucket {
     const call: S3Request = { method: 'GET', what: `reading ${name}`, path: this.#pathOf(name), bytesMax, signal };
     const { status, body } = await this.#attempt(call);
     if (status === 404) return undefined;
-    if (body === undefined) throw new BucketError('too-large', `${name} has more than ${bytesMax} bytes`);
+    if (body === undefined) throw new BucketError('too-large', `${name} is larger than ${bytesMax} bytes`);
     return body;
   }
 
@@ -104,7 +104,7 @@ export class S3Bucket implements Bucket {
     const rest = all.filter(({ name }) => name > last).toSorted((a, b) => (a.name < b.name ? -1 : 1));
     // Some names belong before those already yielded. A retry would resume after them, so the whole listing must fail.
     if (all.length - rest.length > count) {
-      const problem = 'the service does not list names in order, which showed too late; try again';
+      const problem = 'the service returned names out of order partway through the listing; try again';
       throw new BucketError('unsorted', this.#message(`listing ${folder || 'the prefix'}`, problem));
     }
     yield rest;
@@ -127,13 +127,13 @@ export class S3Bucket implements Bucket {
       const listing = parseListing(xml);
       // S3 sends its status before it has the whole listing, and may fail after that.
       if (xml.includes('<ListBucketResult') && !xml.includes('</ListBucketResult>')) {
-        throw new BucketError('unavailable', this.#message(what, 'the listing is cut off'), true);
+        throw new BucketError('unavailable', this.#message(what, 'the listing is truncated'), true);
       }
       const next = listing?.next === undefined ? undefined : `&continuation-token=${uriEncode(listing.next)}`;
       if (listing === undefined || next === from) {
         throw new BucketError(
           'unavailable',
-          this.#message(what, 'the response is not a listing of S3: check the endpoint'),
+          this.#message(what, 'the response is not an S3 listing: check the endpoint'),
         );
       }
       yield listing.files

@@ -39,11 +39,11 @@ export function parseListing(xml: string): Listing | undefined {
 }
 
 const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
-  AccessDenied: 'the credentials need permission to put, get, list and delete below the prefix',
+  AccessDenied: 'the credentials need permission to put, get, list and delete objects under the prefix',
   ExpiredToken: 'renew the session token',
   InvalidAccessKeyId: 'check the access key id and the endpoint',
   NoSuchBucket: 'create the bucket, or check its name and the endpoint',
-  RequestTimeTooSkewed: "set this machine's clock",
+  RequestTimeTooSkewed: "correct this machine's clock",
   SignatureDoesNotMatch: 'check the secret access key and the region',
 };
 

@@ -25,11 +25,11 @@ interface SdkError extends Error {
 /** Loads the SDK. No source of credentials is asked before the first use. */
 export async function sdkCredentials(s3: S3Settings, env: Environment, region: string): Promise<CredentialSource> {
   if ((s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken ?? s3.credentialsFile) !== undefined) {
-    throw invalidSetting(`give S3 either ${SETTING} or an access key or a credentials file, but only one of them`);
+    throw invalidSetting(`${SETTING} cannot be combined with an S3 access key or a credentials file`);
   }
   const { defaultProvider } = (await importOptional(PACKAGE).catch(({ code, message }: NodeJS.ErrnoException) => {
     throw invalidSetting(
-      `${SETTING} needs a package that cannot be loaded (${code ?? message}): run \`npm install ${PACKAGE}\` where Quorate is installed`,
+      `${SETTING} requires a package that failed to load (${code ?? message}): run \`npm install ${PACKAGE}\` where Quorate is installed`,
     );
   })) as typeof Sdk;
   // The SDK reads only the process's environment, and would miss the AWS_ variables of a server's env file.
@@ -42,9 +42,14 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
       parentClientConfig: { region, requestHandler: REQUEST_LIMITS },
     });
     const result = chain().catch(throwBucketError);
-    if (!(await waitAtMost(TIMEOUT_MS, result))) throwBucketError(new Error('no response in time'));
+    if (!(await waitAtMost(TIMEOUT_MS, result))) throwBucketError(new Error('timed out waiting for a response'));
     const { accessKeyId, secretAccessKey, sessionToken, expiration } = await result;
-    const credentials = checkedCredentials("the result of Amazon's SDK", accessKeyId, secretAccessKey, sessionToken);
+    const credentials = checkedCredentials(
+      'the credentials returned by the AWS SDK',
+      accessKeyId,
+      secretAccessKey,
+      sessionToken,
+    );
     return { credentials, expiration: expiration?.toJSON() };
   }, Date.now);
 }
@@ -55,6 +60,6 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
  */
 function throwBucketError({ name, message, $fault, $metadata }: SdkError): never {
   const isDenied = $fault === 'client' && !/^Throttling|^TooManyRequests|^IDPCommunication/.test(name);
-  const problem = `Amazon's SDK gave no credentials: ${$fault === undefined ? message : `${name}, status ${$metadata?.httpStatusCode}`}`;
+  const problem = `failed to get credentials from the AWS SDK: ${$fault === undefined ? message : `${name}, status ${$metadata?.httpStatusCode}`}`;
   throw new BucketError(isDenied ? 'denied' : 'unavailable', problem, $fault !== undefined);
 }

@@ -15,6 +15,6 @@ export async function readSettingFile(what: string, path: string): Promise<strin
     throw invalidSetting(`the ${what} ${unreadableFileMessage(path, error)}`);
   }
   const bytes = Buffer.concat(pieces);
-  if (bytes.length > BYTES_MAX) throw invalidSetting(`the ${what} ${path} has more than ${BYTES_MAX} bytes`);
+  if (bytes.length > BYTES_MAX) throw invalidSetting(`the ${what} ${path} is larger than ${BYTES_MAX} bytes`);
   return decodeTextFile(bytes);
 }

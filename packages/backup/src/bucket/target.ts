@@ -62,7 +62,9 @@ function endpointOf(text: string): URL {
     !/^https?:$/.test(url.protocol) ||
     url.username + url.password + url.search + url.hash !== ''
   ) {
-    throw invalidSetting('the S3 endpoint must be a URL such as https://s3.example.org, without a user or a query');
+    throw invalidSetting(
+      'the S3 endpoint must be a URL such as https://s3.example.org, without a user name or query string',
+    );
   }
   return url;
 }
@@ -70,12 +72,12 @@ function endpointOf(text: string): URL {
 function s3Location(url: string, s3: S3Settings, env: Environment): S3Location {
   const [bucket = '', ...segments] = url.slice('s3://'.length).replace(/\/+$/, '').split('/');
   if (!/^[a-z0-9][\w.-]*$/i.test(bucket)) {
-    throw invalidSetting("the bucket's name in the backup URL may have only letters, digits, '.', '-' and '_'");
+    throw invalidSetting("the bucket name in the backup URL must contain only letters, digits, '.', '-' and '_'");
   }
   const prefix = segments.map((segment) => `${segment}/`).join('');
   if (segments.some((segment) => /^\.{0,2}$/.test(segment)) || Buffer.byteLength(prefix) > PREFIX_BYTES_MAX) {
     throw invalidSetting(
-      `the prefix in the backup URL must have at most ${PREFIX_BYTES_MAX} bytes, and no '//', '.' or '..'`,
+      `the prefix in the backup URL must be at most ${PREFIX_BYTES_MAX} bytes long, with no empty, '.' or '..' segments`,
     );
   }
   const given = s3.endpoint ?? (env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL'] || undefined);
@@ -89,7 +91,7 @@ function s3Location(url: string, s3: S3Settings, env: Environment): S3Location {
     addressing === 'host'
       ? `${endpoint.protocol}//${bucket}.${endpoint.host}${path}`
       : `${endpoint.origin}${path}/${bucket}`;
-  if (!URL.canParse(base)) throw invalidSetting("an S3 endpoint with an IP address needs the addressing 'path'");
+  if (!URL.canParse(base)) throw invalidSetting("an S3 endpoint with an IP address requires 'path' addressing");
   return { kind: 's3', url, base, prefix, region };
 }
 
@@ -100,7 +102,9 @@ function directoryOf(url: string): string {
   } catch {
     // The error below names what is allowed.
   }
-  throw invalidSetting("the backup URL names no directory of this system; write a '%' in its path as %25");
+  throw invalidSetting(
+    "the backup URL is not a valid directory path on this system; encode any '%' in the path as %25",
+  );
 }
 
 /**
@@ -112,6 +116,6 @@ export function checkBackupTarget({ url, keyFile, s3 = {} }: BackupTarget, env: 
     throw invalidSetting(`the backup URL must be ${URL_FORMS}, without '?' or '#'`);
   }
   if (url.startsWith('file:')) return { kind: 'directory', url, path: directoryOf(url) };
-  if (keyFile === undefined) throw invalidSetting("a backup in S3 needs a key file, or 'none' for no encryption");
+  if (keyFile === undefined) throw invalidSetting("an S3 backup requires a key file, or 'none' for no encryption");
   return s3Location(url, s3, env);
 }

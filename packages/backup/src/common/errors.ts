@@ -92,7 +92,7 @@ export class ArchiveError extends Error {
 
   /** Returns a copy of the error whose message names the last restorable moment, or says that there is none. */
   withLastGood(lastGood: Moment | undefined): ArchiveError {
-    const problem = lastGood === undefined ? `${this.#problem}; there is no good moment before it` : this.#problem;
+    const problem = lastGood === undefined ? `${this.#problem}; no earlier moment can be restored` : this.#problem;
     return new ArchiveError(this.kind, problem, { file: this.file, choices: this.choices, lastGood });
   }
 }

@@ -44,7 +44,9 @@ export async function openEtcdBackup(source: string): Promise<EtcdBackup> {
   const file = inDirectory ?? source;
   const log = path.join(file, '..', '..', 'wal');
   if (inDirectory !== undefined && !existsSync(log)) {
-    throw new EtcdFileError(`its log is not in ${log}, so the database may lack acknowledged writes: ${LOG_ADVICE}`);
+    throw new EtcdFileError(
+      `etcd's log was not found in ${log}, so the database may lack acknowledged writes: ${LOG_ADVICE}`,
+    );
   }
   // The path may name the database file inside a data directory. etcd's WAL may be ahead of that file, so it is checked
   // then too.
@@ -82,7 +84,8 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
         yield piece;
         await setImmediate();
       }
-      if ((await handle.stat()).mtimeMs !== before.mtimeMs) throw new EtcdFileError('it changed while it was read');
+      if ((await handle.stat()).mtimeMs !== before.mtimeMs)
+        throw new EtcdFileError('the file changed while it was being read');
     }
     const isWhole = hasDigest || log !== undefined;
     return {
@@ -111,23 +114,25 @@ function warningsOf(
   isSnapshot: boolean,
 ): readonly string[] {
   const warnings: string[] = [];
-  if (orphans > 0) warnings.push(`${orphans} keys name a lease that etcd does not have; they get none`);
+  if (orphans > 0)
+    warnings.push(`${orphans} keys refer to a lease that does not exist in etcd; they are imported without a lease`);
   if (oversized.length > 0) {
     const names = oversized
       .slice(0, KEYS_SHOWN_MAX)
       .map((key) => inspect(Buffer.from(key, 'latin1').toString(), { maxStringLength: 200, breakLength: Infinity }));
     const rest = oversized.length > names.length ? ', …' : '';
     warnings.push(
-      `${oversized.length} keys are larger than the ${COMMAND_BYTES_MAX} bytes of a request, so they can be read, but not written or imported again at that size: ${names.join(', ')}${rest}`,
+      `${oversized.length} keys exceed the request limit of ${COMMAND_BYTES_MAX} bytes, so they can be read, but not written or imported again at that size: ${names.join(', ')}${rest}`,
     );
   }
-  if (isCorrupt) warnings.push('etcd has the alarm CORRUPT: the member that wrote this may have wrong data');
+  if (isCorrupt)
+    warnings.push("etcd's CORRUPT alarm is active: the member that wrote this file may have incorrect data");
   if (lockedOut > 0) {
     warnings.push(`${lockedOut} users need a new password: their hashes have a bcrypt cost above ${BCRYPT_COSTS.max}`);
   }
   if (!isSnapshot && members > 1) {
     warnings.push(
-      `this is the data of one of ${members} members, and lacks the writes that the others acknowledged without it: restore every member from one file of \`etcdctl snapshot save\``,
+      `this data comes from one of ${members} members and lacks any writes that the others acknowledged without it: restore every member from the same \`etcdctl snapshot save\` file`,
     );
   }
   return warnings;
@@ -140,7 +145,7 @@ function requireStopped({ ino, dev }: Stats): void {
   const [, pid] =
     new RegExp(`FLOCK +\\S+ +WRITE +(\\d+) +${fileId} `).exec(readFileSync('/proc/locks', 'latin1')) ?? [];
   if (pid !== undefined) {
-    throw new EtcdFileError(`process ${pid} is using it: stop etcd, or run \`etcdctl snapshot save\``);
+    throw new EtcdFileError(`the database is in use by process ${pid}: stop etcd, or run \`etcdctl snapshot save\``);
   }
 }
 
@@ -151,7 +156,7 @@ function hex(value: number): string {
 async function checkedDigest(handle: FileHandle, bytes: number): Promise<Buffer> {
   const digest = await digestOf(handle, bytes);
   const { buffer } = await handle.read(Buffer.alloc(DIGEST_BYTES), 0, DIGEST_BYTES, bytes);
-  if (!digest.equals(buffer)) throw new EtcdFileError('its SHA-256 does not match: it is damaged or truncated');
+  if (!digest.equals(buffer)) throw new EtcdFileError('its SHA-256 does not match: the file is damaged or truncated');
   return digest;
 }
 
@@ -160,7 +165,7 @@ async function digestOf(handle: FileHandle, bytes: number): Promise<Buffer> {
   const buffer = Buffer.allocUnsafeSlow(READ_CHUNK_BYTES);
   for (let position = 0; position < bytes; ) {
     const { bytesRead } = await handle.read(buffer, 0, Math.min(READ_CHUNK_BYTES, bytes - position), position);
-    if (bytesRead === 0) throw new EtcdFileError('it became shorter while it was read');
+    if (bytesRead === 0) throw new EtcdFileError('the file was truncated while it was being read');
     digest.update(buffer.subarray(0, bytesRead));
     position += bytesRead;
   }

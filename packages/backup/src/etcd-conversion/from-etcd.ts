@@ -43,7 +43,7 @@ export class EtcdDatabase {
   constructor(file: FileWindow) {
     const bolt = new BoltReader(file);
     if (!bolt.has('key') || !bolt.has('meta')) {
-      throw new EtcdFileError('it is a bbolt file, but not a database of etcd');
+      throw new EtcdFileError('the file is in bbolt format, but is not an etcd database');
     }
     this.#file = file;
     this.#bolt = bolt;
@@ -153,7 +153,7 @@ export class EtcdDatabase {
 }
 
 function rejectKeyInAppendix(): never {
-  throw new EtcdFileError('it is damaged: its appendix has keys');
+  throw new EtcdFileError('the file is damaged: its appendix unexpectedly contains keys');
 }
 
 /** A compaction that etcd has only scheduled counts, because etcd refuses reads below it already. */
@@ -180,7 +180,7 @@ function readLeases(bolt: BoltReader): ReadonlyMap<bigint, number> {
       if (fields.field === 1) lease = fields.int64;
       else if (fields.field === 2) ttl = fields.int64;
     }
-    if (lease === 0n || leases.has(lease)) throw corruptionError(row.position, `a lease has the id ${lease}`);
+    if (lease === 0n || leases.has(lease)) throw corruptionError(row.position, `invalid lease id ${lease}`);
     leases.set(lease, Math.min(Math.max(1, Number(ttl)), LEASE_TTL_SECONDS_MAX));
   }
   return leases;

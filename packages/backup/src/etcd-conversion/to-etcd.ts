@@ -113,14 +113,14 @@ export function conversionWarnings({ control }: FrozenStore): readonly string[] 
   const losses: readonly (readonly [number, string])[] = [
     [
       lockedOut.length,
-      `these users need a new password at etcd, which checks only bcrypt hashes: ${namesOf(lockedOut)}`,
+      `these users need a new password, because etcd supports only bcrypt hashes: ${namesOf(lockedOut)}`,
     ],
-    [roles.length, `these roles lose the permissions backup and monitor: ${namesOf(roles)}`],
-    [control.leases.size, 'every lease gets its whole time to live again'],
-    [ttlKeyCount, 'keys with ttlMs get that time again, rounded up to seconds'],
-    [ownedLeaseCount, 'leases have no owner'],
+    [roles.length, `these roles lose their backup and monitor permissions: ${namesOf(roles)}`],
+    [control.leases.size, 'every lease restarts with its full TTL'],
+    [ttlKeyCount, 'keys with ttlMs restart with their full TTL, rounded up to whole seconds'],
+    [ownedLeaseCount, 'leases lose their owner'],
     [control.alarms.length, 'the alarms are cleared'],
-    [1, 'changes have no date and no author'],
+    [1, 'changes lose their timestamp and author'],
   ];
   return losses.flatMap(([count, loss]) => (count > 0 ? [loss] : []));
 }

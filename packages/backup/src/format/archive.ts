@@ -96,7 +96,7 @@ export class Archive {
 
   async sealLog(timeline: string, writer: string, log: LogContent): Promise<SealedFile> {
     const first = log.entries[0]?.index;
-    assert(first !== undefined, 'a log file needs an entry');
+    assert(first !== undefined, 'a log file must contain at least one entry');
     const ref = { timeline, writer, first, last: first + log.entries.length - 1 };
     return seal(this.#sealOptions, logName(ref), await encodeLog(this.#sealOptions.codec, ref, log));
   }
@@ -177,7 +177,7 @@ export class Archive {
     const { content, keyId } = await unseal(this.#sealOptions, name, bytes, MANIFEST_BYTES_MAX);
     const record = decodeManifest(name, content);
     if (record.timeline.id !== full.timeline || record.writer !== full.writer || record.index !== full.index) {
-      throw fileError('foreign', name, 'describes another full backup');
+      throw fileError('foreign', name, 'describes a different full backup');
     }
     return { ...record, keyId };
   }
@@ -215,7 +215,7 @@ export class Archive {
   async openPart(name: string, expected: PartRecord, bytes: Uint8Array): Promise<Uint8Array> {
     const { content, sha256 } = await unseal(this.#sealOptions, name, bytes, expected.contentBytes);
     if (sha256 !== expected.sha256) {
-      throw fileError('foreign', name, 'does not have the hash that its full backup records');
+      throw fileError('foreign', name, "does not match the hash in its full backup's manifest");
     }
     return content;
   }
@@ -233,7 +233,7 @@ export class Archive {
       return await this.bucket.get(name, bytesMax, signal);
     } catch (error) {
       const isTooLarge = error instanceof BucketError && error.kind === 'too-large';
-      throw isTooLarge ? damagedFileError(name, `it has more than ${bytesMax} bytes`) : error;
+      throw isTooLarge ? damagedFileError(name, `it is larger than ${bytesMax} bytes`) : error;
     }
   }
 }

@@ -97,27 +97,27 @@ export async function seal(options: SealOptions, name: string, content: Uint8Arr
 }
 
 function checkedHeader(name: string, bytes: Uint8Array): Buffer {
-  if (bytes.length < HEADER_BYTES) throw damagedFileError(name, `it has only ${bytes.length} bytes`);
+  if (bytes.length < HEADER_BYTES) throw damagedFileError(name, `it is only ${bytes.length} bytes long`);
   const header = Buffer.from(bytes.subarray(0, HEADER_BYTES));
   if (!MAGIC.equals(header.subarray(0, FORMAT_OFFSET))) {
-    throw fileError('foreign', name, 'is not a file of a Quorate backup');
+    throw fileError('foreign', name, 'is not a Quorate backup file');
   }
   if (header[FORMAT_OFFSET] !== FORMAT_VERSION) throw unsupportedFormatError(name, header.readUInt8(FORMAT_OFFSET));
   if (!nameDigest(name).equals(header.subarray(NAME_DIGEST_OFFSET, KEY_ID_OFFSET))) {
-    throw fileError('foreign', name, 'was written under another name, or its header is damaged');
+    throw fileError('foreign', name, 'was written under a different name, or its header is damaged');
   }
   return header;
 }
 
 export function unsupportedFormatError(name: string, format: number): Error {
-  const problem = `has format ${format}, and this release reads format ${FORMAT_VERSION}: use a later release, unless the file is damaged`;
+  const problem = `has format ${format}, but this release reads format ${FORMAT_VERSION}: use a newer release, unless the file is damaged`;
   return fileError('unsupported', name, problem);
 }
 
 function keyFor(keys: readonly BackupKey[], name: string, header: Buffer): BackupKey | undefined {
   if ((header.readUInt8(FLAGS_OFFSET) & FLAG_ENCRYPTED) === 0) {
     if (header.subarray(KEY_ID_OFFSET, SALT_OFFSET).some(Boolean)) {
-      throw damagedFileError(name, 'it names a key, but claims to be plain');
+      throw damagedFileError(name, 'it is marked as unencrypted, but has a key id');
     }
     if (keys.length === 0) return undefined;
     // An unencrypted file is refused, because anybody who can write to the bucket could have forged it.
@@ -127,7 +127,7 @@ function keyFor(keys: readonly BackupKey[], name: string, header: Buffer): Backu
   const key = keys.find((one) => one.id === id);
   if (key !== undefined) return key;
   const given =
-    keys.length === 0 ? 'no key is set' : `the given keys have the ids ${keys.map((one) => one.id).join(', ')}`;
+    keys.length === 0 ? 'no key is set' : `the configured key ids are ${keys.map((one) => one.id).join(', ')}`;
   throw fileError('wrong-key', name, `is encrypted with the key whose id is ${id}, but ${given}`);
 }
 
@@ -141,13 +141,13 @@ export async function unseal(
   const key = keyFor(keys, name, header);
   const size = header.readUInt32LE(SIZE_OFFSET);
   if (size > contentBytesMax) {
-    throw damagedFileError(name, `it claims ${size} bytes, and the limit is ${contentBytesMax}`);
+    throw damagedFileError(name, `its declared size of ${size} bytes exceeds the limit of ${contentBytesMax}`);
   }
   const salt = header.subarray(SALT_OFFSET);
   let content = bytes.subarray(HEADER_BYTES);
   if (key !== undefined) {
     content = await codec.decrypt(key.forFile(salt), additionalData(header, name), content).catch(() => {
-      throw damagedFileError(name, 'it fails authentication');
+      throw damagedFileError(name, 'its authentication tag does not match');
     });
   }
   if ((header.readUInt8(FLAGS_OFFSET) & FLAG_COMPRESSED) !== 0) {
@@ -160,7 +160,7 @@ export async function unseal(
   }
   const sha256 = await codec.sha256(content);
   if (key === undefined && !checksum(header, name, sha256).equals(salt)) {
-    throw damagedFileError(name, 'its checksum is wrong');
+    throw damagedFileError(name, 'its checksum does not match');
   }
   return { content, sha256, keyId: key?.id };
 }

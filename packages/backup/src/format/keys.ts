@@ -13,7 +13,7 @@ export class BackupKey {
 
   constructor(secret: Uint8Array) {
     if (secret.length !== KEY_BYTES) {
-      throw new ArchiveError('invalid-setting', `a backup key has ${KEY_BYTES} bytes, not ${secret.length}`);
+      throw new ArchiveError('invalid-setting', `a backup key must be ${KEY_BYTES} bytes long, got ${secret.length}`);
     }
     this.#secret = new Uint8Array(secret);
     this.id = this.#derive('quorate backup key id', new Uint8Array(0)).toString('hex', 0, KEY_ID_BYTES);
@@ -30,7 +30,7 @@ export class BackupKey {
   }
 }
 
-const KEY_FORMAT_HINT = `a key is ${KEY_BYTES} random bytes in hexadecimal or base64, as \`openssl rand -hex ${KEY_BYTES}\` prints them`;
+const KEY_FORMAT_HINT = `expected ${KEY_BYTES} random bytes in hexadecimal or base64, such as the output of \`openssl rand -hex ${KEY_BYTES}\``;
 
 /**
  * Parses one key a line, and skips empty lines and comments. The first key encrypts. `source` names the text in errors.

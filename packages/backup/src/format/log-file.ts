@@ -45,14 +45,14 @@ function validateTimeMarks(marks: readonly Moment[], { first, last }: LogFileRef
   let before: Moment = { index: first - 1, revision: 0, timeMs: 0 };
   for (const mark of marks) {
     if (![mark.index, mark.revision, mark.timeMs].every(Number.isSafeInteger) || mark.timeMs > TIME_MS_MAX) {
-      return `the mark at index ${mark.index} has a number that is out of range`;
+      return `the time mark at index ${mark.index} contains a number that is out of range`;
     }
     if (mark.index <= before.index || mark.revision < before.revision || mark.timeMs < before.timeMs) {
-      return `the mark at index ${mark.index} goes back`;
+      return `the time mark at index ${mark.index} is out of order`;
     }
     before = mark;
   }
-  return before.index === last ? undefined : `the last mark is not at the last entry, ${last}`;
+  return before.index === last ? undefined : `the last time mark is not at the last entry, ${last}`;
 }
 
 function encodeHeader({ clusterVersion, previous, marks }: LogContent): Uint8Array {
@@ -71,7 +71,7 @@ export async function encodeLog(codec: BackupCodec, ref: LogFileRef, log: LogCon
   assert(problem === undefined, problem ?? '');
   assert(
     previous === undefined || parseLogName(previous.name)?.timeline === ref.timeline,
-    'a link leaves its timeline',
+    'a log file must link to a file in the same timeline',
   );
   const head = encodeHeader(log);
   let size = head.length;
@@ -101,18 +101,20 @@ function decodeLink(reader: ByteReader, ref: LogFileRef): LogLink | undefined {
   const link = Buffer.from(reader.bytes());
   if (link.length === 0) return undefined;
   const name = link.toString('latin1', SHA256_BYTES);
-  if (parseLogName(name)?.timeline !== ref.timeline) reader.fail('it continues no log file of its timeline');
+  if (parseLogName(name)?.timeline !== ref.timeline)
+    reader.fail('its predecessor is not a log file of the same timeline');
   return { name, sha256: link.toString('hex', 0, SHA256_BYTES) };
 }
 
 /** The entries' data are views of `bytes`. */
 export async function decodeLog(codec: BackupCodec, ref: LogFileRef, bytes: Uint8Array): Promise<LogContent> {
   const malformed = (problem: string): Error => damagedFileError(logName(ref), problem);
-  const reader = new ByteReader({ malformed, truncated: () => malformed('its content ends early') }, bytes);
+  const reader = new ByteReader({ malformed, truncated: () => malformed('its content is truncated') }, bytes);
   const count = ref.last - ref.first + 1;
   const clusterVersion = reader.varint();
   const markCount = reader.count(3, 'marks');
-  if (count > LOG_ENTRIES_MAX || markCount > count) reader.fail(`it claims ${count} entries and ${markCount} marks`);
+  if (count > LOG_ENTRIES_MAX || markCount > count)
+    reader.fail(`its header has invalid counts: ${count} entries and ${markCount} time marks`);
   const marks = reader.items(markCount, () => ({
     index: reader.varint(),
     revision: reader.varint(),

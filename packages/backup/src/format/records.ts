@@ -86,7 +86,7 @@ class JsonFieldReader {
     try {
       value = JSON.parse(Buffer.from(bytes).toString());
     } catch {
-      throw damagedFileError(file, 'it is not JSON');
+      throw damagedFileError(file, 'it is not valid JSON');
     }
     return new JsonFieldReader(file, value);
   }
@@ -173,7 +173,7 @@ export function decodeTimeline(name: string, bytes: Uint8Array): TimelineRecord 
   const fields = JsonFieldReader.parse(name, bytes);
   if (fields.integer('format') !== FORMAT_VERSION) throw unsupportedFormatError(name, fields.integer('format'));
   const record = parseTimelineRecord(fields);
-  if (fields.text('sha256') !== checksum(record)) throw damagedFileError(name, 'its checksum is wrong');
+  if (fields.text('sha256') !== checksum(record)) throw damagedFileError(name, 'its checksum does not match');
   if (timelineName(record.id) !== name) throw fileError('foreign', name, `describes timeline ${record.id}`);
   return record;
 }

@@ -131,7 +131,7 @@ async function listTimeline(
   // look like a lost file.
   let verificationWarning: string | undefined;
   const verification = await archive.readVerification(id, signal).catch((error: unknown): undefined => {
-    verificationWarning = `the record of \`quorate backup verify\` cannot be read: ${toFileError(error).message}`;
+    verificationWarning = `cannot read the recorded result of \`quorate backup verify\`: ${toFileError(error).message}`;
   });
   const notes = await readNotes(archive, id, signal);
   const fulls = await listFullBackups(archive, id, signal, recent?.fulls);

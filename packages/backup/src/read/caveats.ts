@@ -17,8 +17,9 @@ import { hasUnprovenOrigin } from './ownership.js';
 function describeSuspectBackup(full: FullBackup): string {
   const { name } = full;
   return isFromDivergedMember(full)
-    ? `${name} is in doubt after a check of the members`
-    : `${name} is in doubt, because another leader wrote the log before it: its own leader was killed just then, was rolled back to release 0.6.0, or ran on a copy of the cluster's disks`;
+    ? `${name} is in doubt because a consistency check found that members differ`
+    : `${name} is in doubt because a different leader wrote the preceding log: the leader that took this backup ` +
+        "was killed at that point, was rolled back to release 0.6.0, or ran on a copy of the cluster's disks";
 }
 
 /**
@@ -28,7 +29,7 @@ function describeSuspectBackup(full: FullBackup): string {
 function* cloneWarnings({ fulls }: Timeline, start: FullBackup): Generator<string> {
   const full = fulls.findLast(({ mayBeOfCopy }) => mayBeOfCopy === true);
   if (full !== undefined && full !== start) {
-    yield `${describeSuspectBackup(full)}; if the disks were copied, this state may be that of the other copy`;
+    yield `${describeSuspectBackup(full)}; if the disks were copied, this state may come from the other copy`;
   }
 }
 
@@ -44,7 +45,9 @@ function* unprovenOriginWarnings({ gaps, runs, fulls, notes }: Timeline, start: 
   });
   const index = hasUnprovenOrigin(start, notes) ? notes.unprovenIndex : gap && gap.first - 1;
   if (index === undefined) return;
-  yield `the leader that continued after entry ${index} could not compare the earlier files with its own log: if the cluster's disks were copied or rolled back before then, this state may be that of the other copy. It may also be that of a damaged member, if one was repaired while the bucket was out of reach`;
+  yield `the leader that continued after entry ${index} could not compare the earlier files with its own log: ` +
+    "if the cluster's disks were copied or rolled back before then, this state may come from the other copy. " +
+    'It may also come from a damaged member, if one was repaired while the bucket was unreachable';
 }
 
 /**
@@ -69,7 +72,7 @@ export function* wrongDataWarnings(
     yield `${describeSuspectBackup(newest)}, so this restore starts from ${start.name}`;
   }
   if (timeline.notes.bad.includes(start.name)) {
-    yield `\`quorate backup verify\` has failed at ${start.name}, so the restored data may be wrong`;
+    yield `\`quorate backup verify\` failed on ${start.name}, so the restored data may be wrong`;
   }
   yield* cloneWarnings(timeline, start);
   yield* unprovenOriginWarnings(timeline, start);

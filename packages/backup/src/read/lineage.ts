@@ -93,7 +93,7 @@ export function noFullBackupError({ id, fulls, record }: Timeline): ArchiveError
   const parent = record?.parent?.timeline;
   return parent === undefined
     ? error('').withLastGood(undefined)
-    : error(`; to do without its writes, choose its parent timeline, ${parent}`);
+    : error(`; to restore without its writes, choose its parent timeline, ${parent}`);
 }
 
 function ambiguousTimelineError(problem: string, timelines: readonly Timeline[]): ArchiveError {
@@ -117,7 +117,7 @@ function checkEmptyTimelines(catalog: Catalog, current: Timeline): void {
     const branch = lineage.map((one) => one.record?.parent).find((parent) => parent?.timeline === current.id);
     if (branch !== undefined && branch.index >= current.lastIndex) continue;
     throw ambiguousTimelineError(
-      `timeline ${timeline.id} has no full backup, and does not continue the end of ${current.id}`,
+      `timeline ${timeline.id} has no full backup and does not continue from the end of ${current.id}`,
       [current],
     );
   }
@@ -132,7 +132,7 @@ export function requireParentEnded(parent: Timeline, child: Timeline, choices: r
     throw ambiguousTimelineError(`timeline ${parent.id} has grown since ${child.id} branched from it`, choices);
   }
   if (parent.notes.autoBranches.includes(child.id)) {
-    const problem = `timeline ${child.id} began from copied or rolled-back disks, and lacks entries of ${parent.id}`;
+    const problem = `timeline ${child.id} started from copied or rolled-back disks and lacks entries of ${parent.id}`;
     throw ambiguousTimelineError(problem, choices);
   }
 }
@@ -154,7 +154,7 @@ export function parentEndRecordedByChild(parent: Timeline, { id, record }: Timel
 export function requireUnambiguousTime(catalog: Catalog, timeline: Timeline, timeMs: number): void {
   const rival = ancestorsOf(catalog, timeline).find(({ latest }) => latest !== undefined && latest.timeMs > timeMs);
   if (rival !== undefined) {
-    throw ambiguousTimelineError(`two timelines have a state for ${describeTime(timeMs)}`, [rival, timeline]);
+    throw ambiguousTimelineError(`two timelines cover the time ${describeTime(timeMs)}`, [rival, timeline]);
   }
 }
 
@@ -200,7 +200,7 @@ export function* droppedEntryWarnings(
     if (branch === undefined || branch.index >= branch.lastIndex) continue;
     if (lineage[at + 1]?.record?.clusterId !== record?.clusterId) continue;
     const entries = `entries ${branch.index + 1} to ${branch.lastIndex} of ${branch.timeline}`;
-    const problem = `timeline ${id} lacks ${entries}: its cluster was forced, or started from an old copy of its disks`;
+    const problem = `timeline ${id} lacks ${entries}: a new cluster was forced, or the cluster started from an old copy of its disks`;
     yield { parent: branch.timeline, problem };
   }
 }
@@ -219,7 +219,7 @@ export function chooseTimeline(catalog: Catalog): Timeline {
   if (unknown !== undefined) throw unknown.withLastGood(undefined);
   const [current] = leaves;
   if (withData.length === 0) throw noFullBackupError(newest);
-  if (current === undefined) throw ambiguousTimelineError('the timelines name each other as parents', withData);
+  if (current === undefined) throw ambiguousTimelineError("the timelines' parent links form a cycle", withData);
   if (leaves.length > 1) {
     throw ambiguousTimelineError(`${catalog.url} holds ${leaves.length} timelines without children`, leaves);
   }

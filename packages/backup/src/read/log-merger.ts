@@ -86,7 +86,7 @@ export class LogMerger {
     throw forkError(
       file,
       read.writer,
-      `continues another version of ${previous.name} than the bucket holds`,
+      `follows a version of ${previous.name} that differs from the one in the bucket`,
       read.before,
     );
   }
@@ -100,7 +100,7 @@ export class LogMerger {
       throw forkError(
         file,
         file.writer,
-        `does not continue entry ${this.#lastMergedIndex}, which has term ${this.#term}`,
+        `does not continue from entry ${this.#lastMergedIndex}, which has term ${this.#term}`,
         this.#moment,
       );
     }

@@ -115,8 +115,8 @@ function timelineFor(catalog: Catalog, target: RestoreTarget, options: ArchiveRe
   // timelines.
   const owner = catalog.timelines.find(({ fulls }) => fulls.some(({ name }) => name === options.full)) ?? found;
   if (owner !== found) {
-    const problem = `${describeTarget(target)} lies in timeline ${found.id}, and ${options.full} does not`;
-    const advice = `choose a full backup of that timeline, or choose timeline ${owner.id} and do without the other's writes`;
+    const problem = `${describeTarget(target)} is in timeline ${found.id}, but ${options.full} is not`;
+    const advice = `choose a full backup from that timeline, or choose timeline ${owner.id} to restore without the other timeline's writes`;
     throw new ArchiveError('out-of-range', `${problem}: ${advice}`);
   }
   return found;
@@ -125,7 +125,7 @@ function timelineFor(catalog: Catalog, target: RestoreTarget, options: ArchiveRe
 /** Extends the error of an unusable full backup with advice to start from `spare`. */
 export function withFallbackAdvice(problem: ArchiveError, spare: UsableFullBackup | undefined): ArchiveError {
   if (spare === undefined) return problem.withLastGood(undefined);
-  const advice = `${problem.message}; a restore that starts from the ${isSuspect(spare) ? 'doubted' : 'older'} full backup ${spare.name} does not need this file`;
+  const advice = `${problem.message}; a restore that starts from the ${isSuspect(spare) ? 'suspect' : 'older'} full backup ${spare.name} does not need this file`;
   return new ArchiveError(problem.kind, advice, { file: problem.file, lastGood: momentOf(spare.record) });
 }
 
@@ -219,12 +219,13 @@ function collectLogEndEvidence(
   const isForked = timeline.forks.length > 0 || timeline.runs.some(({ last }) => last > listed);
   const ends = timeline.notes.ends.filter(({ writer }) => !isForked || resolution.lastUsableIndex(writer) === Infinity);
   const end = ends.at(-1);
-  const noted = end === undefined ? [] : [{ index: end.index, source: `the note of writer ${end.writer}` }];
+  const noted =
+    end === undefined ? [] : [{ index: end.index, source: `the end-of-log marker of writer ${end.writer}` }];
   // After a fork, the index recorded by `backup verify` or by a child timeline may belong to the other side, so neither
   // is used.
   if (isForked) return [...proofs, ...noted, listing];
   if (timeline.verification !== undefined) {
-    proofs.push({ index: timeline.verification.index, source: 'the last rehearsal' });
+    proofs.push({ index: timeline.verification.index, source: 'the last `quorate backup verify`' });
   }
   proofs.push(...noted);
   for (const child of catalog.timelines) {
@@ -245,20 +246,20 @@ function* warningsOf(
   for (const { writer, first, last } of timeline.runs) {
     const from = Math.max(first, resolution.lastUsableIndex(writer) + 1);
     if (from <= last) {
-      yield `entries ${from} to ${last} of writer ${writer} are left out: they do not follow the chosen writers`;
+      yield `entries ${from} to ${last} of writer ${writer} are skipped: they do not continue the chosen writers' log`;
     }
   }
   for (const { parent, problem } of droppedEntryWarnings(catalog, timeline)) {
     const { highestRevision = 0 } = catalog.timelines.find(({ id }) => id === parent) ?? {};
     if (target.kind === 'latest') yield problem;
     else if (target.kind === 'revision' && target.revision <= highestRevision) {
-      yield `${problem}; timeline ${parent} may have another state at revision ${target.revision}`;
+      yield `${problem}; timeline ${parent} may have a different state at revision ${target.revision}`;
     }
   }
   // A writer whose log files are missing cannot be assigned to either side of a fork.
   for (const { writer, index } of [...timeline.notes.ends, ...timeline.fulls.filter(isFinished)]) {
     if (index > resolution.lastUsableIndex(writer) && !timeline.runs.some((run) => run.writer === writer)) {
-      yield `writer ${writer} had reached entry ${index}, and is left out: no log file shows which side it has followed`;
+      yield `writer ${writer} had reached entry ${index}, but is skipped: no log file shows which side of the fork it followed`;
     }
   }
   if (target.kind !== 'latest') return;
@@ -285,7 +286,8 @@ export async function planRestore(
     catalog.timelines.flatMap(({ runs, fulls }) => [...runs, ...fulls].map(({ writer }) => writer)),
   );
   const unknown = writers.find((writer) => !known.has(writer));
-  if (unknown !== undefined) throw new ArchiveError('out-of-range', `${catalog.url} has no file of writer ${unknown}`);
+  if (unknown !== undefined)
+    throw new ArchiveError('out-of-range', `${catalog.url} has no files from writer ${unknown}`);
   const timeline = timelineFor(catalog, target, options);
   const resolution = await resolveForks(archive, timeline, writers, signal);
   const fork = resolution.fork && forkError(resolution.fork);

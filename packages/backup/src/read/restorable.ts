@@ -46,7 +46,7 @@ async function readFiles(reader: RestoreReader): Promise<void> {
 export function recordedDamage({ notes, fulls, earliest }: Timeline): ArchiveError[] {
   const exists = (name: string): boolean =>
     fulls.some((full) => full.name === name) || (parseLogName(name)?.last ?? 0) > (earliest?.index ?? 0);
-  return notes.bad.filter(exists).map((name) => damagedFileError(name, '`quorate backup verify` has failed at it'));
+  return notes.bad.filter(exists).map((name) => damagedFileError(name, 'it failed `quorate backup verify`'));
 }
 
 /**

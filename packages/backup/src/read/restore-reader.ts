@@ -170,10 +170,10 @@ export class RestoreReader {
       (one) => isPlausibleClockSkew(one, this.full.timeline.timeMs) && next.timeMs > one.fromMs && timeMs < one.untilMs,
     );
     if (note === undefined) return;
-    const span = `after ${describeMoment(this.reached)} and until ${describeTime(note.untilMs)}`;
+    const span = `between ${describeMoment(this.reached)} and ${describeTime(note.untilMs)}`;
     throw new ArchiveError(
       'out-of-range',
-      `a member's clock was wrong, so the dates ${span} are too: choose a revision`,
+      `a member's clock was wrong, so timestamps ${span} are unreliable: choose a revision`,
     );
   }
 
@@ -202,7 +202,7 @@ export class RestoreReader {
     const previous = parseLogName(file?.previous?.name ?? '');
     const entries = `entries ${first} to ${next.first - 1}`;
     if (previous !== undefined && previous.last >= first) {
-      return fileError('missing', logName(previous), `is missing, and no file has ${entries}`);
+      return fileError('missing', logName(previous), `is missing, and no other file contains ${entries}`);
     }
     return fileError('missing', logName(next), `follows a gap: ${entries} are missing, or were never uploaded`);
   }

@@ -77,7 +77,7 @@ async function findDivergedUploaders({
 }
 
 function describeUploader(suspect: DivergedMember | undefined): string {
-  return `comes from the member ${suspect?.name}, which a check then found to differ`;
+  return `comes from member ${suspect?.name}, which later failed a consistency check`;
 }
 
 /**
@@ -112,9 +112,9 @@ export async function diagnoseMismatch(evidence: ReplayResults): Promise<StateMi
       file: last.name,
     });
   }
-  const difference = `${unmatched.name} does not have the state that a replay from ${first.name} gives`;
+  const difference = `${unmatched.name} does not match the state replayed from ${first.name}`;
   if (agreeing.every((full) => outvoted.includes(full)) && outvoted.includes(last) && !suspects.has(unmatched)) {
-    const problem = `${suspect}, and does not lead to ${unmatched.name}: restore no moment between the two from it`;
+    const problem = `${suspect}, and replaying from it does not reproduce ${unmatched.name}: do not use it to restore any moment between the two`;
     return new StateMismatchError(problem, outvoted, conflicting, { file: last.name });
   }
   if (outvoted.includes(unmatched) && !suspects.has(last)) {
@@ -127,6 +127,6 @@ export async function diagnoseMismatch(evidence: ReplayResults): Promise<StateMi
       details,
     );
   }
-  const problem = `${difference}: one of the two is wrong, and no check of the members says which`;
+  const problem = `${difference}: one of the two is wrong, and no consistency check shows which`;
   return new StateMismatchError(problem, outvoted, [...new Set([last, unmatched, ...conflicting])]);
 }

@@ -45,7 +45,7 @@ export async function recordLatestRestore(
     return [];
   } catch (error) {
     return [
-      `the restore could not be noted in the bucket (${messageOf(error)}), so nothing will report writes that the old cluster accepts before the new one starts: make sure that it is stopped`,
+      `failed to record the restore in the bucket (${messageOf(error)}), so writes that the old cluster accepts before the new one starts will go unreported: make sure that the old cluster is stopped`,
     ];
   }
 }

@@ -24,8 +24,8 @@ const AGE_MAX_MS = 365 * 86_400_000;
 const KEYS_PER_SWEEP_STEP = 20_000;
 
 const ADVICE =
-  'writes after that moment are gone, so jobs that finished later, schedules and `once` writes may run again. Restart programs that ' +
-  'do not handle the failure of a watch';
+  'writes after that moment are lost, so schedules, `once` writes and jobs that finished later may run again. ' +
+  'Restart programs that do not handle watch failures';
 
 /**
  * Clears the alarms of `rebuilt.state`, replaces its token key and raises its revision. Returns a report for the
@@ -42,7 +42,7 @@ export async function prepareForNewCluster(
   if (raisedRevision > REVISION_MAX) {
     throw new ArchiveError(
       'out-of-range',
-      `the bucket has revision ${highestRevision}, which is too high to be raised`,
+      `cannot bump the revision: the bucket's highest revision, ${highestRevision}, is too large`,
     );
   }
   // An alarm names a member of the old cluster, and would refuse writes. The new leader raises its own if the quota is
@@ -75,5 +75,5 @@ export function memberListWithParentTimeline({
 
 function applyAsSystem(store: Store, operation: Command['operation']): void {
   const { response } = store.apply({ operation, limits: undefined, author: SYSTEM });
-  assert(response.kind !== 'error', `the restored store refuses an operation of the kind ${operation.kind}`);
+  assert(response.kind !== 'error', `the restored store rejected an operation of kind ${operation.kind}`);
 }

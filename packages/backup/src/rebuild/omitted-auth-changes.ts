@@ -29,10 +29,10 @@ export async function omittedAuthChangeWarnings(reader: RestoreReader, moment: M
   } catch (error) {
     // Damage after the moment is often the very reason for this restore, and must not stop it.
     if (!(error instanceof ArchiveError || error instanceof BucketError)) throw error;
-    changes.add('any in a file that cannot be read');
+    changes.add('any changes in an unreadable file');
   }
   if (changes.size === 0) return [];
   const more = changes.size > CHANGES_SHOWN_MAX ? ` and ${changes.size - CHANGES_SHOWN_MAX} more` : '';
   const list = `${[...changes].slice(0, CHANGES_SHOWN_MAX).join(', ')}${more}`;
-  return [`revision ${moment.revision} leaves out changes of users and roles that followed it: ${list}. ${ADVICE}`];
+  return [`restoring revision ${moment.revision} omits later changes to users and roles: ${list}. ${ADVICE}`];
 }

@@ -65,10 +65,10 @@ export async function readFullBackup(
   }
   const header = withDamageError(name, () => unframer.finish());
   if (header.metadata.index !== index || header.ids.clusterId !== timeline.clusterId) {
-    throw new ArchiveError('foreign', `${name} holds another state than its record says`, { file: name });
+    throw new ArchiveError('foreign', `the state in ${name} does not match its manifest`, { file: name });
   }
   if (hash.digest('hex') !== stateHash) {
-    throw new ArchiveError('damaged', `${name} does not have the hash that it records`, { file: name });
+    throw new ArchiveError('damaged', `${name} does not match its recorded hash`, { file: name });
   }
   return header;
 }
@@ -95,6 +95,6 @@ function withDamageError<T>(file: string, work: () => T): T {
 
 export function requireSupportedVersion(clusterVersion: number, lastGood: Moment | undefined): void {
   if (clusterVersion <= VERSIONS.highest) return;
-  const problem = `the backup has cluster version ${clusterVersion}, and this program knows ${VERSIONS.highest} at most: use a newer release`;
+  const problem = `the backup has cluster version ${clusterVersion}, but this release supports at most ${VERSIONS.highest}: use a newer release`;
   throw new ArchiveError('unsupported', problem, { lastGood });
 }

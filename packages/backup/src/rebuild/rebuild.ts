@@ -112,7 +112,7 @@ export async function rebuild(
     ...(options.restoresUsers === true && target.kind === 'revision'
       ? await omittedAuthChangeWarnings(reader, moment)
       : []),
-    ...(left === undefined ? [] : [`${left}: repeat with --at, not with --revision`]),
+    ...(left === undefined ? [] : [`${left}: retry with --at instead of --revision`]),
   ];
   const current = currentTimeline(catalog);
   const replaced = current instanceof ArchiveError ? (options.timeline ?? timeline) : current.id;
@@ -224,11 +224,11 @@ class Replay {
         return { ...moment, index: state.appliedIndex, revision: store.revision };
       }
       if (store.revision > this.#targetRevision) {
-        const problem = `revision ${this.#targetRevision} never existed: the cluster raised its revision to ${store.revision}`;
+        const problem = `revision ${this.#targetRevision} never existed: the cluster bumped its revision to ${store.revision}`;
         throw new ArchiveError('out-of-range', problem);
       }
       if (store.revision !== moment.revision) {
-        const problem = `the log up to index ${moment.index} gives revision ${store.revision}, but the cluster had ${moment.revision}`;
+        const problem = `replaying the log up to index ${moment.index} produces revision ${store.revision}, but the cluster had ${moment.revision}`;
         throw new ArchiveError('damaged', problem, { lastGood: reached });
       }
       reached = moment;

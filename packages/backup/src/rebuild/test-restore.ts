@@ -154,7 +154,7 @@ function orphanedLogWarnings({ fulls, runs }: Timeline): string[] {
 }
 
 function noFullBackupWarning(first: number, last: number): string {
-  return `no intact full backup leads to entries ${first} to ${last}, so their revisions cannot be restored`;
+  return `entries ${first} to ${last} are not reachable from any intact full backup, so their revisions cannot be restored`;
 }
 
 /**
@@ -213,7 +213,7 @@ async function recordSuccess(
   } catch (error) {
     if (!(error instanceof BucketError)) throw error;
     warnings.push(
-      `the rehearsal is not recorded in the bucket, so the members' metrics do not show it: ${error.message}`,
+      `failed to record the verification in the bucket, so the members' metrics will not show it: ${error.message}`,
     );
     return false;
   }

@@ -18,7 +18,8 @@ import { parseOnlyCheck } from './read-full-backup.js';
 import { type TestRestoreResult, testRestore, type VerifyOptions } from './test-restore.js';
 
 const NOT_RECORDED_WARNING =
-  'the bucket has refused a note of this, so restores and retention will not know: run the command again with credentials that may write';
+  'this result could not be recorded in the bucket, so restores and retention will not take it into account: ' +
+  'run the command again with credentials that have write access';
 
 export interface VerifyResult extends TestRestoreResult {
   /** Ids of the ancestor timelines that were verified too. */
@@ -95,7 +96,7 @@ async function verifyAncestor(
     if (isPlain || error.kind === 'fork') {
       return { isVerified: false, warnings: [`${earlier} was not verified: ${error.message}`] };
     }
-    throw new ArchiveError(error.kind, `the current timeline is sound, but ${earlier} is not: ${error.message}`, {
+    throw new ArchiveError(error.kind, `the current timeline is intact, but ${earlier} is not: ${error.message}`, {
       file: error.file,
     });
   }
@@ -119,7 +120,7 @@ async function verifyTimeline(archive: Archive, catalog: Catalog, options: Verif
 }
 
 function notRecheckedWarning({ message }: ArchiveError): string {
-  return `${message}, and only a rehearsal with --all reads that file again`;
+  return `${message}; verify with --all to check that file again`;
 }
 
 function isBefore({ fulls }: Timeline, file: string, { index, timeMs }: Moment): boolean {

@@ -14,7 +14,7 @@ import { foreignTimelineMessage } from './timeline-record.js';
 
 const CLUSTER_DATA = "the cluster's data";
 const AMBIGUITY_WARNING =
-  'an empty start cannot restore until `quorate backup prune --timeline` has deleted the unwanted timeline';
+  'automatic restore at startup will fail until you delete the unwanted timeline with `quorate backup prune --timeline`';
 const CHILD_WARNING = "continues this cluster's backup: a restored or copied cluster uses the same prefix";
 
 /** `logEndMs` is the timestamp of the last uploaded entry. */

@@ -127,7 +127,7 @@ export class BackupChain {
   // ---- transitions -----------------------------------------------------------------------------------------------
 
   becomeRestorable(log: LogUpload, base: BaseBackup): void {
-    invariant(log === this.#state.log, '[U2] a full backup cannot complete a log that was given up');
+    invariant(log === this.#state.log, '[U2] a full backup cannot complete an abandoned log');
     this.#state = { kind: 'restorable', log, ...base };
     this.#context.report.dates.lastFullMs = base.full.timeMs;
   }

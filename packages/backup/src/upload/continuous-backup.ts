@@ -29,17 +29,17 @@ const BUSY_POLLS_PER_PERIOD = 4;
 const URGENT_POLLS_PER_PERIOD = 50;
 const MISSED_PROGRESS_MESSAGES_MAX = 3;
 const NOTHING_RESTORED_WARNING =
-  'nothing was restored, because the prefix held no backup, and the cluster began empty: unless this is its first start, see ' +
-  'docs/operating/emergencies/everything-lost.md';
+  'nothing was restored because the prefix held no backup, so the cluster started empty: ' +
+  'unless this is its first start, see docs/operating/emergencies/everything-lost.md';
 /**
  * Milliseconds for which the status warns that nothing was restored. The warning expires, because a cluster's first
  * start gets it too.
  */
 const NOTHING_RESTORED_WARNING_MS = 3_600_000;
-const OUT_OF_TIME = 'the shutdown timeout has passed';
+const OUT_OF_TIME = 'the shutdown timeout expired';
 const OVERDUE_WARNING =
-  'the shutdown timeout has interrupted a full backup or the deletion of old files: if this repeats, the backup keeps ' +
-  'growing, so give close() a longer timeoutMs';
+  'the shutdown timeout interrupted a full backup or the deletion of old files: if this recurs, the backup will ' +
+  'keep growing, so pass a longer timeoutMs to close()';
 const NO_MAJORITY = 'only a leader with a majority can continue the backup';
 
 const NO_PROGRESS: UploadProgress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
@@ -376,24 +376,30 @@ export class ContinuousBackup {
     const leader = state.directory.get(raft.leader)?.name;
     if (leader === undefined || this.#term !== undefined) return undefined;
     if (isSilent) {
-      return { state: 'failing', problem: `the leader ${leader} uploads nothing: give it the same backup settings` };
+      return {
+        state: 'failing',
+        problem: `the leader ${leader} is not uploading: configure it with the same backup settings`,
+      };
     }
     const leaderMessage = this.#leaderMessage;
     if (leaderMessage === undefined) return undefined;
     if (leaderMessage.destination !== this.#options.destination) {
       return {
         state: 'failing',
-        problem: `the leader ${leader} uploads to ${leaderMessage.destination}: give all members the same settings`,
+        problem: `the leader ${leader} uploads to ${leaderMessage.destination}: use the same backup settings on all members`,
       };
     }
     if (leaderMessage.keyId === archive.keyId || leaderMessage.problem !== undefined) return undefined;
     if (leaderMessage.keyId === undefined) {
-      return { state: 'failing', problem: `the leader ${leader} uploads without encryption: give it the key file` };
+      return {
+        state: 'failing',
+        problem: `the leader ${leader} uploads without encryption: configure it with the key file`,
+      };
     }
     const warning =
       archive.keyId === undefined
-        ? `the leader ${leader} encrypts, and a member without the key file uploads nothing while it leads`
-        : `the leader ${leader} encrypts with another key: a restore needs both keys`;
+        ? `the leader ${leader} encrypts the backup, but this member has no key file and cannot upload if it becomes leader`
+        : `the leader ${leader} encrypts with a different key: a restore needs both keys`;
     return { state: leaderMessage.state, warning };
   }
 

@@ -35,7 +35,7 @@ export async function uploadFullBackup(
   const { clusterVersion } = replica.state.store;
   const state = replica.freeze();
   try {
-    invariant(state.metadata.index === moment.index, '[U4] a full backup would hold another state than its name says');
+    invariant(state.metadata.index === moment.index, "[U4] a full backup's state must match its name");
     const parts = new PartUploader(
       context,
       { timeline: timeline.id, writer, index: moment.index },

@@ -66,9 +66,12 @@ export class LogUpload {
     const content = await this.#collectEntries(last);
     const mark = content?.marks.at(-1);
     if (content === undefined || mark === undefined) return false;
-    invariant(content.entries[0]?.index === this.#end.index + 1, '[U1] a log file would not continue the one before');
-    invariant(mark.index <= replica.state.appliedIndex, '[U1] a log file would hold an entry that is not applied');
-    invariant((content.entries.at(-1)?.term ?? 0) <= leadership.term, '[U1] a log file would hold a later term');
+    invariant(content.entries[0]?.index === this.#end.index + 1, '[U1] a log file must continue the previous one');
+    invariant(mark.index <= replica.state.appliedIndex, '[U1] a log file must contain only applied entries');
+    invariant(
+      (content.entries.at(-1)?.term ?? 0) <= leadership.term,
+      '[U1] a log file must not contain entries from a later term',
+    );
     await this.#context.flagSuspectBackups(this.#timeline, content.entries);
     const previous = this.#end.file;
     const file = await archive.sealLog(this.#timeline, writer, { clusterVersion, previous, ...content });

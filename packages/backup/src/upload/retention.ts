@@ -104,7 +104,7 @@ export class RetentionJob {
     invariant(!deletesFull || kept.length >= 2, '[U5] retention would leave fewer than two full backups');
     invariant(
       plan.logsThrough <= (kept[0]?.index ?? 0),
-      '[U5] retention would delete the log after a full backup that stays',
+      '[U5] retention would delete the log after a retained full backup',
     );
     if (deletesFull) report.dates.earliestMs = plan.earliest?.timeMs;
     try {

@@ -27,7 +27,8 @@ import { gapMessage, isInMemory, LogUpload, reuploadLastEntries } from './log-up
 import { savedUpload } from './progress-file.js';
 import { ensureTimelineRecord, findTail, MISSING_KEY_PROBLEM, type NoTimelineRecord } from './timeline-record.js';
 
-const STORAGE_NOT_SHARED_WARNING = 'the files of the previous leader are missing: do all members reach the same place?';
+const STORAGE_NOT_SHARED_WARNING =
+  "the previous leader's files are missing: check that all members use the same backup storage";
 
 /** A timeline that the leader may continue. */
 export interface AcceptedTimeline {

@@ -197,7 +197,7 @@ export class Uploader {
   }
 
   #halt(error: unknown): void {
-    const problem = `a bug has stopped the backup (${messageOf(error)}): report it, and restart the leader`;
+    const problem = `the backup stopped because of a bug (${messageOf(error)}): report it, and restart the leader`;
     this.end();
     this.#state = { kind: 'halted', problem };
     this.#member.counts.errors += 1;

@@ -120,8 +120,8 @@ describe("a state in etcd's format", () => {
     const backup = { type: 'read', key: 'quorate:backup', rangeEnd: 'quorate:backup' } as const;
     apply(store, { kind: 'auth', change: 'grant-cluster-permission', role: 'app', ...backup });
     assert.deepEqual(conversionWarnings(store.freeze()).slice(0, 2), [
-      'these users need a new password at etcd, which checks only bcrypt hashes: anna',
-      'these roles lose the permissions backup and monitor: app',
+      'these users need a new password, because etcd supports only bcrypt hashes: anna',
+      'these roles lose their backup and monitor permissions: app',
     ]);
     const { roles } = (await loaded(plainDatabaseOf(state))).store.auth;
     assert.deepEqual(roles.get('app')?.permissions, [{ type: 'read', key: 'k', rangeEnd: '\0' }]);
@@ -167,7 +167,7 @@ describe('a database that etcd has written', () => {
     const member = Buffer.from('{}');
     const [alone, ofTwo] = [databaseOf({ members: { a: member } }), databaseOf({ members: { a: member, b: member } })];
     for (const [pieces, expected] of [
-      [Readable.from(ofTwo), /one of 2 members, and lacks the writes/],
+      [Readable.from(ofTwo), /one of 2 members and lacks any writes/],
       [Readable.from(alone), /^$/],
       [withDigestTrailer(ofTwo), /^$/],
     ] as const) {
@@ -196,7 +196,7 @@ it("warns of etcd's alarm CORRUPT, and of passwords that cannot be checked", asy
     withDigestTrailer(writeBolt([alarm, ...authBuckets(store.auth, LOCKED_HASH), keysOnly('key'), keysOnly('meta')])),
   );
   await backup.close();
-  assert.match(backup.warnings().join('\n'), /^etcd has the alarm CORRUPT: .*\n1 users need a new password/);
+  assert.match(backup.warnings().join('\n'), /^etcd's CORRUPT alarm is active: .*\n1 users need a new password/);
 });
 
 it('names the keys whose values are too large to be written again', async () => {
@@ -206,7 +206,7 @@ it('names the keys whose values are too large to be written again', async () => 
   const backup = await spoolEtcdBackup(withDigestTrailer(etcdDatabaseOf(IDS, state.freeze())));
   await inspectSnapshot(backup.pieces());
   await backup.close();
-  assert.match(backup.warnings().join(), /^1 keys are larger than the 1572864 bytes of a request.*: 'large'$/);
+  assert.match(backup.warnings().join(), /^1 keys exceed the request limit of 1572864 bytes.*: 'large'$/);
 });
 
 describe('a damaged file of etcd', () => {
@@ -215,7 +215,14 @@ describe('a damaged file of etcd', () => {
     const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=48', program, '400']);
     const { causes, mebibytes } = JSON.parse(stdout) as { causes: Record<string, number>; mebibytes: number };
     assert.ok(mebibytes < 256, `${mebibytes} MiB`);
-    for (const cause of [/cut off/, /cycle/, /outside its place/, /meta page/, /unknown kind/, /appendix/]) {
+    for (const cause of [
+      /is truncated: it has/,
+      /cycle/,
+      /leaf element is out of bounds/,
+      /meta page/,
+      /unknown node type/,
+      /appendix/,
+    ]) {
       assert.match(Object.keys(causes).join('\n'), cause);
     }
   });

@@ -10,7 +10,7 @@ it('a damaged file of etcd is refused by its SHA-256, or if it is cut off', asyn
   const file = Buffer.concat(pieces);
   assert.equal((await inspectSnapshot(file)).hasDigest, true);
   assert.equal((await inspectSnapshot(file.subarray(0, -32))).hasDigest, false);
-  await assert.rejects(inspectSnapshot(file.subarray(0, -5000)), /it is cut off: it has \d+ of \d+ bytes/);
+  await assert.rejects(inspectSnapshot(file.subarray(0, -5000)), /the file is truncated: it has \d+ of \d+ bytes/);
   (file[20_000] as number) ^= 1;
   await assert.rejects(inspectSnapshot(file), /its SHA-256 does not match/);
 });

@@ -140,7 +140,7 @@ it('waits at a bare mount point if a backup is required', async (t) => {
   renameSync(site.bucket, `${site.bucket}.unmounted`);
   mkdirSync(site.bucket);
   const opening = site.open('a', { restore: 'required' });
-  await site.saw(/a waiting-to-restore .* holds no backup, and one is required/);
+  await site.saw(/a waiting-to-restore .* holds no backup, but one is required/);
   assert.deepEqual(readdirSync(site.bucket), []);
   rmSync(site.bucket, { recursive: true });
   renameSync(`${site.bucket}.unmounted`, site.bucket);
@@ -262,5 +262,5 @@ it('bootstraps a static cluster with a majority if there is no backup, and a lat
 });
 
 it('needs a bucket', async () => {
-  await assert.rejects(open({ dir: tmpdir(), restore: 'if-empty' }), /restore: 'if-empty' needs the option backup/);
+  await assert.rejects(open({ dir: tmpdir(), restore: 'if-empty' }), /restore: 'if-empty' requires the backup option/);
 });

@@ -63,12 +63,12 @@ describe('rebuild', () => {
     const warningsAt = async (revision: number): Promise<string> =>
       (await rebuild(history.archive, at(revision), { restoresUsers: true })).warnings.join();
     assert.equal(await warningsAt(2), '');
-    assert.match(await warningsAt(3), /^revision 3 leaves out .*: delete-user "leaver"\./);
+    assert.match(await warningsAt(3), /^restoring revision 3 omits .*: delete-user "leaver"\./);
     damage(history, file);
-    assert.match(await warningsAt(3), /a file that cannot be read/);
+    assert.match(await warningsAt(3), /an unreadable file/);
     await history.log(put('a', '3'));
     bucketOf(history).files.delete(file);
-    assert.match(await warningsAt(3), /a file that cannot be read/);
+    assert.match(await warningsAt(3), /an unreadable file/);
   });
 
   for (const kind of ['denied', 'unavailable'] as const) {
@@ -81,7 +81,7 @@ describe('rebuild', () => {
         name === next ? Promise.reject(new BucketError(kind, 'no')) : perform();
       const rebuilt = await rebuild(history.archive, at(2), { restoresUsers: true });
       assert.equal(contentOf(rebuilt), 'a=1');
-      assert.match(rebuilt.warnings.join(), /a file that cannot be read/);
+      assert.match(rebuilt.warnings.join(), /an unreadable file/);
     });
   }
 
@@ -113,7 +113,10 @@ describe('rebuild', () => {
     await history.log(put('a', '1'));
     history.state.store.raiseRevision(1);
     await history.log(put('a', '2'));
-    await assert.rejects(rebuild(history.archive, LATEST), /gives revision 3, but the cluster had 4.*\(revision 2\)/);
+    await assert.rejects(
+      rebuild(history.archive, LATEST),
+      /produces revision 3, but the cluster had 4.*\(revision 2\)/,
+    );
   });
 
   for (const fault of ['missing', 'damaged', 'foreign'] as const) {
@@ -215,7 +218,7 @@ describe('verify', () => {
     };
     const { isRecorded, warnings } = await verify(history.archive);
     assert.equal(isRecorded, false);
-    assert.match(warnings.join(), /not recorded.*access denied/);
+    assert.match(warnings.join(), /failed to record.*access denied/);
   });
 
   it('finds a full whose files are sound but whose state the log does not give', async () => {
@@ -235,7 +238,12 @@ describe('verify', () => {
     store.apply({ operation: grant(9n), limits: undefined });
     const file = (await history.full(2)).replace(/\/\d+$/, '');
     await history.check(2);
-    const verdict = { kind: 'damaged', file, message: /member n2, which a check then found/, lastGood: undefined };
+    const verdict = {
+      kind: 'damaged',
+      file,
+      message: /member n2, which later failed a consistency check/,
+      lastGood: undefined,
+    };
     await assert.rejects(verify(history.archive), verdict);
     store.apply({ operation: { kind: 'lease-revoke', lease: 9n }, limits: undefined });
     await history.full(3);
@@ -298,7 +306,7 @@ describe('verify', () => {
     for (const name of files.keys()) if (name.startsWith(early.replace(/000000$/, ''))) files.delete(name);
     assert.match(
       (await verify(history.archive, { isWhole: true })).warnings.join(),
-      /no intact full backup leads to entries/,
+      /entries .* are not reachable from any intact full backup/,
     );
   });
 
@@ -310,7 +318,7 @@ describe('verify', () => {
     bucketOf(history).files.delete(done);
     assert.match(
       (await verify(history.archive, { isWhole: true })).warnings.join(),
-      /no intact full backup leads to entries/,
+      /entries .* are not reachable from any intact full backup/,
     );
   });
 
@@ -336,7 +344,7 @@ describe('verify', () => {
     bucketOf(history).files.delete(done);
     assert.match(
       (await verify(history.archive, { isWhole: true })).warnings.join(),
-      /no intact full backup leads to entries 4 to 4/,
+      /entries 4 to 4 are not reachable from any intact full backup/,
     );
   });
 });

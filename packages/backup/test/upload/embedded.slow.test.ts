@@ -96,7 +96,7 @@ test('wrong options fail open() with their cause, and without a secret', async (
   const { root, backup } = setUp(t);
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [{ url: 's3://user:secret@bucket' }, /backup\.url must be s3:\/\/bucket\/prefix or file:\/\/\/directory$/],
-    [{ url: 's3://bucket' }, /backup\.keyFile is needed for S3/],
+    [{ url: 's3://bucket' }, /backup\.keyFile is required for S3/],
     [{ ...backup, keepMs: 1 }, /backup\.keepMs is 1; allowed/],
     [{ ...backup, keyFile: join(root, 'none.key') }, /backup: .*none\.key/],
     [{ ...backup, s3: { secretAccessKey: 'a secret' } }, /secretAccessKey must be a string without spaces$/],

@@ -26,7 +26,7 @@ for (const [problem, plant] of Object.entries(BUGS)) {
     assert.deepEqual([bucket.requests, leader.store.revision], [requests, revision + 6]);
     for (const member of cluster.members) {
       assert.equal(backed.status(member).state, 'failing');
-      assert.ok(backed.status(member).problem?.includes(`a bug has stopped the backup (${problem}`));
+      assert.ok(backed.status(member).problem?.includes(`the backup stopped because of a bug (${problem}`));
     }
     leader.kill();
     await backed.uploaded();

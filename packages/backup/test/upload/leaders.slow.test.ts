@@ -86,7 +86,7 @@ test('entries that have left memory are replaced by a full, and the gap is repor
 
 for (const [name, intercept, problem] of [
   ['fails', failing, 'the bucket is down'],
-  ['hangs', () => new Promise<never>(() => {}), 'the bucket has not responded within 2 s'],
+  ['hangs', () => new Promise<never>(() => {}), 'the bucket did not respond within 2 s'],
 ] as const) {
   test(`a bucket that ${name} delays no write, shows at every member, and is logged once`, async () => {
     const backed = await BackedUpCluster.started({ size: 3, limits: { timeoutMs: 2_000, slowPeriodMs: 3_000 } });
@@ -189,7 +189,7 @@ test('a leader that stops before it has seen the first full says so, although th
 });
 
 for (const [name, destination, problem] of [
-  ['no backup settings', undefined, /^the leader n\d uploads nothing/],
+  ['no backup settings', undefined, /^the leader n\d is not uploading/],
   ['another bucket', 's3://other', /^the leader n\d uploads to s3:\/\/other/],
 ] as const) {
   test(`followers report a leader with ${name}`, async () => {
@@ -215,7 +215,7 @@ test('members whose directories are not shared each keep a whole backup, and war
   await backed.write(1, 2_000);
   leader.kill();
   await backed.until(() => [...other.files.keys()].some((name) => name.endsWith('/done')));
-  assert.match(JSON.stringify(backed.eventsOf('backup-warning')), /do all members reach the same place/);
+  assert.match(JSON.stringify(backed.eventsOf('backup-warning')), /check that all members use the same backup storage/);
 });
 
 test('a cluster below version 6 says that it waits', async () => {
@@ -266,7 +266,7 @@ test('a full of a leader that is later found to differ is followed by a sound on
   // No check has been equal, so the first full is in doubt too. Its state is right, as if another member had led then.
   const [first = '', wrong = ''] = backed.names('/doubt');
   assert.equal(backed.names('/doubt').length, 2);
-  assert.match((await rebuild(backed.archive, target)).warnings.join(), /is in doubt after a check/);
+  assert.match((await rebuild(backed.archive, target)).warnings.join(), /is in doubt because a consistency check/);
   backed.bucket.files.delete(first);
   const { state, warnings } = await rebuild(backed.archive, target);
   assert.deepEqual(state.store.range(rangeOf('key', '')), sound);
@@ -362,7 +362,7 @@ test('a check without a majority disputes the fulls', async () => {
   // Release 0.6.0 writes no note, so only the log has the verdict.
   for (const name of backed.names('/dispute')) backed.bucket.files.delete(name);
   assert.ok((await rebuild(backed.archive, { kind: 'latest' })).isSuspect);
-  await assert.rejects(verify(backed.archive), /which a check then found to differ/);
+  await assert.rejects(verify(backed.archive), /which later failed a consistency check/);
 });
 
 test('a verdict from an outage of the bucket is noted by a leader that has never seen it in force', async (t) => {
@@ -427,7 +427,7 @@ test('a difference that derails the replay is a dispute too, and a child timelin
   } as const;
   leader.ask({ kind: 'txn', compares: [compare], success: [putOf('done', Buffer.from('1'))], failure: [] });
   await backed.write(1, 1_500);
-  await assert.rejects(verify(backed.archive), /gives revision/);
+  await assert.rejects(verify(backed.archive), /produces revision/);
   for (const isChild of [false, true]) {
     if (isChild) {
       for (const member of cluster.members) member.kill();

@@ -75,7 +75,10 @@ test('a rehearsal that the members may not read is only a warning', async () => 
     return perform();
   };
   await backed.until(() => backed.status().warning !== undefined, 5_000);
-  assert.match(`${backed.status().state} ${backed.status().warning}`, /^ok the record of .* cannot be read: EACCES$/);
+  assert.match(
+    `${backed.status().state} ${backed.status().warning}`,
+    /^ok cannot read the recorded result of .*: EACCES$/,
+  );
 });
 
 test('a member that starts at a bare mount point warns until the disk is back', async () => {
@@ -160,9 +163,9 @@ test('no restore takes a full that lacks its hash, and a rehearsal says if it ca
     seal({ ...done, stateHash: '0' }),
   );
   const { archive } = await BackedUpCluster.started();
-  await assert.rejects(rebuild(archive, { kind: 'latest' }), /does not have the hash that it records/);
+  await assert.rejects(rebuild(archive, { kind: 'latest' }), /does not match its recorded hash/);
   t.mock.method(archive.bucket, 'put', () => Promise.reject(new BucketError('denied', 'read only')));
-  await assert.rejects(verify(archive), /the hash that it records; the bucket has refused a note/);
+  await assert.rejects(verify(archive), /its recorded hash; this result could not be recorded in the bucket/);
 });
 
 test('a rehearsal clears only the notes of the files that it has read', async () => {
@@ -171,7 +174,7 @@ test('a rehearsal clears only the notes of the files that it has read', async ()
   for (const folder of ['/done', '/log/']) await flagDamagedFile(backed.archive, backed.names(folder)[0] ?? '');
   assert.equal((await verify(backed.archive)).warnings.length, 2);
   await backed.run(4_000);
-  assert.match(backed.status().warning ?? '', /verify` has failed at it/);
+  assert.match(backed.status().warning ?? '', /it failed `quorate backup verify`/);
   await verify(backed.archive, { isWhole: true });
   assert.deepEqual(backed.names('/bad-'), []);
 });

@@ -107,7 +107,7 @@ test('a leader that cannot compare the bucket leaves its debt of a full to the n
   await backed.run(3_000);
   const { revision = 0 } = leader.replica?.state.store ?? {};
   assert.notEqual(backed.status().state, 'ok');
-  assert.match(await warningsAt({ kind: 'latest' }), /may be that of the other copy/);
+  assert.match(await warningsAt({ kind: 'latest' }), /may come from the other copy/);
   leader.kill();
   bucket.intercept = intercept;
   leader.start();
@@ -115,7 +115,7 @@ test('a leader that cannot compare the bucket leaves its debt of a full to the n
   await backed.uploaded();
   assert.equal(backed.fulls, 2);
   assert.equal(await warningsAt({ kind: 'latest' }), '');
-  assert.match(await warningsAt({ kind: 'revision', revision: revision - 1 }), /may be that of the other copy/);
+  assert.match(await warningsAt({ kind: 'revision', revision: revision - 1 }), /may come from the other copy/);
 });
 
 test('a last log file that is archived does not stop a new leader', async () => {

@@ -129,7 +129,7 @@ test('[U3] a cluster that finds a second writer in its timeline leaves it', asyn
   assert.deepEqual(backed.eventsOf('backup-forked'), [{ timeline: backed.status().timeline, parent: timeline }]);
   await backed.assertRestores({ timeline: backed.status().timeline });
   await assert.rejects(backed.assertRestores(), { kind: 'ambiguous' });
-  assert.match(backed.status().warning ?? '', /an empty start cannot restore/);
+  assert.match(backed.status().warning ?? '', /automatic restore at startup will fail/);
   await deleteTimeline(archive, timeline);
   assert.equal(backed.names('/_notes/left-').length, 1);
 });
@@ -289,7 +289,7 @@ test('a new leader leaves a timeline with a fork that its predecessor has not se
   await backed.write(4, 1_500);
   await backed.uploaded();
   await backed.assertRestores({ timeline: backed.status().timeline });
-  assert.match(backed.status().warning ?? '', /an empty start cannot restore/);
+  assert.match(backed.status().warning ?? '', /automatic restore at startup will fail/);
 });
 
 /** Forces the leader to continue alone, which begins a child timeline. */
@@ -322,7 +322,7 @@ test('undo refuses a revision that only the parent has, if the cluster has used 
     { kind: 'time', timeMs },
     { timeline: uploaded.timeline, uploaded },
   );
-  assert.match(warnings.join(), /had left by then: repeat with --at/);
+  assert.match(warnings.join(), /had left by then: retry with --at/);
   // A restore from a file gives the cluster another id, and keeps the numbering too.
   const catalog = await readCatalog(backed.archive);
   const timelines = catalog.timelines.map((one) => ({ ...one, record: one.record && { ...one.record, clusterId: 1 } }));
