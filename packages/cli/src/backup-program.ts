@@ -9,7 +9,7 @@ import { endpointOption } from './connection/endpoint-option.js';
 import { endpointsFrom } from './connection/endpoints.js';
 import { addTlsOptions, commandTls, type TlsFlags } from './connection/tls-options.js';
 
-const SOURCE_HELP = 'a backup, a snapshot of etcd, or the data directory of a stopped etcd';
+const SOURCE_HELP = 'a Quorate backup, an etcd snapshot, or the data directory of a stopped etcd member';
 const SAVE_TIMEOUT_MS = 3_600_000;
 /** Time limit for each gRPC call of a migration. */
 const MIGRATE_TIMEOUT_MS = 10_000;
@@ -40,7 +40,7 @@ interface RestoreFlags extends StatusFlags {
 }
 
 export function addBackups(program: Command, io: CliIo): void {
-  const snapshot = program.command('snapshot').description('Save, verify, restore and convert a backup in one file.');
+  const snapshot = program.command('snapshot').description('Save, verify, restore and convert backup files.');
   addSave(snapshot, io);
   addStatus(snapshot, io);
   addRestore(snapshot, io);
@@ -64,29 +64,33 @@ interface MigrateFlags extends JsonOption, TlsFlags {
 function addMigrate(program: Command, io: CliIo): void {
   addTlsOptions(program.command('migrate'))
     .description(
-      'Copy the keys and leases of a running etcd, follow its changes, and cut over on an interrupt (Ctrl-C).',
+      'Copy keys and leases from a running etcd cluster, replicate its changes, and cut over on Ctrl-C (SIGINT).',
     )
-    .requiredOption('--from <list>', 'host:port,... of the etcd')
-    .requiredOption('--to <list>', 'host:port,... of the Quorate cluster')
-    .option('--from-user <name:password>', 'user root of the etcd')
-    .option('--to-user <name:password>', 'user root of the Quorate cluster')
-    .option('--users <file>', 'copy users and roles too, and write the new passwords of the users to this file')
+    .requiredOption('--from <list>', 'endpoints of the source etcd cluster (host:port,...)')
+    .requiredOption('--to <list>', 'endpoints of the target Quorate cluster (host:port,...)')
+    .option('--from-user <name:password>', 'root credentials for the etcd cluster')
+    .option('--to-user <name:password>', 'root credentials for the Quorate cluster')
+    .option('--users <file>', "also copy users and roles, and write the users' new passwords to this file")
     .option('--until-synced', 'cut over as soon as everything is copied, without waiting for an interrupt')
     .addOption(
       new Option(
         '--replace-target [keys]',
-        'delete keys that only the target has, at most this many (default: as many as the source has keys)',
+        "allow a non-empty target, deleting up to this many keys that are not in the source (default: the source's key count)",
       ).argParser(parseCount),
     )
     .option(
       '--allow-lower-revisions',
-      "copy even if the target cannot raise its revision above the source's; all clients must restart then",
+      "migrate even if the target's revision cannot be raised above the source's; all clients must then be restarted",
     )
-    .addOption(new Option('--rate <n>', 'keys copied per second (0: no limit)').argParser(parseCount).default(0))
-    .option('--json', 'print JSON')
+    .addOption(
+      new Option('--rate <n>', 'maximum number of keys to copy per second (0 for no limit)')
+        .argParser(parseCount)
+        .default(0),
+    )
+    .option('--json', 'print the output as JSON')
     .addHelpText(
       'after',
-      '\nAfter an interruption, the same command continues. At the end, both clusters are compared.\n' +
+      '\nTo resume an interrupted migration, run the same command again. The two clusters are compared at the end.\n' +
         '\nExample:\n  quorate migrate --from 10.0.0.1:2379,10.0.0.2:2379 --to 10.0.1.1:8888,10.0.1.2:8888',
     )
     .action(
@@ -116,15 +120,15 @@ function addMigrate(program: Command, io: CliIo): void {
 function addSave(snapshot: Command, io: CliIo): void {
   addUserOption(addTlsOptions(snapshot.command('save')))
     .description('Save the current state of a cluster to a file.')
-    .argument('<file>', '- is standard output; pipes and devices are written directly')
-    .addOption(endpointOption('member to connect to; may be repeated: the first up-to-date one is used'))
-    .addOption(timeoutOption('time limit', SAVE_TIMEOUT_MS, '1h'))
+    .argument('<file>', 'output file, or - for standard output; pipes and devices are written to directly')
+    .addOption(endpointOption('member to connect to (if repeated, the first up-to-date member is used)'))
+    .addOption(timeoutOption('timeout for saving the backup', SAVE_TIMEOUT_MS, '1h'))
     .option('--overwrite', 'replace an existing file')
     .option(
       '--stale',
-      'save what the member has, even without a leader: for a lost majority (docs/operating/emergencies/lost-majority.md)',
+      "save the member's local data even without a leader; use after losing quorum (see docs/operating/emergencies/lost-majority.md)",
     )
-    .option('--json', 'print JSON')
+    .option('--json', 'print the output as JSON')
     .addHelpText(
       'after',
       '\nExamples:\n  quorate snapshot save backup.db -e localhost:8888\n  quorate snapshot save - | gzip > backup.db.gz',
@@ -137,9 +141,9 @@ function addSave(snapshot: Command, io: CliIo): void {
 }
 
 function addStatus(snapshot: Command, io: CliIo): void {
-  addSkipHashCheckOption(snapshot.command('status').description('Verify a whole backup and show what it contains.'))
+  addSkipHashCheckOption(snapshot.command('status').description('Verify a backup file and summarize its contents.'))
     .argument('<file>', SOURCE_HELP)
-    .option('--json', 'print JSON')
+    .option('--json', 'print the output as JSON')
     .addOption(writeOutOption())
     .addHelpText('after', '\nExample:\n  quorate snapshot status backup.db')
     .action(async (file: string, { skipHashCheck, json, writeOut }: StatusFlags) => {
@@ -153,31 +157,34 @@ function addStatus(snapshot: Command, io: CliIo): void {
 
 function addRestore(snapshot: Command, io: CliIo): void {
   addSkipHashCheckOption(
-    snapshot.command('restore').description('Create the data directory of one member of a new cluster from a backup.'),
+    snapshot.command('restore').description('Restore a backup into a data directory for one member of a new cluster.'),
   )
     .argument('<file>', SOURCE_HELP)
-    .option('--data-dir <directory>', 'directory to create; an existing one must be empty (default: NAME.etcd)')
-    .option('--wal-dir <directory>', 'ignored with a warning, because the log is in the data directory')
-    .option('--initial-memory-map-size <bytes>', 'ignored, because no file is mapped')
+    .option('--data-dir <directory>', 'data directory to create; must be empty if it exists (default: NAME.etcd)')
+    .option(
+      '--wal-dir <directory>',
+      'ignored with a warning: the write-ahead log is always stored in the data directory',
+    )
+    .option('--initial-memory-map-size <bytes>', 'ignored: Quorate does not use memory-mapped files')
     .addOption(writeOutOption())
-    .option('--name <name>', 'name of the member, which must start under this name', 'default')
+    .option('--name <name>', 'name of the restored member; start the member with the same name', 'default')
     .option(
       '--initial-cluster <list>',
-      'all members of the new cluster, name=http://host:port,...; use the same list and file for each member (default: this member alone)',
+      'members of the new cluster (name=http://host:port,...); restore every member with the same list and backup file (default: this member only)',
     )
     .option(
       '--initial-cluster-token <token>',
-      'distinguishes clusters that are restored from the same file',
+      'token that distinguishes clusters restored from the same file',
       'etcd-cluster',
     )
     .option('--initial-advertise-peer-urls <list>', "this member's peer URLs (default: those in --initial-cluster)")
     .addOption(
-      new Option('--bump-revision <n>', 'raise revisions by this number; needs --mark-compacted')
+      new Option('--bump-revision <n>', 'increase the revision by this amount (requires --mark-compacted)')
         .argParser(parseCount)
         .default(0),
     )
-    .option('--mark-compacted', 'mark all revisions up to the raised one as compacted, so that watches start again')
-    .option('--json', 'print JSON')
+    .option('--mark-compacted', 'mark all revisions up to the bumped revision as compacted, forcing watches to restart')
+    .option('--json', 'print the output as JSON')
     .addHelpText(
       'after',
       '\nExamples:\n  quorate snapshot restore backup.db --data-dir ./node1\n' +
@@ -204,11 +211,11 @@ function addRestore(snapshot: Command, io: CliIo): void {
 
 function addConvert(snapshot: Command, io: CliIo): void {
   addSkipHashCheckOption(snapshot.command('convert'))
-    .description('Write a backup as a snapshot that etcd restores, and name what etcd cannot keep.')
+    .description('Convert a backup to an etcd snapshot, and report anything that etcd cannot preserve.')
     .argument('<file>', SOURCE_HELP)
-    .argument('<output>', 'the snapshot to write')
+    .argument('<output>', 'path of the etcd snapshot to write')
     .option('--overwrite', 'replace an existing file')
-    .option('--json', 'print JSON')
+    .option('--json', 'print the output as JSON')
     .addHelpText(
       'after',
       '\nThe command loads the whole state into memory.\n\nExample:\n  quorate snapshot convert backup.db for-etcd.db',
@@ -221,17 +228,23 @@ function addConvert(snapshot: Command, io: CliIo): void {
 }
 
 function writeOutOption(): Option {
-  return new Option('-w, --write-out <format>', "etcdutl's flag; json is --json").choices(['simple', 'table', 'json']);
+  return new Option(
+    '-w, --write-out <format>',
+    'output format, for etcdutl compatibility; json is the same as --json',
+  ).choices(['simple', 'table', 'json']);
 }
 
 function addSkipHashCheckOption(command: Command): Command {
-  return command.option('--skip-hash-check', "accept a file without a SHA-256 at its end: a member's own snapshot");
+  return command.option(
+    '--skip-hash-check',
+    'accept a file without a trailing SHA-256 checksum, such as a snapshot copied from a data directory',
+  );
 }
 
 function parseCount(value: string): number {
   const count = Number(value);
   if (!/^\d+$/.test(value) || !Number.isSafeInteger(count)) {
-    throw new InvalidArgumentError('A whole number, at least 0.');
+    throw new InvalidArgumentError('Expected a non-negative integer.');
   }
   return count;
 }

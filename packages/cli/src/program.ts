@@ -36,15 +36,15 @@ const BINARY_ARGUMENT_COMMANDS: ReadonlySet<string> = new Set([
 ]);
 
 const EXIT_CODES = `
-Exit codes: 0 done; 1 the operation failed; 2 wrong arguments or configuration; 3 not found;
+Exit codes: 0 success; 1 the operation failed; 2 invalid arguments or configuration; 3 not found;
 4 no leader, or no endpoint could be reached: nothing was changed; 5 outcome unknown: a change may or may not have been made.`;
 
 /** Printed if no command is given. */
-const INTRODUCTION = `Quorate ${QUORATE_VERSION}: a strongly consistent, replicated key-value store that etcd's clients can use.
+const INTRODUCTION = `Quorate ${QUORATE_VERSION}: a strongly consistent, replicated key-value store compatible with etcd clients.
 
-  quorate dev       try it: one member in a temporary directory, and lines to copy
-  quorate serve     run a member of a cluster
-  quorate --help    everything else
+  quorate dev       try it out: run a temporary member and print example commands
+  quorate serve     run a cluster member
+  quorate --help    list all commands
 `;
 
 /**
@@ -85,7 +85,7 @@ export async function runCli(
  */
 export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exit: (code: number) => void): Command {
   const program = new Command('quorate')
-    .description('A strongly consistent, Raft-replicated key-value store: server and command line.')
+    .description('Server and command-line client for a strongly consistent, Raft-replicated key-value store.')
     .version(QUORATE_VERSION, '--version', 'print the version')
     .helpOption('-h, --help', 'print this help')
     .exitOverride()
@@ -130,8 +130,8 @@ function addHelp(program: Command): void {
   program
     .helpCommand(false)
     .command('help')
-    .description('Print the help of a command.')
-    .argument('[command...]', 'such as put, or member add')
+    .description('Show help for a command.')
+    .argument('[command...]', 'command name, such as "put" or "member add"')
     .action(async (names: readonly string[]) => {
       let command: Command = program;
       for (const name of names) {
@@ -150,7 +150,7 @@ function addHelp(program: Command): void {
 const HINTS: Readonly<Record<string, string>> = {
   backup: '; for a backup file, see quorate snapshot --help',
   serve:
-    "; a cluster takes --name, --data-dir, --listen, --peer-listen, --bootstrap-expect and --join A,B,C; for etcd's flags, run quorate-etcd",
+    "; to form a cluster, use --name, --data-dir, --listen, --peer-listen, --bootstrap-expect and --join A,B,C; for etcd's flags, run quorate-etcd",
 };
 
 /** Adds a hint about --help to each command's usage errors. */
@@ -167,7 +167,7 @@ function addHelpHints(command: Command, path: string): void {
 function addSimulate(program: Command, io: CliIo, exit: (code: number) => void): void {
   program
     .command('simulate')
-    .description('Simulate clusters with faults in virtual time. A seed repeats a run.')
+    .description('Simulate clusters with injected faults in virtual time. Each run can be reproduced from its seed.')
     .helpOption(false)
     .allowUnknownOption()
     .argument('[options...]')
@@ -184,7 +184,7 @@ function addDev(program: Command, io: CliIo, loadServe: () => Promise<ServeModul
     .description(
       'Run a member in a temporary directory and print commands to try. Ctrl-C stops it and deletes the directory.',
     )
-    .option('--port <number>', "port for clients (default: etcd's 2379, or a free one if that is in use)", parsePort)
+    .option('--port <number>', 'client port (default: 2379 as in etcd, or any free port if 2379 is in use)', parsePort)
     .action(async ({ port }: { readonly port?: string }) => {
       const { dev } = await import('./serve/dev.js');
       await dev(io, port, loadServe);
@@ -193,7 +193,8 @@ function addDev(program: Command, io: CliIo, loadServe: () => Promise<ServeModul
 }
 
 function parsePort(value: string): string {
-  if (!/^\d{1,5}$/.test(value) || Number(value) > 65_535) throw new InvalidArgumentError('A number from 0 to 65535.');
+  if (!/^\d{1,5}$/.test(value) || Number(value) > 65_535)
+    throw new InvalidArgumentError('Expected a port number from 0 to 65535.');
   return value;
 }
 
@@ -204,11 +205,11 @@ interface GetCommandOptions extends ClientFlags, PointInTimeOptions {
 }
 
 function addKeys(program: Command, io: CliIo): void {
-  const put = clientCommand(program, 'put', 'Create or overwrite a key. Values may be any bytes.')
+  const put = clientCommand(program, 'put', 'Create or overwrite a key. Values can contain arbitrary bytes.')
     .argument('<key>')
-    .argument('[value]', 'default, and for -: standard input')
-    .option('--file <path>', 'take the value from this file')
-    .option('--create', 'only if the key does not exist')
+    .argument('[value]', 'value to store; reads standard input if omitted or -')
+    .option('--file <path>', 'read the value from this file')
+    .option('--create', 'fail if the key already exists')
     .action(
       async (
         key: string,
@@ -218,7 +219,7 @@ function addKeys(program: Command, io: CliIo): void {
       ) => {
         const { put: store, valueOfFile } = await import('./keys/keys.js');
         const { file } = options;
-        if (file !== undefined && value !== undefined) self.error('error: give a value or --file, not both');
+        if (file !== undefined && value !== undefined) self.error('error: specify either a value or --file, not both');
 
         const isInline = value !== undefined && value !== '-';
         const given = file === undefined ? (isInline ? value : await valueFromInput(io, self)) : valueOfFile(file);
@@ -236,12 +237,15 @@ function addKeys(program: Command, io: CliIo): void {
   const get = clientCommand(program, 'get', "Print a key's value.")
     .argument('<key>')
     .addOption(
-      new Option('--consistency <kind>', "serializable: the member's local data, which may be stale")
+      new Option(
+        '--consistency <kind>',
+        "read consistency; serializable reads the member's local data, which may be stale",
+      )
         .choices(['linearizable', 'serializable'])
         .default('linearizable'),
     )
-    .addOption(new Option('--raw', "print only the value's bytes, without a line break").conflicts('prefix'))
-    .option('--prefix', 'print all keys that begin with it, and their values')
+    .addOption(new Option('--raw', 'print the raw value without a trailing newline').conflicts('prefix'))
+    .option('--prefix', 'print all keys that start with <key>, and their values')
     .action(async (key: string, options: GetCommandOptions) => {
       if (options.prefix === true) {
         const { getAll } = await import('./keys/listing.js');
@@ -252,7 +256,7 @@ function addKeys(program: Command, io: CliIo): void {
       const keys = await import('./keys/keys.js');
       await keys.get(contextOf(io, options), key, { ...options, raw: options.raw === true });
     });
-  addPointInTimeOptions(get, 'read the state');
+  addPointInTimeOptions(get, 'read the data as of');
   addExamples(
     get,
     'quorate get colour',
@@ -274,7 +278,7 @@ function addKeys(program: Command, io: CliIo): void {
 function addDel(program: Command, io: CliIo): void {
   const del = clientCommand(program, 'del', 'Delete a key.')
     .argument('<key>')
-    .option('--prefix', 'all keys that begin with it, in one revision')
+    .option('--prefix', 'atomically delete all keys that start with <key>')
     .action(async (key: string, options: ClientFlags & { readonly prefix?: boolean }) => {
       if (options.prefix === true) {
         const { deletePrefix } = await import('./keys/removal.js');
@@ -306,10 +310,10 @@ function requireText(command: Command): void {
 const members = () => import('./cluster/members.js');
 
 function addCluster(program: Command, io: CliIo): void {
-  const show = clientCommand(program, 'status', 'Show every member: role, term, indexes, lag and leader.')
+  const show = clientCommand(program, 'status', "Show each member's role, term, log indexes, lag and leader.")
     .option(
       '--strict',
-      'exit with 1 if there is any problem, such as a failing backup; advice on settings does not count',
+      'exit with code 1 on any problem, such as a failing backup; configuration warnings do not affect the exit code',
     )
     .action(async (options: ClientFlags & { readonly strict?: boolean }) => {
       const { status } = await import('./cluster/status.js');
@@ -318,23 +322,28 @@ function addCluster(program: Command, io: CliIo): void {
     });
   addExamples(show, 'quorate status', 'quorate status --json -e localhost:8889');
 
-  const check = clientCommand(program, 'check', 'Compare the data of all members now.', '1h').action(
+  const check = clientCommand(program, 'check', 'Check that all members have the same data.', '1h').action(
     async (options: ClientFlags) => (await import('./cluster/check.js')).check(contextOf(io, options)),
   );
   check.addHelpText(
     'after',
-    '\nExits with 0 if all members are equal, 1 if they differ, and 4 if one could not be checked.',
+    '\nExits with 0 if all members have the same data, 1 if they differ, and 4 if a member could not be checked.',
   );
   addExamples(check, 'quorate check', 'quorate check --json');
 
-  const disarm = clientCommand(program, 'disarm', 'End the alarm CORRUPT, so that the members serve again.').action(
-    async (options: ClientFlags) => (await import('./cluster/disarm.js')).disarm(contextOf(io, options)),
+  const disarm = clientCommand(
+    program,
+    'disarm',
+    'Clear the CORRUPT alarm so that members resume serving requests.',
+  ).action(async (options: ClientFlags) => (await import('./cluster/disarm.js')).disarm(contextOf(io, options)));
+  disarm.addHelpText(
+    'after',
+    '\nClearing the alarm does not repair any data. See docs/operating/emergencies/member-differs.md.',
   );
-  disarm.addHelpText('after', '\nThis repairs nothing. Follow docs/operating/emergencies/member-differs.md.');
   addExamples(disarm, 'quorate disarm');
 
   const transfer = clientCommand(program, 'transfer-leadership', 'Transfer leadership to another member.')
-    .argument('[target]', 'id or name of the next leader (default: the member with the longest log)')
+    .argument('[target]', 'ID or name of the new leader (default: the member with the longest log)')
     .action(async (target: string | undefined, options: ClientFlags) =>
       (await members()).transferLeadership(contextOf(io, options), target),
     );
@@ -354,12 +363,13 @@ function addMember(member: Command, io: CliIo): void {
   const add = clientCommand(
     member,
     'add',
-    'Add a member as a learner. It need not run yet. A `quorate serve` that joins under this name replaces the learner and becomes a voter, also without --promote.',
+    'Add a member as a learner. The member does not have to be running yet. If `quorate serve` later joins under ' +
+      'this name, it replaces the learner and becomes a voter, even without --promote.',
   )
-    .argument('<name>', 'the --name with which it will start')
-    .argument('<peer-address>', 'host:port of its Raft transport')
-    .option('--client-address <host:port>', 'host:port of its HTTP interface')
-    .option('--promote', 'promote it to a voter as soon as it has caught up')
+    .argument('<name>', 'name of the new member; must match its --name')
+    .argument('<peer-address>', "host:port of the new member's Raft transport")
+    .option('--client-address <host:port>', "host:port of the new member's HTTP interface")
+    .option('--promote', 'promote the learner to a voter as soon as it has caught up')
     .action(
       async (
         name: string,
@@ -375,16 +385,16 @@ function addMember(member: Command, io: CliIo): void {
     );
   addExamples(add, 'quorate member add node4 localhost:21004 --promote');
 
-  const promote = clientCommand(member, 'promote', 'Make a learner a voter.')
-    .argument('<member>', 'id or name')
+  const promote = clientCommand(member, 'promote', 'Promote a learner to a voter.')
+    .argument('<member>', 'member ID or name')
     .action(async (idOrName: string, options: ClientFlags) =>
       (await members()).memberPromote(contextOf(io, options), idOrName),
     );
   addExamples(promote, 'quorate member promote node4');
 
-  const remove = clientCommand(member, 'remove', 'Remove a member, running or not.')
-    .argument('<member>', 'id or name')
-    .option('--rejoin', 'let the member join again if it starts with QUORATE_REJOIN')
+  const remove = clientCommand(member, 'remove', 'Remove a member from the cluster, whether or not it is running.')
+    .argument('<member>', 'member ID or name')
+    .option('--rejoin', 'allow the member to rejoin if it is started with QUORATE_REJOIN')
     .action(async (idOrName: string, options: ClientFlags & { readonly rejoin?: boolean }) =>
       (await members()).memberRemove(contextOf(io, options), idOrName, options.rejoin),
     );

@@ -55,7 +55,7 @@ testModes('status shows every member, also those that do not answer', async (t, 
   assert.match(lines[2] ?? '', new RegExp(`^2 +node2 +${nobody} +unreachable +- +- +- +- +-$`));
   assert.match(lines[3] ?? '', /^3 +node3 +- +unreachable/);
   assert.equal(lines[4], `node2: ${nobody}: connection refused`);
-  assert.equal(lines[5], 'node3: its address is not known');
+  assert.equal(lines[5], 'node3: address unknown');
   const json = JSON.parse((await mode.quorate(['status', '--json', '-e', address])).out) as { members: unknown[] };
   assert.deepEqual(json.members[1], {
     id: 2,
@@ -78,7 +78,10 @@ testModes('status tells a member that only the command cannot reach from one tha
   t.mock.method(member.cluster, 'status', () => view);
   const { out } = await mode.quorate(['status', '-e', address]);
   assert.match(out, /^2 +node2 +\S+ +connected .*\n3 +node3 +\S+ +unreachable /m);
-  assert.match(out, /^node2: .*; it runs, because node1 is connected to it: .*\nnode3: \S+ connection refused$/m);
+  assert.match(
+    out,
+    /^node2: .*; the member is running \(node1 is connected to it\): .*\nnode3: \S+ connection refused$/m,
+  );
   assert.match(out, /cannot be named, because node2 runs/);
   assert.match(
     (await mode.quorate(['status', '--json', '-e', address])).out,
@@ -174,7 +177,7 @@ testModes('status tells members of two clusters apart', async (t, mode) => {
   other.clusterId = 78;
   const [{ address }, { address: elsewhere }] = [await run(t, mode, one), await run(t, mode, other)];
   const { out } = await mode.quorate(['status', '-e', address, '-e', elsewhere]);
-  assert.match(out, /^node2 belongs to another cluster than node1$/m);
+  assert.match(out, /^node2 and node1 belong to different clusters$/m);
 });
 
 testModes('ids are hexadecimal, as in the metrics, and taken as they were written before', async (t, mode) => {
@@ -236,7 +239,7 @@ test('there is help everywhere, with examples; wrong usage says what is right', 
     assert.match(out, /^Usage: quorate/);
     assert.match(out, /Examples:\n {2}(\S+=\S+ )?quorate/, command.join(' '));
   }
-  assert.match((await quorate(['--help'])).out, /Exit codes: 0 done; 1 /);
+  assert.match((await quorate(['--help'])).out, /Exit codes: 0 success; 1 /);
   const help = (await quorate(['serve', '--help'])).out;
   for (const key of settingKeys) assert.ok(help.includes(`[${settings[key].variable}]`), settings[key].variable);
   for (const argv of [
@@ -386,7 +389,7 @@ test('an invalid port is reported with the name of its flag', async () => {
   for (const port of ['x', '65536', '-1', '']) {
     const { code, err } = await quorate(['dev', `--port=${port}`]);
     assert.equal(code, 2);
-    assert.match(err, /option '--port <number>' argument '.*' is invalid. A number from 0 to 65535/);
+    assert.match(err, /option '--port <number>' argument '.*' is invalid. Expected a port number from 0 to 65535/);
   }
 });
 

@@ -39,11 +39,11 @@ const CONFIRM_TIMEOUT_MS = 10_000;
 const HEAD_START_MS = 1_000;
 
 const STALE_ADVICE =
-  'no member could confirm that its data is current. If most members are lost for good, --stale saves what a remaining one has (docs/operating/emergencies/lost-majority.md)';
+  "no member could confirm that its data is current. If a majority of members is permanently lost, use --stale to save a surviving member's data (docs/operating/emergencies/lost-majority.md)";
 
 /** Advice for a member that responds with `no leader` despite --stale. */
 export const REFUSAL_ADVICE =
-  'without a leader, a member gives a backup only to root with the right password; one that has restarted and knows no users, only on its own machine. --force-new-cluster needs neither (docs/operating/emergencies/lost-majority.md)';
+  'without a leader, saving a backup requires the root password; if the member has restarted and has no user data, run the command on its machine instead. --force-new-cluster requires neither (docs/operating/emergencies/lost-majority.md)';
 
 export function isNoLeader(error: unknown): boolean {
   return error instanceof ClientError && error.etcdName === 'NoLeader';

@@ -152,7 +152,7 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
     if (flags.timeline === undefined && ids.length > 0 && !isNoted && !isRetentionKnown(io, flags)) {
       throw new CliFailure(
         EXIT.usage,
-        "the bucket does not say how long its members keep a backup: set QUORATE_BACKUP_KEEP, or give a member's --env-file",
+        "the bucket does not record the backup retention period: set QUORATE_BACKUP_KEEP, or pass a member's --env-file",
       );
     }
 
@@ -168,7 +168,7 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
       if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {
         throw new CliFailure(
           EXIT.usage,
-          `this deletes ${about} for good, with all its moments since ${momentText(earliest)}: stop any cluster that writes it, and add --yes`,
+          `this would permanently delete ${about}, including all restore points since ${momentText(earliest)}: stop any cluster that writes to it, and add --yes`,
         );
       }
 
@@ -189,8 +189,10 @@ async function findExpiredTimelines(io: CliIo, archive: Archive, catalog: Catalo
     );
   } catch (cause) {
     if (!(cause instanceof ArchiveError)) throw cause;
-    const advice = ['ambiguous', 'wrong-key'].includes(cause.kind) ? '. Here, --timeline names the one to delete' : '';
-    const message = `nothing was deleted, because a restore fails or is in doubt: ${cause.message}${advice}`;
+    const advice = ['ambiguous', 'wrong-key'].includes(cause.kind)
+      ? '. For prune, --timeline selects the timeline to delete'
+      : '';
+    const message = `nothing was deleted, because the backup may not be restorable: ${cause.message}${advice}`;
     throw new CliFailure(EXIT.failed, message, { cause });
   }
 }
@@ -204,9 +206,11 @@ async function deletionWarnings(archive: Archive, catalog: Catalog, { id, latest
     depth: 'read',
     checkState: parseOnlyCheck(setImmediate),
   });
-  if (problem !== undefined) return [`without timeline ${id}, a restore fails: ${problem.message}`];
+  if (problem !== undefined) return [`without timeline ${id}, a restore would fail: ${problem.message}`];
   const isOlder = reading !== undefined && reading.reached.timeMs < (latest?.timeMs ?? 0);
-  return isOlder ? [`without timeline ${id}, a restore gives an older state: ${momentText(reading.reached)}`] : [];
+  return isOlder
+    ? [`without timeline ${id}, a restore would produce an older state: ${momentText(reading.reached)}`]
+    : [];
 }
 
 /**

@@ -8,12 +8,12 @@ import { addExamples } from '../connection/client-command.js';
 import type { ListFlags, PruneFlags, VerifyFlags } from './bucket-commands.js';
 import type { BucketRestoreFlags } from './bucket-restore.js';
 
-const TIMELINE_HELP = 'the timeline, if the prefix holds several (default: the one without children)';
+const TIMELINE_HELP = 'timeline to use if the backup contains several (default: the timeline with no children)';
 
 export function addBucketCommands(program: Command, io: CliIo): void {
   const backup = program
     .command('backup')
-    .description('List, restore, verify and prune the continuous backup in a bucket. No member needs to run.');
+    .description('List, restore, verify and prune continuous backups in a bucket. Does not require a running member.');
   addExamples(
     bucketCommand(backup, 'list', 'Show the times and revisions that can be restored.')
       .option('--fulls', 'also show each full backup')
@@ -24,10 +24,10 @@ export function addBucketCommands(program: Command, io: CliIo): void {
   addRestore(backup, io);
 
   addExamples(
-    bucketCommand(backup, 'verify', "Test a restore in memory, and compare the state's hashes.")
+    bucketCommand(backup, 'verify', 'Verify a backup by restoring it in memory and comparing state hashes.')
       .option(
         '--all',
-        'replay from the oldest full backup, also in earlier timelines (default: from the second newest)',
+        'replay from the oldest full backup, including earlier timelines (default: from the second-newest full backup)',
       )
       .option('--timeline <id>', TIMELINE_HELP)
       .action(async (flags: VerifyFlags) => (await import('./bucket-commands.js')).verifyBackup(io, flags)),
@@ -35,9 +35,13 @@ export function addBucketCommands(program: Command, io: CliIo): void {
   );
 
   addExamples(
-    bucketCommand(backup, 'prune', 'Delete the timelines that a restore replaced more than QUORATE_BACKUP_KEEP ago.')
-      .option('--timeline <id>', 'delete this timeline instead, whatever its age; needs --yes')
-      .option('--yes', 'confirm --timeline')
+    bucketCommand(
+      backup,
+      'prune',
+      'Delete timelines that were superseded by a restore more than QUORATE_BACKUP_KEEP ago.',
+    )
+      .option('--timeline <id>', 'delete only this timeline, regardless of its age (requires --yes)')
+      .option('--yes', 'confirm deletion of the timeline selected by --timeline')
       .option('--dry-run', 'only show what would be deleted')
       .action(async (flags: PruneFlags) => (await import('./bucket-commands.js')).prune(io, flags)),
     'quorate backup prune --env-file node1.env --dry-run',
@@ -45,17 +49,24 @@ export function addBucketCommands(program: Command, io: CliIo): void {
 }
 
 function addRestore(backup: Command, io: CliIo): void {
-  const command = bucketCommand(backup, 'restore', 'Create the data directory of the first member of a new cluster.')
+  const command = bucketCommand(
+    backup,
+    'restore',
+    'Restore a backup into a data directory for the first member of a new cluster.',
+  )
     .addOption(atOption('restore the last uploaded state at or before this time').conflicts(['revision', 'latest']))
     .addOption(new Option('--revision <n>', 'restore this revision').argParser(parseRevision).conflicts('latest'))
-    .option('--latest', 'restore everything that the bucket has')
-    .option('--dry-run', 'rebuild the state and report it, but write nothing')
-    .option('--data-dir <directory>', 'directory to create; an existing one must be empty (default: QUORATE_DATA_DIR)')
-    .option('--name <name>', 'name under which the member will start (default: QUORATE_NAME, or default)')
-    .option('--peer-address <host:port>', "the member's address for other members (default: from its settings)")
+    .option('--latest', 'restore the latest state in the bucket')
+    .option('--dry-run', 'rebuild the state and print a summary without writing anything')
+    .option(
+      '--data-dir <directory>',
+      'data directory to create; must be empty if it exists (default: QUORATE_DATA_DIR)',
+    )
+    .option('--name <name>', 'name of the restored member (default: QUORATE_NAME if set, otherwise "default")')
+    .option('--peer-address <host:port>', 'peer address of the restored member (default: from its settings)')
     .option('--timeline <id>', TIMELINE_HELP)
-    .option('--writer <id...>', 'the writer to follow where the timeline has a fork')
-    .option('--full <name>', 'start from this full backup, if a newer one is damaged')
+    .option('--writer <id...>', 'ID of the backup writer to follow if the timeline has forked')
+    .option('--full <name>', 'full backup to start from; use this if a newer one is damaged')
     .addHelpText('after', TIME_HELP)
     .action(async (flags: BucketRestoreFlags) => (await import('./bucket-restore.js')).restoreBackup(io, flags));
   addExamples(
@@ -71,14 +82,17 @@ function bucketCommand(backup: Command, name: string, description: string): Comm
     .command(name)
     .description(description)
     .addOption(envFileOption("read a member's settings from this file (default: .env, if it exists)"))
-    .option('--url <url>', 's3://bucket/prefix or file:///directory (default: QUORATE_BACKUP_URL)')
-    .option('--key-file <path>', "file with the backup's keys, or none (default: QUORATE_BACKUP_KEY_FILE)")
-    .option('--json', 'print JSON');
+    .option('--url <url>', 'backup location: s3://bucket/prefix or file:///directory (default: QUORATE_BACKUP_URL)')
+    .option(
+      '--key-file <path>',
+      'file containing the backup encryption keys, or "none" (default: QUORATE_BACKUP_KEY_FILE)',
+    )
+    .option('--json', 'print the output as JSON');
 }
 
 function parseRevision(text: string): number {
   if (!/^[1-9]\d*$/.test(text) || !Number.isSafeInteger(Number(text))) {
-    throw new InvalidArgumentError('A whole number, at least 1.');
+    throw new InvalidArgumentError('Expected a positive integer.');
   }
   return Number(text);
 }

@@ -40,8 +40,8 @@ export interface BucketRestoreFlags extends BucketFlags {
 type Destination = RestoreOptions & { readonly name: string };
 
 const STILL_RUNNING_WARNING =
-  'the cluster that writes this backup is still running, and the restored data lacks its later writes: to move that cluster, stop it and ' +
-  'restore again';
+  'the cluster that writes this backup is still running, so its latest writes are missing from the restored data: ' +
+  'to move that cluster, stop it and restore again';
 
 export async function restoreBackup(io: CliIo, flags: BucketRestoreFlags): Promise<void> {
   const target = targetOf(flags);
@@ -83,7 +83,7 @@ export async function restoreBackup(io: CliIo, flags: BucketRestoreFlags): Promi
   warn(io, [...warnings, ...risks]);
   if (isPastEnd) {
     warn(io, [
-      `the backup ends at ${formatLocalTime(moment.timeMs)}: the cluster was idle since then, or its last uploads failed`,
+      `the backup ends at ${formatLocalTime(moment.timeMs)}: the cluster has been idle since then, or its last uploads failed`,
     ]);
   }
 
@@ -113,14 +113,15 @@ function targetOf({ at, revision, latest }: BucketRestoreFlags): RestoreTarget {
   if (latest === true) return { kind: 'latest' };
   throw new CliFailure(
     EXIT.usage,
-    'choose the moment with --at, --revision or --latest; quorate backup list shows the range',
+    'specify a restore point with --at, --revision or --latest; quorate backup list shows the available range',
   );
 }
 
 /** Checks the destination at once, because the download may take minutes. */
 async function destinationOf(flags: BucketRestoreFlags, config: Partial<Config>): Promise<Destination> {
   const { dataDir: dir = config.raftStoreDir, name = config.raftNodeId ?? 'default' } = flags;
-  if (dir === undefined) throw new CliFailure(EXIT.usage, 'give --data-dir, or set QUORATE_DATA_DIR');
+  if (dir === undefined)
+    throw new CliFailure(EXIT.usage, 'no data directory specified: pass --data-dir or set QUORATE_DATA_DIR');
   // A server publishes its address at its start, so an address without a host can be left out.
   const { peerAddress = (config.raftAdvertiseAddress ?? config.raftAddress ?? '').replace(/^:.*/, '') } = flags;
   const destination = { dir, name, members: [{ name, peerAddress }], source: [] };

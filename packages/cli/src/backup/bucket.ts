@@ -72,7 +72,10 @@ export async function withBucket<T>(
 ): Promise<T> {
   const options = backupOptions(config);
   if (options === undefined) {
-    throw new CliFailure(EXIT.usage, "no backup is named: set QUORATE_BACKUP_URL, or give a member's --env-file");
+    throw new CliFailure(
+      EXIT.usage,
+      "no backup location specified: set QUORATE_BACKUP_URL, or pass a member's --env-file",
+    );
   }
 
   try {
@@ -96,7 +99,7 @@ export function refuseFutureTimestamps({ timelines }: Catalog, { timeline, momen
   if (endMs <= Date.now() + CLOCK_AHEAD_MS_MAX) return;
   // Timestamps never decrease, so every time since the clock's jump would select the state from before the jump.
   const problem = `the backup ends at ${formatLocalTime(endMs)}, which is in the future, so a member's clock is or was wrong`;
-  throw new CliFailure(EXIT.failed, `${problem}; use --revision, ${moment.revision} or later`);
+  throw new CliFailure(EXIT.failed, `${problem}; use --revision with ${moment.revision} or later`);
 }
 
 export function warn(io: CliIo, warnings: readonly string[]): void {

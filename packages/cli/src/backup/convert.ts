@@ -24,7 +24,7 @@ export async function snapshotConvert(io: CliIo, source: string, file: string, o
     progress.begin({ label: 'writing', unit: 'bytes' });
     const pieces = progress.trackBytes(converted.pieces);
     const check = (written: { readonly hash: number }): void => {
-      if (written.hash !== hash) throw new Error(`${file} does not hold the keys of ${source}`);
+      if (written.hash !== hash) throw new Error(`the keys in ${file} do not match those in ${source}`);
     };
 
     if (isOutput) await pipeAndVerify(pieces, 'standard output', requireBinaryOutput(io), check);

@@ -76,7 +76,7 @@ export async function inspectBackup(
 ): Promise<SnapshotSummary> {
   const summary = await inspectSnapshot(backup.pieces);
   if (!summary.hasDigest && !skipHashCheck) {
-    const message = `${source}: the SHA-256 at its end is missing: the file is truncated, or not a backup but a member's own snapshot (--skip-hash-check accepts that)`;
+    const message = `${source}: the trailing SHA-256 checksum is missing: the file is truncated, or is a member's internal snapshot (use --skip-hash-check to accept such a snapshot)`;
     throw new CliFailure(EXIT.failed, message);
   }
   return { ...summary, bytes: backup.bytes };
@@ -86,8 +86,8 @@ async function sizeOf(file: string): Promise<number> {
   const found = await stat(file);
   if (found.isFile()) return found.size;
   const why = found.isDirectory()
-    ? 'is a directory, and not a data directory of etcd, which holds member/snap/db. A data directory of Quorate needs no restore: see docs/operating/growing.md'
-    : 'is not a regular file: save the backup to one first, because it is read twice';
+    ? 'is a directory, but not an etcd data directory (member/snap/db not found). A Quorate data directory does not need to be restored: see docs/operating/growing.md'
+    : 'is not a regular file: save the backup to a file first, because it must be read twice';
   throw new CliFailure(EXIT.failed, `${file} ${why}`);
 }
 

@@ -40,7 +40,9 @@ const PEER_URL_DEFAULT = 'http://localhost:2380';
 export function planRestore(flags: RestoreFlags, saved: SavedPosition): RestoredClusterPlan {
   const { name, bumpRevision, markCompacted } = flags;
   if (bumpRevision > 0 !== markCompacted) {
-    throw usageError('--bump-revision and --mark-compacted need each other: skipped revisions must count as compacted');
+    throw usageError(
+      '--bump-revision and --mark-compacted must be used together: skipped revisions must be marked as compacted',
+    );
   }
 
   const advertised = flags.initialAdvertisePeerUrls ?? PEER_URL_DEFAULT;
@@ -54,14 +56,14 @@ export function planRestore(flags: RestoreFlags, saved: SavedPosition): Restored
   if (typeof members === 'string') throw usageError(members);
 
   const own = members.find((member) => member.name === name);
-  if (own === undefined) throw usageError(`--initial-cluster does not have "${name}" (--name)`);
+  if (own === undefined) throw usageError(`--initial-cluster does not include member "${name}" (--name)`);
   const urls = flags.initialAdvertisePeerUrls
     ?.split(',')
     .map((url) => url.trim().replace(/\/$/, ''))
     .toSorted();
   if (urls !== undefined && urls.join() !== own.peerUrls.toSorted().join()) {
     throw usageError(
-      `--initial-cluster has ${own.peerUrls.join(',')} for "${name}", --initial-advertise-peer-urls ${urls.join(',')}`,
+      `--initial-cluster has ${own.peerUrls.join(',')} for "${name}", but --initial-advertise-peer-urls is ${urls.join(',')}`,
     );
   }
 

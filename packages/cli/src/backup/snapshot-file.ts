@@ -150,7 +150,7 @@ async function inspectStream(first: Uint8Array, rest: AsyncIterable<Uint8Array>)
 
 function requireDigest(name: string, { hasDigest }: SnapshotSummary): void {
   if (hasDigest) return;
-  throw new CliFailure(EXIT.failed, `${name}: the SHA-256 at the end is missing: the backup is incomplete`);
+  throw new CliFailure(EXIT.failed, `${name}: the backup is incomplete: the trailing SHA-256 checksum is missing`);
 }
 
 async function inspectEtcdFile(file: string): Promise<SnapshotSummary> {
@@ -208,18 +208,18 @@ async function requireDirectory(folder: string): Promise<void> {
   try {
     isFolder = (await stat(folder)).isDirectory();
   } catch (error) {
-    const message = `a backup cannot be saved in the directory ${folder}: ${messageOf(error)}`;
+    const message = `cannot save the backup in ${folder}: ${messageOf(error)}`;
     throw new CliFailure(EXIT.failed, message, { cause: error });
   }
-  if (!isFolder) throw new CliFailure(EXIT.failed, `${folder} is not a directory: a backup cannot be saved in it`);
+  if (!isFolder) throw new CliFailure(EXIT.failed, `cannot save the backup: ${folder} is not a directory`);
 }
 
 function requireReplaceable(file: string, present: Stats | undefined, overwrite: boolean): void {
   if (present?.isDirectory() === true || file === '' || file.endsWith('/') || file.endsWith(path.sep)) {
-    throw new CliFailure(EXIT.failed, `"${file}" is a directory: name a file in it for the backup`);
+    throw new CliFailure(EXIT.failed, `"${file}" is a directory: specify a file name for the backup`);
   }
   if (present !== undefined && !overwrite) {
-    throw new CliFailure(EXIT.failed, `${file} exists already; --overwrite replaces it`);
+    throw new CliFailure(EXIT.failed, `${file} already exists; use --overwrite to replace it`);
   }
 }
 

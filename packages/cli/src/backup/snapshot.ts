@@ -37,7 +37,7 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
   const check = (summary: SnapshotSummary): void => {
     const [problem] = proofs.flatMap((expectation) => describeMismatch(summary, expectation) ?? []);
     if (problem === undefined) return;
-    throw new CliFailure(EXIT.unavailable, `${address}: ${problem}: try again, or name a member as the endpoint`);
+    throw new CliFailure(EXIT.unavailable, `${address}: ${problem}: try again, or connect directly to a member`);
   };
 
   try {
@@ -70,7 +70,7 @@ async function* trackProgress(pieces: AsyncIterable<SnapshotPiece>, progress: Pr
     if (done === 0 && isBolt(bytes)) {
       throw new CliFailure(
         EXIT.failed,
-        "the endpoint sends etcd's format, as etcd or a proxy does: run `etcdctl snapshot save`, whose file Quorate restores",
+        "the endpoint sent a snapshot in etcd's format, so it may be etcd or a proxy: run `etcdctl snapshot save` instead; Quorate can restore that file",
       );
     }
     done += bytes.length;
@@ -88,10 +88,10 @@ function describeMismatch(
   expectation: BackupExpectation,
 ): string | undefined {
   if (BigInt(clusterId) !== expectation.clusterId) {
-    return `the backup is of cluster ${memberIdText(clusterId)}, but cluster ${expectation.clusterId.toString(16)} confirmed that it is current`;
+    return `the backup came from cluster ${memberIdText(clusterId)}, but the freshness check was answered by cluster ${expectation.clusterId.toString(16)}`;
   }
   if (revision < expectation.revision) {
-    return `the backup has revision ${revision}, but the cluster has ${expectation.revision}`;
+    return `the backup is at revision ${revision}, but the cluster is at ${expectation.revision}`;
   }
   return undefined;
 }
@@ -108,7 +108,8 @@ async function warnIfLogIsAhead(
 }
 
 export function requireBinaryOutput({ outBytes }: CliIo): (bytes: Uint8Array) => Promise<void> {
-  if (outBytes === undefined) throw new CliFailure(EXIT.failed, 'standard output takes only text here');
+  if (outBytes === undefined)
+    throw new CliFailure(EXIT.failed, 'cannot write binary data to standard output in this environment');
   return outBytes;
 }
 
@@ -137,7 +138,7 @@ export async function snapshotStatus(
 }
 
 const SAVED_DURING_ALARM =
-  'this backup was saved during the alarm CORRUPT, so it may have wrong data: check the values that matter. The new cluster starts without the alarm';
+  'this backup was saved while the CORRUPT alarm was active and may contain incorrect data: check important values. The new cluster starts without the alarm';
 
 export interface SnapshotRestoreFlags extends RestoreFlags {
   readonly dataDir: string;

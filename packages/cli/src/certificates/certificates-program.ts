@@ -19,31 +19,42 @@ interface Flags {
 export function addCertificates(program: Command, io: CliIo): void {
   program
     .command('certificates')
-    .description('Make a CA, and certificates for members and clients. Run it again to renew, add or revoke them.')
-    .argument('[members...]', 'QUORATE_NAME of each member (default: those in the directory, or node1 to node3)')
+    .description(
+      'Create a CA and issue member and client certificates. Run again to renew, add or revoke certificates.',
+    )
+    .argument(
+      '[members...]',
+      'member names, as in QUORATE_NAME (default: the members already in the directory, or node1 to node3)',
+    )
     .option(
       '--dir <directory>',
-      'directory for the files, which QUORATE_TLS_DIR then names (default: certificates; with --revoke, QUORATE_TLS_DIR if set)',
+      'certificate directory, for use as QUORATE_TLS_DIR (default: ./certificates; with --revoke, QUORATE_TLS_DIR if set)',
     )
     .addOption(
-      new Option('--host <name>', 'host name, wildcard or IP address at which members are reached; may be repeated')
+      new Option(
+        '--host <name>',
+        'host name, wildcard or IP address to include in member certificates; may be repeated',
+      )
         .argParser(collectList)
-        .default([], "this machine's, and localhost"),
+        .default([], "this machine's host name and localhost"),
     )
     .addOption(
-      new Option('--client <user>', 'an additional client, named after its user; may be repeated')
+      new Option('--client <user>', 'issue an additional client certificate for this user; may be repeated')
         .argParser(collectList)
-        .default([], 'only client.crt, for the user root'),
+        .default([], 'only client.crt, for the root user'),
     )
     .addOption(
-      new Option('--days <n>', 'validity, except that of the CA (default: as before, or 365)').argParser(parseDays),
+      new Option(
+        '--days <n>',
+        'validity of member and client certificates, in days (default: the previous validity, or 365)',
+      ).argParser(parseDays),
     )
     .addOption(
-      new Option('--revoke <name>', 'revoke all certificates of a member or a user; may be repeated')
+      new Option('--revoke <name>', 'revoke all certificates issued to this member or user; may be repeated')
         .argParser(collectList)
         .conflicts(['host', 'client', 'days']),
     )
-    .option('--json', 'print JSON')
+    .option('--json', 'print the output as JSON')
     .addHelpText(
       'after',
       '\nExamples:\n  quorate certificates\n  quorate certificates kv1 kv2 kv3 --host kv1.example.org --host kv2.example.org --host kv3.example.org\n' +
@@ -52,7 +63,8 @@ export function addCertificates(program: Command, io: CliIo): void {
     .action(async (members: readonly string[], flags: Flags) => {
       const json = flags.json === true;
       if (flags.revoke !== undefined) {
-        if (members.length > 0) throw new CliFailure(EXIT.usage, `give each name its own flag: --revoke ${members[0]}`);
+        if (members.length > 0)
+          throw new CliFailure(EXIT.usage, `repeat the flag for each name: --revoke ${members[0]}`);
         const { revoke } = await import('./revoke.js');
         // A revocation must reach the directory that the members read.
         const dir = flags.dir ?? (stripQuotesAndComment(io.env['QUORATE_TLS_DIR'] ?? '') || DEFAULT_DIR);
@@ -79,7 +91,7 @@ function collectList(value: string, previous: readonly string[] = []): readonly 
 function parseDays(value: string): number {
   const days = Number(value);
   if (!/^\d+$/.test(value) || days < 1 || days > DAYS_MAX) {
-    throw new InvalidArgumentError(`A whole number from 1 to ${DAYS_MAX}.`);
+    throw new InvalidArgumentError(`Expected an integer from 1 to ${DAYS_MAX}.`);
   }
   return days;
 }

@@ -96,7 +96,7 @@ function crlFilesFromEnv({ env }: CliIo): readonly string[] {
 function checkNames({ members, clients }: Names): void {
   for (const name of [...members, ...clients]) {
     if (!VALID_NAME.test(name)) {
-      throw new CliFailure(EXIT.usage, `${JSON.stringify(name)} cannot be the name of a file`);
+      throw new CliFailure(EXIT.usage, `${JSON.stringify(name)} cannot be used as a file name`);
     }
     if (RESERVED_NAME.test(name)) {
       throw new CliFailure(
@@ -130,7 +130,7 @@ function namesToIssue(
     if (clients.length === 0) {
       throw new CliFailure(
         EXIT.usage,
-        `the directory's member certificates are incomplete, revoked or not issued by Quorate's CA: name the members to replace them`,
+        "the directory's member certificates are incomplete, revoked or not issued by Quorate's CA: pass the member names to reissue them",
       );
     }
   }
@@ -144,7 +144,10 @@ function checkKinds({ members, clients }: Names, issued: ReadonlyMap<string, Iss
     const kindOf = (name: string): string => issued.get(name)?.kind ?? (members.includes(name) ? 'member' : 'client');
     const taken = names.find((name) => kindOf(name) !== kind);
     if (taken !== undefined) {
-      throw new CliFailure(EXIT.usage, `${taken} cannot be a ${kind}: ${taken}.crt is another kind of certificate`);
+      throw new CliFailure(
+        EXIT.usage,
+        `${taken} cannot be a ${kind}: ${taken}.crt already exists as a different kind of certificate`,
+      );
     }
   }
 }
@@ -161,7 +164,7 @@ async function checkCaseCollisions(
     if (twin === undefined || !(await ignoresCase(dir))) continue;
     throw new CliFailure(
       EXIT.usage,
-      `${name}.crt would replace ${twin}.crt, because file names in ${dir} ignore case: choose another name`,
+      `${name}.crt would replace ${twin}.crt, because file names in ${dir} are case-insensitive: choose another name`,
     );
   }
 }
@@ -252,12 +255,12 @@ function nextStepsText(dir: string, { members, clients }: Names, written: readon
   const { ca, client, certificate, key } = TLS_DIR_FILES;
   return `made certificates for ${[...members, ...clients].join(', ')} and a client in ${dir}
 
-Members and commands take all of them from one setting:
+One setting configures both members and commands:
   export QUORATE_TLS_DIR=${path.resolve(dir)}
   QUORATE_ROOT_CERTIFICATE=true quorate serve ...
   quorate status
 
-The client's certificate is that of the administrator, root. Make one for each program: quorate certificates --client NAME
+The client certificate belongs to the administrator, root. Create one for each application: quorate certificates --client NAME
 Revoke a lost one: quorate certificates --revoke NAME
 
 Other clients:

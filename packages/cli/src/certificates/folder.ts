@@ -41,24 +41,28 @@ export async function readCa(dir: string, { certFile, keyFile }: AuthorityFiles)
   if (cert === undefined && key === undefined) return undefined;
   if (cert === undefined || key === undefined) {
     const [there, missing] = cert === undefined ? [keyFile, certFile] : [certFile, keyFile];
-    throw new Error(`${dir} has ${there} without ${missing}: run this where the CA was made, or name another --dir`);
+    throw new Error(
+      `${dir} contains ${there} but not ${missing}: run this command where the CA was created, or use a different --dir`,
+    );
   }
 
   const [certPath, keyPath] = [path.join(dir, certFile), path.join(dir, keyFile)];
   const privateKey = parsePrivateKey({ name: keyPath, content: key });
   const { asymmetricKeyType = '' } = privateKey;
   if (!CA_KEY_TYPES.includes(asymmetricKeyType)) {
-    throw new Error(`${keyPath} is a key of type ${asymmetricKeyType}; allowed: ${CA_KEY_TYPES.join(', ')}`);
+    throw new Error(`${keyPath} has unsupported key type ${asymmetricKeyType}; allowed: ${CA_KEY_TYPES.join(', ')}`);
   }
 
   // During CA rotation the file contains several CAs. Pick the one that matches the private key and lasts longest.
   const [own] = parseCertificates({ name: certPath, content: cert })
     .filter((one) => one.checkPrivateKey(privateKey))
     .toSorted((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo));
-  if (own === undefined) throw new Error(`${keyFile} does not belong to ${certFile} in ${dir}`);
+  if (own === undefined) throw new Error(`${keyFile} does not match ${certFile} in ${dir}`);
   // Node.js also reports `ca: false` for a root of X.509 version 1, which has no extensions but may sign.
   if (!own.ca && own.raw.subarray(0, 16).includes(VERSION_3)) {
-    throw new Error(`${certPath} is not a CA: it needs the constraint CA:TRUE and the key usage keyCertSign`);
+    throw new Error(
+      `${certPath} is not a CA certificate: it must have the CA:TRUE constraint and the keyCertSign key usage`,
+    );
   }
 
   return { cert: own.toString(), key: key.toString() };

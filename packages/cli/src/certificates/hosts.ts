@@ -18,6 +18,6 @@ export function checkedHost(given: string): string {
   if (isIP(host) !== 0 || HOST_NAME.test(host)) return host;
   throw new CliFailure(
     EXIT.usage,
-    `--host ${JSON.stringify(given)}: host names, wildcards such as *.example.org, and IP addresses are allowed, all without a port`,
+    `invalid --host ${JSON.stringify(given)}: expected a host name, a wildcard such as *.example.org, or an IP address, without a port`,
   );
 }

@@ -45,9 +45,9 @@ async function withLockFile<T>(dir: string, work: () => Promise<T>): Promise<T> 
     } catch (cause) {
       const { code, message } = cause as NodeJS.ErrnoException;
       if (code === 'ENOENT') {
-        throw new Error(`there is no directory ${dir}: name the CA's directory with --dir`, { cause });
+        throw new Error(`directory ${dir} does not exist: specify the CA directory with --dir`, { cause });
       }
-      if (code !== 'EEXIST') throw new Error(`${dir} cannot be written: ${message}`, { cause });
+      if (code !== 'EEXIST') throw new Error(`cannot write to ${dir}: ${message}`, { cause });
     }
 
     if (waitedMs >= LOCK_WAIT_MS) throw new Error(`another revocation is running; if it was killed, delete ${lock}`);
@@ -71,7 +71,10 @@ async function writeRevocationLists(dir: string, names: readonly string[]): Prom
     const own = known.filter(({ file }) => filesOf(name).includes(file));
     if (own.length > 0) return own;
     const others = [...new Set(known.map(({ file }) => file.replace(/(?:\.member)?\.crt$/u, '')))].toSorted();
-    throw new CliFailure(EXIT.usage, `${dir} has no certificate for ${name}; it has: ${others.join(', ') || 'none'}`);
+    throw new CliFailure(
+      EXIT.usage,
+      `${dir} has no certificate for ${name}; available: ${others.join(', ') || 'none'}`,
+    );
   });
 
   const lists = new Map<string, string>();
@@ -80,12 +83,13 @@ async function writeRevocationLists(dir: string, names: readonly string[]): Prom
     if (own.length === 0) continue;
 
     const authority = await readCa(dir, files);
-    if (authority === undefined) throw new Error(`${dir} has no ${files.keyFile}: run this where the CA was made`);
+    if (authority === undefined)
+      throw new Error(`${dir} has no ${files.keyFile}: run this command where the CA was created`);
     for (const { file } of own) {
       const present = issued.get(path.basename(file, '.crt'));
       // The id of a short serial number includes its issuer, so the list of this CA would not match it.
       if (present?.hasShortSerial === true && present.issuer !== subjectOf(authority)) {
-        throw new Error(`${file} was not issued by ${files.certFile}: revoke it at its own CA`);
+        throw new Error(`${file} was not issued by ${files.certFile}: revoke it with the CA that issued it`);
       }
     }
 
@@ -106,6 +110,6 @@ function filesOf(name: string): readonly string[] {
 function nextStepsText(names: readonly string[], lists: readonly string[], isMember: boolean): string {
   return `revoked the certificates of ${names.join(', ')}
 
-Members that run with this directory as QUORATE_TLS_DIR end their connections now. Copy ${lists.join(' and ')} to the directory of every other member.
-${isMember ? 'A revoked member still counts for the quorum until you remove it: quorate member remove NAME\n' : ''}`;
+Members that use this directory as QUORATE_TLS_DIR close the affected connections immediately. Copy ${lists.join(' and ')} to the directory of every other member.
+${isMember ? 'A revoked member still counts toward the quorum until you remove it: quorate member remove NAME\n' : ''}`;
 }

@@ -44,13 +44,13 @@ export function copiedStateNote({
 }: Pick<CheckStatus, 'result' | 'members' | 'witnesses'>): string {
   const hashes = members.flatMap(({ hash }) => hash ?? []);
   if (result !== 'different' || witnesses !== 1 || new Set(hashes).size === hashes.length) return '';
-  return 'the members with equal hashes are not independent evidence: they may have copied the same damaged state\n';
+  return 'matching hashes are not independent evidence: those members may have copied the same damaged state\n';
 }
 
 function failureMessage(status: CheckStatus): string {
   if (status.members.length < 2) return 'not checked: this cluster has one member, so there is nothing to compare';
   const problems = checkProblems(status).map(({ title, remedy }) => `${title}: ${remedy}`);
-  const undecided = `the members differ, and no majority agrees: the alarm CORRUPT is raised (${MEMBER_DIFFERS_PAGE})`;
+  const undecided = `the members differ, and no majority agrees: the CORRUPT alarm is active (${MEMBER_DIFFERS_PAGE})`;
   return printable(problems.length > 0 ? problems.join('; ') : undecided);
 }
 

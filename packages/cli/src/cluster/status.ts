@@ -138,7 +138,7 @@ async function collectReport(
   const responding = statusesOf(rows);
   const remarks = [
     ...(responses === asked ? [] : asked.problems),
-    ...otherClusterMembers.map(({ name }) => `${name} belongs to another cluster than ${first.name}`),
+    ...otherClusterMembers.map(({ name }) => `${name} and ${first.name} belong to different clusters`),
     ...splitBrainProblems([...responding, ...otherClusterMembers]).map(formatProblem),
     ...problemsOf(rows),
   ];
@@ -194,7 +194,7 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   if (check !== undefined) remarks.push(...checkProblems(check).map(formatProblem));
 
   for (const { name, problem, seenBy } of rows) {
-    const advice = `; it runs, because ${seenBy} is connected to it: add an address that works from here to --endpoint`;
+    const advice = `; the member is running (${seenBy} is connected to it): pass --endpoint with an address that is reachable from this machine`;
     if (problem !== undefined) remarks.push(`${name}: ${problem}${seenBy === undefined ? '' : advice}`);
   }
 
@@ -202,7 +202,9 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   const leader = views.find(({ role }) => role === 'leader');
   for (const { name, leaderId, role, term } of views) {
     if (leader === undefined || leaderId !== 0 || role === 'removed' || term > leader.term) continue;
-    remarks.push(`the leader ${leader.name} has not reached ${name}: check that it can connect to that peer address`);
+    remarks.push(
+      `the leader ${leader.name} has not reached ${name}: check that the leader can connect to that member's peer address`,
+    );
   }
   return remarks;
 }
@@ -213,7 +215,7 @@ function warningsOf(rows: readonly MemberRow[]): readonly string[] {
     .filter(({ lacksJoinAddress }) => lacksJoinAddress === true && rows.length > 1)
     .map(
       ({ name }) =>
-        `${name} has no join address, so it could not return after the loss of its disk: list all members in its QUORATE_JOIN`,
+        `${name} has no join address, so it cannot rejoin if it loses its disk: list all members in its QUORATE_JOIN`,
     )
     .concat(
       backupProblems(statusesOf(rows)).filter(isFirstStart).map(formatProblem),
@@ -243,7 +245,7 @@ async function fetchMemberRow(
   const { id, name, clientAddress: address } = member;
   const known = views.find((view) => view.id === id);
   if (known !== undefined) return { id, name, address, status: known, problem: undefined };
-  if (address === '') return { id, name, address, status: undefined, problem: 'its address is not known' };
+  if (address === '') return { id, name, address, status: undefined, problem: 'address unknown' };
 
   const response = await fetchOne(address);
   if ('problem' in response) return { id, name, address, status: undefined, ...response };
@@ -253,7 +255,7 @@ async function fetchMemberRow(
       name,
       address,
       status: undefined,
-      problem: `${address}: member ${memberIdText(response.id)} is there`,
+      problem: `${address}: a different member (${memberIdText(response.id)}) responded at this address`,
     };
   }
   return { id, name, address, status: response, problem: undefined };

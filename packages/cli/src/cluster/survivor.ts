@@ -13,7 +13,7 @@ export function backupWarning(
   if (view !== undefined && view.lastIndex <= backup.index) return undefined;
   const lack =
     view === undefined
-      ? "the backup may lack the last entries of the member's log"
-      : `the backup lacks the last ${view.lastIndex - backup.index} entries of the log of ${view.name}`;
-  return `${lack}, which may be acknowledged writes. Keep the member's data directory: --force-new-cluster applies them (docs/operating/emergencies/lost-majority.md)`;
+      ? "the backup may be missing the last entries in the member's log"
+      : `the backup is missing the last ${view.lastIndex - backup.index} entries in ${view.name}'s log`;
+  return `${lack}, which may include acknowledged writes. Keep the member's data directory: --force-new-cluster can recover them (docs/operating/emergencies/lost-majority.md)`;
 }

@@ -12,14 +12,15 @@ import type { TopOptions } from './top.js';
 
 function countParser(max: number): (value: string) => number {
   return (value) => {
-    if (!/^[1-9]\d*$/.test(value) || Number(value) > max) throw new InvalidArgumentError(`A number from 1 to ${max}.`);
+    if (!/^[1-9]\d*$/.test(value) || Number(value) > max)
+      throw new InvalidArgumentError(`Expected an integer from 1 to ${max}.`);
     return Number(value);
   };
 }
 
 function parseInterval(value: string): number {
   const intervalMs = parseDuration(value);
-  if (intervalMs < 100 || intervalMs > 10_000) throw new InvalidArgumentError('A duration from 100ms to 10s.');
+  if (intervalMs < 100 || intervalMs > 10_000) throw new InvalidArgumentError('Expected a duration from 100ms to 10s.');
   return intervalMs;
 }
 
@@ -27,18 +28,21 @@ export function addTop(program: Command, io: CliIo): void {
   const command = clientCommand(
     program,
     'top',
-    'Show the callers, methods and key prefixes that load the cluster. Refreshes in a terminal.',
+    'Show the callers, methods and key prefixes that generate the most load. Refreshes continuously in a terminal.',
   )
     .addOption(
-      new Option('--interval <duration>', 'length of a measurement, up to 10s')
-        .argParser(parseInterval)
-        .default(2000, '2s'),
+      new Option('--interval <duration>', 'sampling interval, up to 10s').argParser(parseInterval).default(2000, '2s'),
     )
     .addOption(
-      new Option('--sort <measure>', 'order of the rows').choices(['requests', 'bytes', 'time']).default('requests'),
+      new Option('--sort <measure>', 'column to sort by').choices(['requests', 'bytes', 'time']).default('requests'),
     )
-    .option('--depth <number>', 'segments of a key prefix, each ending with / or :', countParser(16), 2)
-    .option('--limit <number>', 'rows of each table', countParser(50), 10)
+    .option(
+      '--depth <number>',
+      'number of key segments to group prefixes by; segments end with / or :',
+      countParser(16),
+      2,
+    )
+    .option('--limit <number>', 'maximum number of rows per table', countParser(50), 10)
     .option('--once', 'print one measurement and exit')
     .action(async (options: ClientFlags & TopOptions) =>
       (await import('./top.js')).top(contextOf(io, options), options),

@@ -59,12 +59,12 @@ async function measure(context: CommandContext, { interval, depth }: TopOptions)
     if (error instanceof SyntaxError) throw new CliFailure(EXIT.failed, 'this is not a Quorate member');
     if (!(error instanceof CliFailure)) throw error;
     if (error.exitCode === EXIT.notFound) {
-      throw new CliFailure(EXIT.failed, 'this member cannot measure its load: it needs release 0.6.0');
+      throw new CliFailure(EXIT.failed, 'this member cannot measure its load: release 0.6.0 or later is required');
     }
     if (!error.message.startsWith('permission denied')) throw error;
     throw new CliFailure(
       EXIT.failed,
-      'permission denied: top needs the role root, or a role with the permission monitor',
+      'permission denied: top requires the root role, or a role with the monitor permission',
     );
   }
 }

@@ -5,11 +5,11 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
   [NO_LEADER.title, NO_LEADER.remedy],
   [
     'request is too large',
-    'a request may have at most 1572864 bytes, or the value of --max-request-bytes (quorate-etcd): store larger values in parts',
+    'requests are limited to 1572864 bytes (or --max-request-bytes for quorate-etcd): split larger values into parts',
   ],
   ['mvcc: database space exceeded', `the store has reached its quota: ${QUOTA_REMEDY}`],
-  ['mvcc: required revision has been compacted', 'QUORATE_HISTORY_KEEP says how long revisions stay readable'],
-  ['rpc not supported for learner', 'this member is a learner: ask another one'],
+  ['mvcc: required revision has been compacted', 'QUORATE_HISTORY_KEEP controls how long revisions stay readable'],
+  ['rpc not supported for learner', 'this member is a learner: connect to another member'],
 ]);
 
 /** The message without etcd's prefix, safe for a terminal. */

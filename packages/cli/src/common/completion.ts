@@ -16,7 +16,7 @@ function entriesOf(command: Command, path: readonly string[] = []): readonly Com
     .filter(({ hidden, long }) => !hidden && long !== undefined)
     .map(({ long, description }) => ({ word: long ?? '', about: description }));
   const subcommands = command.commands.map((one) => ({ word: one.name(), about: one.description() }));
-  const help = { word: '--help', about: 'print the help' };
+  const help = { word: '--help', about: 'print help' };
   return [
     { path: path.join(' '), words: [...subcommands, ...options, help] },
     ...command.commands.flatMap((one) => entriesOf(one, [...path, one.name()])),

@@ -8,7 +8,7 @@ export function refuseRepeated(option: Option): Option {
   return option.argParser((path: string, earlier: string | undefined) => {
     if (earlier === undefined || earlier === path) return path;
     throw new InvalidArgumentError(
-      `Give ${option.long} once. A member reads one --env-file, and one QUORATE_SETTINGS_FILE.`,
+      `${option.long} can be specified only once. A member reads one --env-file and one QUORATE_SETTINGS_FILE.`,
     );
   });
 }

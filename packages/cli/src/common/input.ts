@@ -46,11 +46,11 @@ function readError(source: string, cause: unknown): CliFailure {
  * itself.
  */
 export function readSecretFile(file: string, origin: string, files: SettingsFiles = new SettingsFiles()): string {
-  const source = `the file in ${origin}`;
+  const source = `the file specified by ${origin}`;
   let text: string | undefined;
   try {
     text = files.read(file);
-    if (text === undefined) throw new Error('there is no such file');
+    if (text === undefined) throw new Error('no such file');
   } catch (cause) {
     throw readError(source, cause);
   }
@@ -63,7 +63,7 @@ export async function readSecretFromStdin(input: AsyncIterable<Uint8Array>): Pro
   for await (const piece of input) {
     bytes = Buffer.concat([bytes, piece]);
     if (bytes.length > SECRET_BYTES_MAX) {
-      throw new CliFailure(EXIT.usage, `${source} has more than ${SECRET_BYTES_MAX} bytes`);
+      throw new CliFailure(EXIT.usage, `${source} exceeds ${SECRET_BYTES_MAX} bytes`);
     }
   }
   return secretOf(bytes, source);

@@ -13,10 +13,10 @@ const PIECE_BYTES = 64 * 1024;
 const PIPE_WRITER_TIMEOUT_MS = 3_000;
 const POLL_INTERVAL_MS = 10;
 
-const EMPTY_PIPE = 'it is a pipe that gave nothing';
+const EMPTY_PIPE = 'the pipe is empty';
 const DRAINED_PIPE =
-  `${EMPTY_PIPE}. Node.js itself reads the file named by --env-file first, which empties a pipe: ` +
-  'name the pipe in QUORATE_SETTINGS_FILE instead';
+  `${EMPTY_PIPE}. Node.js itself reads the --env-file first, which drains a pipe: ` +
+  'pass the pipe in QUORATE_SETTINGS_FILE instead';
 
 export class SettingsFiles {
   /** The files that have been read, in order. */
@@ -83,7 +83,7 @@ function errorWithoutPath(error: NodeJS.ErrnoException, path: string): Error | u
   const { code, message } = error;
   if (code === undefined) return error;
   if (code !== 'ENOENT') return new Error(/^E[A-Z]+: [^,]+/.exec(message)?.[0] ?? code);
-  return lstatSync(path, { throwIfNoEntry: false }) && new Error('it is a link to a missing file');
+  return lstatSync(path, { throwIfNoEntry: false }) && new Error('it is a broken symbolic link');
 }
 
 /** Reads until EOF. If EOF comes before any data, retries for `timeoutMs`, since a pipe's writer may still connect. */
@@ -104,7 +104,7 @@ function readAll(descriptor: number, isFile: boolean, timeoutMs: number): Buffer
 
     pieces.push(Buffer.from(piece.subarray(0, bytes)));
     total += bytes;
-    if (total > BYTES_MAX) throw new Error(`it has more than ${BYTES_MAX} bytes`);
+    if (total > BYTES_MAX) throw new Error(`the file exceeds ${BYTES_MAX} bytes`);
   }
 }
 

@@ -5,11 +5,12 @@ import { InvalidArgumentError, Option } from 'commander';
 const DAY_MS = 86_400_000;
 const MINUTE_MS = 60_000;
 
-const TIME_FORMATS_HINT = 'Write 14:03, "yesterday 14:03", "2026-03-01 14:03:20", 2026-03-01T13:03:20Z or "10m ago".';
+const TIME_FORMATS_HINT =
+  'Expected a time such as 14:03, "yesterday 14:03", "2026-03-01 14:03:20", 2026-03-01T13:03:20Z or "10m ago".';
 
 export const TIME_HELP = `
-A time is 14:03 or 14:03:20 (today), "yesterday 14:03", "2026-03-01 14:03", or "10m ago" (s, m, h, d).
-It is in this machine's time zone, unless it ends with Z, UTC or an offset such as +01:00.`;
+Time formats: 14:03 or 14:03:20 (today), "yesterday 14:03", "2026-03-01 14:03", or "10m ago" (s, m, h, d).
+Times are in the local time zone unless they end with Z, UTC or an offset such as +01:00.`;
 
 const AGO = /^([\d.][\w.]*) ?ago$/;
 const DAY = String.raw`(?:(?<date>\d{4}-\d\d-\d\d)[t ]|(?<yesterday>yesterday) |today )?`;
@@ -69,10 +70,11 @@ function parseAbsoluteTime(text: string, nowMs: number): number | undefined {
 function offsetOfWallClock(wallMs: number): number {
   const nearby = new Set([localOffsetMs(wallMs - DAY_MS), localOffsetMs(wallMs + DAY_MS)]);
   const [offsetMs, otherMs] = [...nearby].filter((candidate) => localOffsetMs(wallMs - candidate) === candidate);
-  if (offsetMs === undefined) throw new InvalidArgumentError('The clocks of this time zone skipped that time.');
+  if (offsetMs === undefined)
+    throw new InvalidArgumentError('That time does not exist in the local time zone because of a clock change.');
   if (otherMs === undefined) return offsetMs;
   throw new InvalidArgumentError(
-    `The clocks of this time zone showed that time twice: add ${formatOffset(offsetMs)} or ${formatOffset(otherMs)}.`,
+    `That time occurred twice in the local time zone because of a clock change: add ${formatOffset(offsetMs)} or ${formatOffset(otherMs)}.`,
   );
 }
 

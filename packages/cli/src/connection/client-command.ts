@@ -39,9 +39,9 @@ export function clientCommand(parent: Command, name: string, description: string
   const timeoutMs = parseDurationMs(timeout ?? '') ?? DEFAULT_TIMEOUT_MS;
   return addUserOption(addTlsOptions(parent.command(name)))
     .description(description)
-    .addOption(endpointOption('member to connect to; may be repeated: the next one is tried if a retry is safe'))
-    .addOption(timeoutOption('time limit for each endpoint', timeoutMs, timeout ?? '30s'))
-    .option('--json', 'print JSON')
+    .addOption(endpointOption('member to connect to (repeat to fail over when a retry is safe)'))
+    .addOption(timeoutOption('timeout for each endpoint', timeoutMs, timeout ?? '30s'))
+    .option('--json', 'print the output as JSON')
     .configureHelp({ showGlobalOptions: false });
 }
 
@@ -55,12 +55,13 @@ export function timeoutOption(description: string, defaultMs: number, shown: str
 export function parseDuration(value: string, minMs: number = 0): number {
   const durationMs = parseDurationMs(value);
   if (durationMs === undefined || durationMs < minMs) {
-    throw new InvalidArgumentError('A duration such as 500ms or 5s.');
+    throw new InvalidArgumentError('Expected a duration such as 500ms or 5s.');
   }
   return durationMs;
 }
 
-const USER_NOT_ALLOWED = 'a shared directory takes no --user: whoever can reach its socket has every permission';
+const USER_NOT_ALLOWED =
+  '--user cannot be used with a shared directory: anyone who can access its socket has full permissions';
 
 export function contextOf(io: CliIo, options: ClientFlags): CommandContext {
   const variable = io.env['QUORATE_ENDPOINTS'];

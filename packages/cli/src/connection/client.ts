@@ -18,7 +18,7 @@ import { type ClientFlags, type ConnectionSettings, contextOf } from './client-c
 import { type CommandGroup, exitCodeOf } from './exit-codes.js';
 
 export const NEEDS_SERVER: string =
-  'a shared directory serves only keys, leases and watches: this command needs a server';
+  'a shared directory serves only keys, leases and watches: this command requires a server';
 
 export function settingsOf({ addresses, tls, credentials, timeoutMs }: ConnectionSettings): ClientSettings {
   return {

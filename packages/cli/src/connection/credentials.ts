@@ -15,7 +15,7 @@ export function addUserOption(command: Command): Command {
   return command.addOption(
     new Option(
       '--user <name:password>',
-      'user of a cluster with authentication; visible in the process list [QUORATE_USER, QUORATE_PASSWORD, QUORATE_PASSWORD_FILE]',
+      'credentials for authentication; note that flags are visible in the process list [QUORATE_USER, QUORATE_PASSWORD, QUORATE_PASSWORD_FILE]',
     ),
   );
 }
@@ -34,7 +34,7 @@ export function possibleCredentials(flags: UserFlag, { env }: Pick<CliIo, 'env'>
     return interpretPassword(password).map((reading) => ({ user, password: reading }));
   }
   const message =
-    '--user is name:password; the password may also be in QUORATE_PASSWORD, or in the file QUORATE_PASSWORD_FILE';
+    '--user must be name:password, unless the password is set with QUORATE_PASSWORD or QUORATE_PASSWORD_FILE';
   throw new CliFailure(EXIT.usage, message);
 }
 
@@ -43,7 +43,7 @@ function passwordIn(env: CliIo['env']): string | undefined {
   const file = stripQuotesAndComment(env['QUORATE_PASSWORD_FILE'] ?? '');
   if (file === '') return password;
   if (password !== undefined && password !== '') {
-    throw new CliFailure(EXIT.usage, 'QUORATE_PASSWORD and QUORATE_PASSWORD_FILE are both set: keep one');
+    throw new CliFailure(EXIT.usage, 'QUORATE_PASSWORD and QUORATE_PASSWORD_FILE are both set: use only one');
   }
   return readSecretFile(file, 'QUORATE_PASSWORD_FILE');
 }

@@ -4,10 +4,10 @@ import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { devAddress } from './dev-address.js';
 import { DEFAULT_ENDPOINT } from './endpoints.js';
 
-export function endpointOption(description = 'member to connect to; may be repeated'): Option {
+export function endpointOption(description = 'member to connect to (may be repeated)'): Option {
   return new Option(
     '-e, --endpoint <host:port>',
-    `${description}; or the path of a shared directory [QUORATE_ENDPOINTS]`,
+    `${description}, or the path to a shared directory [QUORATE_ENDPOINTS]`,
   )
     .argParser((value: string, previous: readonly string[]) => [...previous, value])
     .default([], DEFAULT_ENDPOINT);
@@ -17,12 +17,12 @@ export function endpointOption(description = 'member to connect to; may be repea
 export function allowEndpointBeforeCommand(program: Command): void {
   program
     .enablePositionalOptions()
-    .addOption(endpointOption('member to connect to, before or after the command'))
+    .addOption(endpointOption('member to connect to (accepted before or after the command name)'))
     .hook('preAction', (_program, command) => {
       const before = endpointsOf(program) ?? [];
       if (before.length === 0) return;
       const after = endpointsOf(command);
-      if (after === undefined) throw new CliFailure(EXIT.usage, `${command.name()} takes no --endpoint`);
+      if (after === undefined) throw new CliFailure(EXIT.usage, `${command.name()} does not accept --endpoint`);
       command.setOptionValue('endpoint', [...before, ...after]);
     });
 }

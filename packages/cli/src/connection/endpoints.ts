@@ -38,7 +38,7 @@ export function endpointsFrom(flags: readonly string[], variable: string | undef
   for (const endpoint of endpoints) {
     const address = parseAddress(endpoint);
     if (address === undefined || address.host === '' || address.port === 0) {
-      throw new CliFailure(EXIT.usage, `endpoint ${JSON.stringify(endpoint)} is not host:port`);
+      throw new CliFailure(EXIT.usage, `invalid endpoint ${JSON.stringify(endpoint)}: expected host:port`);
     }
   }
   return endpoints.length > 0 ? endpoints : [DEFAULT_ENDPOINT];

@@ -20,8 +20,10 @@ export function addLoginHook(program: Command, io: CliIo): void {
     const possible = possibleCredentials(options, io);
     const chosen = possible.length > 1 ? await firstAccepted(io, options, possible) : possible[0];
     if (chosen !== possible[0]) {
-      const other = 'trying it with its line end, or without its quotes and spaces';
-      io.err(`quorate: warning: the password was refused at first, which counts as a failed login; ${other}\n`);
+      const other = 'retrying with its trailing newline, or without surrounding quotes and spaces';
+      io.err(
+        `quorate: warning: the password was rejected on the first attempt, which counts as a failed login; ${other}\n`,
+      );
     }
     command.setOptionValue('login', chosen);
   });

@@ -51,6 +51,6 @@ function shortSocketPath(socket: string): string {
   if (operatingSystem().hasProc && socket.endsWith(HOST_SOCKET)) {
     return `/proc/self/fd/${openSync(socket.slice(0, -HOST_SOCKET.length), 'r')}${HOST_SOCKET}`;
   }
-  const limit = `the path of a socket may have ${SOCKET_PATH_BYTES_MAX} bytes`;
-  throw new CliFailure(EXIT.usage, `${limit}: give a symbolic link to ${printable(socket)}`);
+  const limit = `socket paths are limited to ${SOCKET_PATH_BYTES_MAX} bytes`;
+  throw new CliFailure(EXIT.usage, `${limit}: use a shorter symbolic link to ${printable(socket)}`);
 }

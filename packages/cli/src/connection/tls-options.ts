@@ -29,11 +29,13 @@ export type CommandTls = TlsOptions | undefined;
 
 export function addTlsOptions(command: Command): Command {
   return command
-    .addOption(new Option('--tls-dir <dir>', 'directory from `quorate certificates` [QUORATE_TLS_DIR]'))
-    .addOption(new Option('--cacert <file>', 'CA of the cluster, in PEM [QUORATE_CACERT]'))
-    .addOption(new Option('--cert <file>', 'client certificate, in PEM [QUORATE_CERT]'))
-    .addOption(new Option('--key <file>', 'its private key [QUORATE_KEY]'))
-    .addOption(new Option('--insecure-skip-tls-verify', "accept any certificate of the cluster's members"));
+    .addOption(
+      new Option('--tls-dir <dir>', 'certificate directory created by `quorate certificates` [QUORATE_TLS_DIR]'),
+    )
+    .addOption(new Option('--cacert <file>', 'CA certificate used to verify members, in PEM format [QUORATE_CACERT]'))
+    .addOption(new Option('--cert <file>', 'client certificate, in PEM format [QUORATE_CERT]'))
+    .addOption(new Option('--key <file>', 'private key for the client certificate [QUORATE_KEY]'))
+    .addOption(new Option('--insecure-skip-tls-verify', 'skip verification of member certificates'));
 }
 
 /**
@@ -56,11 +58,11 @@ export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endp
   const hasFiles = ca !== undefined || cert !== undefined || isInsecure;
 
   if (flags.tlsDir !== undefined && !hasFiles) {
-    throw new CliFailure(EXIT.usage, `--tls-dir: there is no ${TLS_DIR_FILES.ca} in ${dir}`);
+    throw new CliFailure(EXIT.usage, `--tls-dir: ${TLS_DIR_FILES.ca} not found in ${dir}`);
   }
   if (!given.includes('https://') && (!hasFiles || given.includes('http://'))) return undefined;
   if ((cert === undefined) !== (key === undefined)) {
-    throw new CliFailure(EXIT.usage, '--cert and --key need each other');
+    throw new CliFailure(EXIT.usage, '--cert and --key must be used together');
   }
 
   const list = inFolder(TLS_DIR_FILES.revoked);

@@ -28,8 +28,8 @@ export type FlagLocations = ReadonlyMap<string, string>;
 
 export const ALLOWED_VALUES: Readonly<Partial<Record<EtcdFlag['kind'], string>>> = {
   boolean: 'true or false',
-  integer: 'a whole number',
-  natural: 'a whole number from 0 on',
+  integer: 'an integer',
+  natural: 'a non-negative integer',
   duration: 'a duration such as 5s',
 };
 

@@ -36,8 +36,8 @@ function readGates(reader: EtcdFlagReader): FeatureGates {
     } else if (value === undefined) {
       reader.refuseInvalid(
         'feature-gates',
-        `${gate}= with ${boolean.allowed}`,
-        `--feature-gates=${pair}: allowed is ${boolean.allowed}`,
+        `${gate}= followed by ${boolean.allowed}`,
+        `--feature-gates=${pair}: expected ${boolean.allowed}`,
       );
     } else {
       gates[gate] = value;

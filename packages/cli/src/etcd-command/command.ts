@@ -32,7 +32,7 @@ export async function runEtcdCommand(
   }
   if (read.kind === 'wrong') {
     for (const error of read.errors) io.err(`quorate-etcd: ${error}\n`);
-    io.err('quorate-etcd: --help lists the flags\n');
+    io.err('quorate-etcd: run with --help to list the flags\n');
     return EXIT.usage;
   }
   if (read.values.get('version') !== undefined && read.values.get('version') !== 'false') {

@@ -167,9 +167,7 @@ function readEntry(key: string, { name, line, items }: YamlSetting, state: Parse
   if (REFUSED_KEYS.has(key)) errors.push(`${location} is refused: ${REFUSED_KEYS.get(key)}`);
   else if (isSection(key)) errors.push(`${location} must be a section, with its keys indented below it`);
   else if (swallowed !== undefined) {
-    errors.push(
-      `${location} has the key ${swallowed} in its value, so a line end, a quote or a space seems to be missing`,
-    );
+    errors.push(`${location} has the key ${swallowed} in its value: a newline, quote or space is probably missing`);
   } else if (flag === undefined) warnings.push(`${location} is ignored: ${whyUnknown(key)}`);
   else {
     const read = toFlagValue(flag, items);
@@ -217,8 +215,9 @@ function toFlagValue(flag: EtcdFlag, items: YamlSetting['items']): string | { re
     // Refuse text that YAML changes when parsing it. Neither form is safe to use: release 0.6.0 kept the data of
     // `data-dir: 3.10` in 3.1.
     const isChanged = items.some(({ value, source }) => typeof value !== 'string' && String(value) !== source);
-    if (isChanged) return { problem: 'is a text that YAML reads as a number or a boolean: put quotes around it' };
-  } else if (items.some(isOctal)) return { problem: 'begins with 0, which makes it octal for etcd: remove the 0' };
+    if (isChanged)
+      return { problem: 'must be a string, but YAML parses it as a number or boolean: put quotes around it' };
+  } else if (items.some(isOctal)) return { problem: 'has a leading 0, which etcd parses as octal: remove the 0' };
   const text = items.map((item) => itemText(flag, item)).join(',');
   const allowed = kind === 'duration' ? `nanoseconds or ${ALLOWED_VALUES.duration}` : ALLOWED_VALUES[kind];
   return validateFlagValue(flag, text) === undefined ? text : { problem: `has an invalid value; allowed: ${allowed}` };

@@ -3,8 +3,8 @@ import { type EtcdFlag, etcdFlags, type FlagSupport } from './flags.js';
 
 const HEADINGS: Readonly<Record<FlagSupport, string>> = {
   supported: 'Supported:',
-  ignored: 'Ignored, with a warning if another value than etcd’s default is given:',
-  refused: 'Refused, if another value than etcd’s default is given:',
+  ignored: 'Ignored (any value other than etcd’s default causes a warning):',
+  refused: 'Refused (any value other than etcd’s default is an error):',
 };
 
 export function helpText(): string {
@@ -15,13 +15,13 @@ export function helpText(): string {
   return `Usage:
 
   quorate-etcd [flags]
-    Start a member of a Quorate cluster with etcd's flags, or its ETCD_* variables.
+    Start a Quorate member, configured with etcd's flags or ETCD_* environment variables.
 
   quorate-etcd --version
-    Show the versions.
+    Show version information.
 
   quorate-etcd -h | --help
-    Show this.
+    Show this help.
 
 ${sections.join('\n')}`;
 }

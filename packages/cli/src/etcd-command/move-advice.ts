@@ -21,18 +21,20 @@ export interface MigratingMember {
 const SNAPSHOT_FILE = 'etcd-snapshot.db';
 
 const REFUSAL = [
-  'quorate-etcd does not start: the data directory holds the data of etcd, which must be restored first.',
-  'Run the commands as the user of this member. If it runs in a container, run them on the host, with the paths of the host.',
-  'They keep the directory of etcd under a new name. The whole procedure is in docs/operating/moving-from-etcd.md',
-  'If the directory is a mount point, mv fails and nothing is lost. Restore into a new subdirectory of it instead, and start on that.',
+  'quorate-etcd cannot start: the data directory contains etcd data, which must be restored first.',
+  'Run the commands below as the user that runs this member. For a container, run them on the host, using host paths.',
+  'The commands keep the etcd directory under a new name. For the full procedure, see docs/operating/moving-from-etcd.md',
+  'If the directory is a mount point, mv fails and nothing is lost. In that case, restore into a new subdirectory and use it as the data directory.',
 ];
-const SINGLE_MEMBER_STEPS = ['Stop whatever restarts this member, run this, and start the member again:'];
+const SINGLE_MEMBER_STEPS = [
+  'Disable automatic restarts of this member, run these commands, and start the member again:',
+];
 const MULTI_MEMBER_STEPS = [
-  'The cluster has several members, and all must restore one and the same snapshot file.',
+  'The cluster has several members, and all must be restored from the same snapshot file.',
   '1. Start etcd again, and stop all programs that write to it.',
-  `2. At one member only, run: etcdctl snapshot save ${SNAPSHOT_FILE}`,
+  `2. On one member only, run: etcdctl snapshot save ${SNAPSHOT_FILE}`,
   '3. Copy that file to every member, and stop etcd on all of them.',
-  '4. Check that the list below names every member. Run this at each, with its own name and directory, and start them all:',
+  '4. Check that the list below includes every member. Run these commands on each member, with its own name and directory, then start them all:',
 ];
 
 export function moveAdvice({ dir: given, database, name, token, listed }: MigratingMember): string {

@@ -193,7 +193,7 @@ function readAuthFlags(reader: EtcdFlagReader): { readonly authToken: string; re
   const text = reader.text('auth-token');
   const { kind } = settings.authToken;
   if (kind.parse(text) === undefined) {
-    reader.refuseInvalid('auth-token', kind.allowed, `--auth-token: allowed is ${kind.allowed}`);
+    reader.refuseInvalid('auth-token', kind.allowed, `invalid --auth-token: expected ${kind.allowed}`);
   }
   const { min, max } = BCRYPT_COSTS;
   const bcryptCost = Math.min(Math.max(min, reader.number('bcrypt-cost')), max);
@@ -235,7 +235,7 @@ function refuseServeOnlyVariables(reader: EtcdFlagReader, env: Environment): voi
   });
   for (const name of refused) {
     reader.errors.push(
-      `${name} is refused: it needs \`quorate serve\`; here, add root and run \`etcdctl auth enable\``,
+      `${name} is refused: it requires \`quorate serve\`; with quorate-etcd, add the root user and run \`etcdctl auth enable\``,
     );
   }
 }
@@ -301,7 +301,7 @@ function refuseStrayCharacters(reader: EtcdFlagReader, hasData: boolean): void {
     reader.refuse(
       name,
       'has quotes, a comment or spaces around its value, which would become part of it: remove them',
-      `--${name} is ${JSON.stringify(text)}, and ${JSON.stringify(meaning)} seems to be meant: quotes, comments and spaces around a value become part of it here`,
+      `--${name} is ${JSON.stringify(text)}; did you mean ${JSON.stringify(meaning)}? Surrounding quotes, comments and spaces are treated as part of the value`,
     );
   }
 }
@@ -341,7 +341,7 @@ function readCluster(
     reader.refuseInvalid(
       'initial-cluster-state',
       'new or existing',
-      `invalid value ${JSON.stringify(state)} for flag -initial-cluster-state: new or existing is allowed`,
+      `invalid value ${JSON.stringify(state)} for flag -initial-cluster-state: expected new or existing`,
     );
   }
 
@@ -370,7 +370,7 @@ function membershipProblem(
   if (self === undefined) {
     return reader.message(
       ['name', 'initial-cluster'],
-      'is not among the names of initial-cluster',
+      'does not match any member in initial-cluster',
       `couldn't find local name "${own.name}" in the initial cluster configuration`,
     );
   }
@@ -379,7 +379,7 @@ function membershipProblem(
   if (listed !== advertised) {
     const problem = reader.message(
       ['initial-cluster', 'name', 'initial-advertise-peer-urls'],
-      'gives this member other URLs than initial-advertise-peer-urls',
+      'lists URLs for this member that differ from initial-advertise-peer-urls',
       `--initial-cluster has ${own.name}=${listed} but missing from --initial-advertise-peer-urls=${advertised}`,
     );
     if (!haveSamePorts(self.peerUrls, own.peerUrls)) return problem;
@@ -389,7 +389,7 @@ function membershipProblem(
   const all = members.flatMap(({ peerUrls }) => peerUrls);
   return new Set(all).size === all.length
     ? undefined
-    : 'initial cluster has duplicate URLs: every peer URL belongs to one member';
+    : 'initial cluster has duplicate URLs: each peer URL must be unique';
 }
 
 function readTimeouts(
@@ -443,7 +443,7 @@ function readRetention(reader: EtcdFlagReader): Retention {
   if (amount === undefined || amount < 0) {
     reader.refuseInvalid(
       'auto-compaction-retention',
-      'a whole number, or in periodic mode a duration',
+      'an integer, or a duration in periodic mode',
       `error parsing CompactionRetention: ${JSON.stringify(retention)}`,
     );
     return {};
@@ -464,7 +464,7 @@ function readLimits(reader: EtcdFlagReader): EtcdOptions['settings'] {
 
   const txnOperationsMax = reader.number('max-txn-ops');
   if (txnOperationsMax > TXN_OPERATIONS_CEILING) {
-    reader.errors.push(`--max-txn-ops=${txnOperationsMax} is too large: at most ${TXN_OPERATIONS_CEILING} is allowed`);
+    reader.errors.push(`--max-txn-ops=${txnOperationsMax} is too large: the maximum is ${TXN_OPERATIONS_CEILING}`);
   }
 
   const progressIntervalMs = reader.durationMs('watch-progress-notify-interval');

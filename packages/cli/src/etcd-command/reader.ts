@@ -69,7 +69,7 @@ export class EtcdFlagReader {
 
   text(name: string): string {
     const flag = flagsByName.get(name);
-    if (flag === undefined) throw new Error(`there is no flag ${name}`);
+    if (flag === undefined) throw new Error(`unknown flag ${name}`);
     const value = this.#values.get(name);
     return value === undefined || value === '' ? flag.default : value;
   }

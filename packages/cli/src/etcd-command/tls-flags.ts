@@ -36,7 +36,7 @@ export function readTls(reader: EtcdFlagReader, { clients, metrics, peers }: Lis
   const names = listOf(reader, 'peer-cert-allowed-cn');
   const hosts = listOf(reader, 'peer-cert-allowed-hostname');
   if (names.length > 0 && hosts.length > 0) {
-    reader.errors.push('--peer-cert-allowed-cn and --peer-cert-allowed-hostname exclude each other');
+    reader.errors.push('--peer-cert-allowed-cn and --peer-cert-allowed-hostname are mutually exclusive');
   }
 
   const skipsSource =
@@ -124,7 +124,7 @@ function readFiles(
     reader.errors.push(`TLS key/cert (--${cert}, --${key}) must be provided for ${port} url ${secure.text}`);
   }
   if ((clientCertFile === '') !== (clientKeyFile === '')) {
-    reader.errors.push(`--${clientCert} and --${clientKey} need each other`);
+    reader.errors.push(`--${clientCert} and --${clientKey} must be used together`);
   }
 
   const files = {
@@ -149,7 +149,7 @@ function readVersionsAndCiphers(
     reader.refuseInvalid(
       name,
       'TLS1.2 or TLS1.3',
-      `unexpected TLS version ${JSON.stringify(text)} for --${name}: TLS1.2 and TLS1.3 are allowed`,
+      `unexpected TLS version ${JSON.stringify(text)} for --${name}: expected TLS1.2 or TLS1.3`,
     );
     return undefined;
   };

@@ -40,7 +40,7 @@ const ENCLOSED = new RegExp(String.raw`^( *)[\w-]+: +(?:${QUOTED}|\[[^[\]]*\]|\{
 export function parseYaml(content: string): YamlFile | string {
   const text = content.replace(LINE_END, '\n');
   const hidden = text.split('\n').findIndex((line) => HIDDEN_KEY.test(line));
-  if (hidden !== -1) return `line ${hidden + 1} has control characters: save the file as UTF-8, with LF`;
+  if (hidden !== -1) return `line ${hidden + 1} has control characters: save the file as UTF-8 with LF line endings`;
   const asWritten = parse(text);
   if (typeof asWritten !== 'string') return asWritten;
   const indented = parse(text.replace(ENCLOSED, (whole, indent: string) => whole.replaceAll('\n', `\n${indent} `)));
@@ -60,14 +60,14 @@ function parse(text: string): YamlFile | string {
   );
   if (error !== undefined) {
     const { line, col } = lineCounter.linePos(error.pos[0]);
-    return `is not YAML: ${ERROR_DESCRIPTIONS[error.code] ?? 'unexpected text'} at line ${line}, column ${col}`;
+    return `is not valid YAML: ${ERROR_DESCRIPTIONS[error.code] ?? 'unexpected text'} at line ${line}, column ${col}`;
   }
 
   try {
     // The conversion refuses aliases that have no anchor or multiply without end, so entriesOf() meets neither.
     document.toJS();
   } catch {
-    return 'is not YAML: an alias (*) or a merge (<<) cannot be resolved; put quotes around a value that begins with *';
+    return 'is not valid YAML: an alias (*) or a merge (<<) cannot be resolved; put quotes around a value that begins with *';
   }
 
   const rest = others.find(({ contents }) => !isEmpty(contents));
@@ -76,11 +76,11 @@ function parse(text: string): YamlFile | string {
   if (isEmpty(root)) return { entries: [], restLine };
   return isMap(root)
     ? { entries: entriesOf(root, document, lineOf), restLine }
-    : 'must hold lines of the form `name: value`';
+    : 'must contain lines of the form `name: value`';
 }
 
 const ERROR_DESCRIPTIONS: Readonly<Record<string, string>> = {
-  BAD_DQ_ESCAPE: 'an unknown escape between double quotes (single quotes keep a backslash)',
+  BAD_DQ_ESCAPE: 'an unknown escape sequence in double quotes (use single quotes for a literal backslash)',
   BAD_INDENT: 'wrong indentation or a missing bracket',
   BAD_SCALAR_START: 'a value that needs quotes',
   BLOCK_AS_IMPLICIT_KEY: 'two keys on one line, or wrong indentation',

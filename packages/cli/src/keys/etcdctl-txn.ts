@@ -20,15 +20,16 @@ export function etcdctlCondition(text: string): Condition {
   if (comparison !== '=' && comparison !== '!=' && comparison !== '<' && comparison !== '>') {
     throw usageError(
       text,
-      `is not a condition of etcdctl, such as 'value("key") = "text"': the shell must keep its quotes`,
+      `is not a valid etcdctl condition, such as 'value("key") = "text"': make sure the shell preserves the quotes`,
     );
   }
 
   const [key, operand] = [unquote(quotedKey), unquote(quoted)];
   if (target.startsWith('val')) return when.value(key, comparison, operand);
-  if (target === 'lease') throw usageError(text, 'compares a lease; allowed: value, version, create and mod');
+  if (target === 'lease')
+    throw usageError(text, 'compares a lease, which is not supported; allowed: value, version, create and mod');
 
-  if (!/^\d{1,15}$/.test(operand.toString())) throw usageError(text, 'does not compare with a whole number');
+  if (!/^\d{1,15}$/.test(operand.toString())) throw usageError(text, 'must compare against a non-negative integer');
   const number = Number(operand.toString());
   if (target.startsWith('ver')) return when.version(key, comparison, number);
   return target.startsWith('c')
@@ -42,7 +43,7 @@ export function etcdctlOperation(text: string): Operation | undefined {
   if (name !== 'put' && name !== 'get' && name !== 'del') return undefined;
   const [key, value] = words.map(unquote);
   if (key === undefined || words.length !== (name === 'put' ? 2 : 1)) {
-    throw usageError(text, `is not an operation in etcdctl's syntax: 'put key "a value"', 'get key' or 'del key'`);
+    throw usageError(text, "is not a valid etcdctl operation: expected 'put key \"a value\"', 'get key' or 'del key'");
   }
   if (value !== undefined) return op.put(key, value);
   return name === 'get' ? op.get(key) : op.delete(key);

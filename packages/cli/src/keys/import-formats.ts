@@ -29,7 +29,7 @@ export interface SkippedCounts {
 }
 
 const FORMATS =
-  '{"key":"…","value":"…"} as `quorate export` writes it, nor JSON of `etcdctl get` or `consul kv export`';
+  'in a supported format ({"key":"…","value":"…"} from `quorate export`, or JSON from `etcdctl get` or `consul kv export`)';
 /** Longest JSON value, in characters. It is parsed in one piece. */
 const VALUE_CHARS_MAX = 400_000_000;
 
@@ -83,12 +83,15 @@ class JsonStreamParser {
   }
 
   end(): void {
-    if (this.#depth > 0) throw importError(`line ${this.#firstLine}`, 'is not complete: its JSON has no end');
+    if (this.#depth > 0) throw importError(`line ${this.#firstLine}`, 'is incomplete: unexpected end of JSON input');
   }
 
   #append(text: string): void {
     if (this.#text.length + text.length > VALUE_CHARS_MAX) {
-      throw importError(`line ${this.#firstLine}`, 'begins too large a JSON value: export one prefix at a time');
+      throw importError(
+        `line ${this.#firstLine}`,
+        'starts a JSON value that is too large: export one prefix at a time',
+      );
     }
     this.#text += text;
   }
@@ -137,7 +140,7 @@ function splitEntries(value: unknown, location: string): readonly (readonly [Fie
 
   const parts = list.map((one, index) => [fieldsOf(one), `entry ${index + 1} of the JSON in ${location}`] as const);
   if (isEtcdResponse && (whole['more'] === true || (parts.length === 0 && Number(whole['count']) > 0))) {
-    throw importError(location, 'lacks keys: export without --limit and --count-only');
+    throw importError(location, 'is missing keys: export without --limit and --count-only');
   }
   if (isEtcdResponse && parts.length > 0 && parts.every(([fields]) => !('value' in fields))) {
     throw importError(location, 'has no values: export without --keys-only');
@@ -149,8 +152,9 @@ function splitEntries(value: unknown, location: string): readonly (readonly [Fie
     return parts;
   }
 
-  const advice = `give it Consul's "flags":0 if it is base64, or write one object a line if it is text (jq -c '.[]')`;
-  throw importError(first[1], `does not show how its value is encoded: ${advice}`);
+  const advice =
+    "add Consul's \"flags\":0 if the value is base64, or write one object per line if it is text (jq -c '.[]')";
+  throw importError(first[1], `has an ambiguous value encoding: ${advice}`);
 }
 
 /** Converts one JSON entry. Returns undefined for a key of an etcd lease or Consul session, which is skipped. */
@@ -165,7 +169,10 @@ function entryOf(fields: Fields, location: string, omissions: SkippedCounts): Ke
     const bytes = Buffer.from(text, 'base64');
     if (bytes.toString('base64') === text.replace(/[\r\n]/g, '')) return bytes;
     const advice = `if the entries are text, drop their other fields (jq -c '{key, value}')`;
-    throw importError(location, `needs base64 as "${name}", because it has the fields of etcd or Consul: ${advice}`);
+    throw importError(
+      location,
+      `must have base64 in "${name}", because it looks like an etcd or Consul entry: ${advice}`,
+    );
   };
 
   const readQuorateField = (name: string): Buffer =>
@@ -195,14 +202,14 @@ function entryOf(fields: Fields, location: string, omissions: SkippedCounts): Ke
 
 function bytesOf(text: unknown, name: string, isBase64: boolean, location: string): Buffer {
   if (text === undefined) throw importError(location, `is not ${FORMATS}: it has no "${name}"`);
-  if (typeof text !== 'string') throw importError(location, `needs a string as "${name}"`);
+  if (typeof text !== 'string') throw importError(location, `must have a string in "${name}"`);
   if (!isBase64) {
-    if (/\p{Surrogate}/u.test(text)) throw importError(location, `has half of a surrogate pair in "${name}"`);
+    if (/\p{Surrogate}/u.test(text)) throw importError(location, `has an unpaired surrogate in "${name}"`);
     return Buffer.from(text);
   }
   // Validate first: Buffer.from() skips invalid base64 characters, and would silently return wrong bytes.
   const digits = text.replace(/[\r\n]/g, '').replace(/==?$/, '');
-  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1) throw importError(location, `needs base64 as "${name}"`);
+  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1) throw importError(location, `must have base64 in "${name}"`);
   return Buffer.from(digits, 'base64');
 }
 
@@ -214,6 +221,6 @@ function expiryOf({ ttlMs, lease }: Fields, location: string): Pick<KeyToWrite, 
   }
   throw importError(
     location,
-    'needs a positive whole number as "ttlMs", and a decimal string as "lease" if it has one',
+    'must have a positive integer in "ttlMs", and "lease", if present, must be a decimal string',
   );
 }

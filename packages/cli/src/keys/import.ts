@@ -12,7 +12,7 @@ import { entriesOf, type SkippedCounts } from './import-formats.js';
 export async function importKeys(io: CliIo, file: string | undefined, options: ClientFlags): Promise<void> {
   const isPiped = file === undefined || file === '-';
   const input = isPiped ? io.input?.() : streamOfFile(file);
-  if (input === undefined) throw new CliFailure(EXIT.usage, 'give a file, or lines on standard input');
+  if (input === undefined) throw new CliFailure(EXIT.usage, 'no input: specify a file, or pipe data to standard input');
 
   await withStore(io, options, async (store) => {
     const batches = new BatchWriter(store);
@@ -32,7 +32,7 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
       });
     } catch (cause) {
       if (!(cause instanceof TextFileError)) throw cause;
-      const outcome = isBegun ? 'keys before it may have been imported' : 'nothing was imported';
+      const outcome = isBegun ? 'earlier keys may have been imported' : 'nothing was imported';
       const message = `${isPiped ? 'standard input' : file} ${cause.message}; ${outcome}`;
       throw new CliFailure(EXIT.failed, printable(message), { cause });
     }
@@ -46,7 +46,7 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
 function warnAboutSkipped(io: CliIo, { leased, flagged }: SkippedCounts): void {
   if (leased > 0) {
     io.err(
-      `quorate: warning: left out ${leased} keys of leases or sessions, whose remaining time is not in the export; \`quorate migrate\` copies an etcd with its leases\n`,
+      `quorate: warning: skipped ${leased} keys attached to leases or sessions, because the export does not include their TTLs; use \`quorate migrate\` to copy an etcd cluster with its leases\n`,
     );
   }
   if (flagged > 0) io.err(`quorate: warning: ${flagged} keys were imported without their flags\n`);

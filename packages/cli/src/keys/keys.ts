@@ -108,6 +108,6 @@ export async function readValueFromStdin(io: CliIo, input: AsyncIterable<Uint8Ar
   clearTimeout(hint);
   const value = Buffer.concat(pieces);
   if (value.length > 0) return value;
-  const message = "no value: give it after the key ('' for an empty one) or on standard input";
+  const message = "no value: pass it after the key ('' for an empty value) or on standard input";
   throw new CliFailure(EXIT.usage, message);
 }

@@ -88,7 +88,7 @@ export async function exportKeys(io: CliIo, prefix: string, options: ListOptions
     if (io.outputClosed?.aborted !== true) io.err(`exported ${count} keys\n`);
     if (selection.revision > 0 && omitted.count > 0) {
       io.err(
-        `quorate: warning: left out ${omitted.count} keys whose leases have ended; \`quorate get --prefix\` shows them\n`,
+        `quorate: warning: skipped ${omitted.count} keys whose leases no longer exist; use \`quorate get --prefix\` to see them\n`,
       );
     }
   });

@@ -39,7 +39,7 @@ const STOP_SIGNALS = (
 ).filter((signal) => signal in constants.signals);
 
 const MAY_STILL_RUN_WARNING =
-  'the processes that the command has started could not be ended: they may still run without the lock';
+  "the command's child processes could not be terminated: they may still be running without the lock";
 
 export interface LockFlags extends ClientFlags {
   readonly ttl: number;
@@ -167,7 +167,7 @@ async function runWhileLocked(
   if (signal.aborted && !stopping.aborted) {
     throw new CliFailure(
       EXIT.failed,
-      `the lock was lost, ${mayStillRun ? `and ${MAY_STILL_RUN_WARNING}` : 'so the command was ended'}`,
+      `the lock was lost, ${mayStillRun ? `and ${MAY_STILL_RUN_WARNING}` : 'so the command was terminated'}`,
     );
   }
   if (mayStillRun) io.err(`quorate: warning: ${MAY_STILL_RUN_WARNING}\n`);
@@ -184,7 +184,7 @@ function startOrThrow(...given: Parameters<typeof startCommand>): ReturnType<typ
     return startCommand(...given);
   } catch (cause) {
     if (cause instanceof CliFailure) throw cause;
-    const advice = 'if it is a script, name its interpreter first';
+    const advice = 'if it is a script, run it through its interpreter';
     throw new CliFailure(EXIT.usage, `${printable(given[0])}: ${(cause as Error).message}; ${advice}`, { cause });
   }
 }

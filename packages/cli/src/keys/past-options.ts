@@ -8,18 +8,16 @@ export interface PointInTimeOptions {
   readonly at?: number;
 }
 
-/** Adds `--revision` and `--at`. `purpose` begins the description of both, as in `read the state`. */
+/** Adds `--revision` and `--at`. `purpose` begins the description of both, as in `read the data as of`. */
 export function addPointInTimeOptions(command: Command, purpose: string): Command {
   return command
-    .addOption(
-      new Option('--revision <number>', `${purpose} of this revision`).argParser(parseRevision).conflicts('at'),
-    )
-    .addOption(atOption(`${purpose} at the start of this second`))
+    .addOption(new Option('--revision <number>', `${purpose} this revision`).argParser(parseRevision).conflicts('at'))
+    .addOption(atOption(`${purpose} this time, rounded down to the second`))
     .addHelpText('after', TIME_HELP);
 }
 
 function parseRevision(value: string): number {
   const revision = /^\d+$/.test(value) ? Number(value) : 0;
-  if (revision < 1 || !Number.isSafeInteger(revision)) throw new InvalidArgumentError('A whole number from 1.');
+  if (revision < 1 || !Number.isSafeInteger(revision)) throw new InvalidArgumentError('Expected a positive integer.');
   return revision;
 }

@@ -43,14 +43,14 @@ export async function resolveRevision(
   if (typeof earliestMs === 'number') {
     throw new BeforeHistoryFailure(
       EXIT.failed,
-      `the history does not reach ${moment}: it begins at ${formatLocalTime(earliestMs)}`,
+      `the history does not go back to ${moment}: it begins at ${formatLocalTime(earliestMs)}`,
     );
   }
   if (error === 'forced') throw new BeforeHistoryFailure(EXIT.failed, errorTextOf(response));
 
   // Status 403 may also mean an older release, which requires root for every unknown route.
   const reason = [200, 403, 404].includes(response.status)
-    ? `--at needs Quorate 0.6.0 or later, and this server does not report the times of revisions (${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`
+    ? `--at requires Quorate 0.6.0 or later: this server does not report revision timestamps (${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`
     : errorTextOf(response);
   const Failure = error === 'wrong-clock' ? WrongClockFailure : CliFailure;
   throw new Failure(EXIT.failed, response.status === 401 ? reason : `${reason}; use --revision`);

@@ -35,7 +35,7 @@ export function windowsProgram(name: string): string {
 
 export function batchLine(words: readonly string[]): string {
   if (words.some((word) => /[\r\n]/.test(word))) {
-    throw new CliFailure(EXIT.usage, 'an argument of a batch file cannot contain a line break');
+    throw new CliFailure(EXIT.usage, 'batch file arguments cannot contain a line break');
   }
   return words.map(quoteForCmd).join(' ');
 }

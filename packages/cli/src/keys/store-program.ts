@@ -22,39 +22,40 @@ export function addStoreCommands(program: Command, io: CliIo, exit: SetExitCode)
 
 function addListing(program: Command, io: CliIo): void {
   const list = clientCommand(program, 'ls', 'List keys.')
-    .argument('[prefix]', 'beginning of the keys', '')
+    .argument('[prefix]', 'include only keys with this prefix', '')
     .action(async (prefix: string, options: ListOptions) => {
       const listing = await import('./listing.js');
       await listing.list(io, prefix, options);
     });
-  addPointInTimeOptions(list, 'read the state');
+  addPointInTimeOptions(list, 'read the data as of');
   addExamples(list, 'quorate ls', 'quorate ls users/', 'quorate ls users/ --at "10m ago"');
 
-  const watch = clientCommand(program, 'watch', 'Print the changes of a key, until Ctrl-C.')
+  const watch = clientCommand(program, 'watch', 'Watch a key and print its changes until interrupted with Ctrl-C.')
     .argument('<key>')
-    .option('--prefix', 'all keys that begin with it')
-    .option('--revision <number>', 'begin with the changes of this revision', parseRevision)
+    .option('--prefix', 'watch all keys that start with <key>')
+    .option('--revision <number>', 'start watching from this revision', parseRevision)
     .action(async (key: string, options: WatchCommandOptions) => {
       const listing = await import('./listing.js');
       await listing.watch(io, key, options);
     });
   addExamples(watch, 'quorate watch colour', 'quorate watch --prefix users/ --json');
 
-  const exported = clientCommand(program, 'export', 'Print keys and values as lines of JSON, all of one revision.')
-    .argument('[prefix]', 'beginning of the keys', '')
+  const exported = clientCommand(program, 'export', 'Export keys and values at a single revision as JSON Lines.')
+    .argument('[prefix]', 'include only keys with this prefix', '')
     .action(async (prefix: string, options: ListOptions) => {
       const listing = await import('./listing.js');
       await listing.exportKeys(io, prefix, options);
     });
-  addPointInTimeOptions(exported, 'read the state');
+  addPointInTimeOptions(exported, 'read the data as of');
   addExamples(exported, 'quorate export > everything.jsonl', 'quorate export users/ | gzip > users.jsonl.gz');
   exported.addHelpText(
     'after',
-    '\nA key that expires has "ttlMs": its remaining time, rounded up to seconds and counted from the import.\nA key of a granted or shared lease also has "lease".',
+    '\nExpiring keys include "ttlMs": the remaining TTL, rounded up to whole seconds, which starts running on import.' +
+      '\nKeys attached to an explicitly granted or shared lease also include "lease".',
   );
 
-  const imported = clientCommand(program, 'import', 'Write the keys that quorate, etcdctl or Consul has exported.')
-    .argument('[file]', 'default, and for -: standard input')
+  const imported = clientCommand(program, 'import', 'Import keys exported by quorate, etcdctl or Consul.')
+    .argument('[file]', 'file to import; reads standard input if omitted or -')
     .action(async (file: string | undefined, options: ClientFlags) => {
       const { importKeys } = await import('./import.js');
       await importKeys(io, file, options);
@@ -68,7 +69,7 @@ function addListing(program: Command, io: CliIo): void {
   );
   imported.addHelpText(
     'after',
-    "\nThe input is JSON in UTF-8 or UTF-16. Keys of etcd's leases and Consul's sessions are left out.",
+    '\nThe input must be JSON in UTF-8 or UTF-16. Keys attached to etcd leases or Consul sessions are skipped.',
   );
 }
 
@@ -76,22 +77,22 @@ function addCompact(program: Command, io: CliIo): void {
   const command = clientCommand(
     program,
     'compact',
-    'Discard the history, to free its memory. Current values are kept.',
+    'Discard old revisions to free memory. Current values are kept.',
   ).action(async (options: ClientFlags & PointInTimeOptions) => {
     const { compact } = await import('./removal.js');
     await compact(io, options);
   });
 
-  addPointInTimeOptions(command, 'keep the history from the state');
+  addPointInTimeOptions(command, 'discard the history before');
   addExamples(command, 'quorate compact', 'quorate compact --at "10m ago"');
   command.addHelpText(
     'after',
-    '\nAfterwards only a backup can undo earlier changes, and watches that are behind fail.',
+    '\nAfter compaction, earlier changes can be undone only from a backup, and watches that need discarded revisions fail.',
   );
 }
 
 function parseRevision(value: string): number {
-  if (!/^\d{1,15}$/.test(value)) throw new InvalidArgumentError('A whole number.');
+  if (!/^\d{1,15}$/.test(value)) throw new InvalidArgumentError('Expected a non-negative integer.');
   return Number(value);
 }
 
@@ -102,20 +103,22 @@ function ttlOption(): Option {
 }
 
 const PROCESSES_HELP = `
-When the lock is lost or quorate is stopped, all processes of the command get SIGTERM, and SIGKILL after 5s.
-If quorate itself gets SIGKILL or crashes, the command goes on beside the next holder.
-Processes that a finished command leaves in the background go on without the lock.`;
+When the lock is lost or quorate is stopped, the command and its children receive SIGTERM, then SIGKILL after 5s.
+If quorate itself receives SIGKILL or crashes, the command keeps running alongside the next lock holder.
+Background processes left by a finished command keep running without the lock.`;
 
 function addLockCommands(program: Command, io: CliIo, exit: SetExitCode): void {
   const lock = clientCommand(
     program,
     'lock',
-    'Run a command while holding a lock. Without a command: hold it until Ctrl-C.',
+    'Run a command while holding a lock. If no command is given, hold the lock until Ctrl-C.',
   )
     .argument('<name>')
-    .argument('[command...]', 'command and its arguments, after --')
+    .argument('[command...]', 'command to run and its arguments, placed after --')
     .addOption(ttlOption())
-    .option('--wait <duration>', 'longest time to wait for others (default: no limit)', (value) => parseDuration(value))
+    .option('--wait <duration>', 'maximum time to wait for the lock (default: no limit)', (value) =>
+      parseDuration(value),
+    )
     .action(async (name: string, command: readonly string[], options: LockFlags) => {
       const lockCommands = await import('./lock-commands.js');
       exit(await lockCommands.lock(io, name, command, options));
@@ -123,19 +126,19 @@ function addLockCommands(program: Command, io: CliIo, exit: SetExitCode): void {
   addExamples(lock, 'quorate lock nightly-report -- ./report.sh --all', 'quorate lock --wait 0s deploy -- make deploy');
   lock.addHelpText(
     'after',
-    "\nThe exit code is that of the command. etcdctl and programs with etcd's package `concurrency` share the lock.",
+    "\nExits with the command's exit code. The lock is compatible with etcdctl and etcd's `concurrency` package.",
   );
 
   const elect = clientCommand(
     program,
     'elect',
-    'Run a command while this process leads. Without a command: lead until Ctrl-C.',
+    'Join an election and run a command while elected leader. If no command is given, remain leader until Ctrl-C.',
   )
     .argument('<name>')
-    .argument('[command...]', 'command and its arguments, after --')
+    .argument('[command...]', 'command to run and its arguments, placed after --')
     .addOption(ttlOption())
-    .option('--as <name>', 'name by which others see this process (default: host and process id)')
-    .option('--listen', 'print who leads, and each change')
+    .option('--as <name>', 'candidate name shown to other processes (default: host name and process ID)')
+    .option('--listen', 'print the current leader and every leader change')
     .action(async (name: string, command: readonly string[], options: ElectOptions) => {
       const lockCommands = await import('./lock-commands.js');
       exit(await lockCommands.elect(io, name, command, options));
@@ -153,10 +156,14 @@ function listOption(flags: string, description: string): Option {
 }
 
 function addTxn(program: Command, io: CliIo, exit: SetExitCode): void {
-  const txn = clientCommand(program, 'txn', 'Change several keys at once, if conditions are true.')
-    .addOption(listOption('--if <condition>', 'such as "key = value"; may be repeated'))
-    .addOption(listOption('--then <operation>', 'runs if all conditions are true; may be repeated'))
-    .addOption(listOption('--else <operation>', 'runs if a condition is false; may be repeated'))
+  const txn = clientCommand(
+    program,
+    'txn',
+    'Run a transaction that checks conditions and changes several keys atomically.',
+  )
+    .addOption(listOption('--if <condition>', 'condition to check, such as "key = value"; may be repeated'))
+    .addOption(listOption('--then <operation>', 'operation to run if all conditions are true; may be repeated'))
+    .addOption(listOption('--else <operation>', 'operation to run if any condition is false; may be repeated'))
     .action(async (options: TxnOptions) => {
       const transaction = await import('./transaction.js');
       exit(await transaction.txn(io, options));
@@ -171,10 +178,17 @@ function addTxn(program: Command, io: CliIo, exit: SetExitCode): void {
   txn.addHelpText(
     'after',
     `
-Conditions: "key = value", also with != < >; "version key = 1", "created key > 5" and "changed key < 9" compare
-revisions; "exists key", "absent key". Operations: "put key value", "get key", "del key"; "increment key" or
-"increment key by", "append key value" and "merge key json" change the present value and print the new one.
-A condition may be spelled as in etcdctl, 'mod("key") > "0"'; put, get and del then take its quotes too.
+Conditions (comparisons accept =, !=, < and >):
+  "key = value"                          compare the value
+  "version key = 1"                      compare the version
+  "created key > 5", "changed key < 9"   compare the creation or modification revision
+  "exists key", "absent key"             check whether the key exists
+
+Operations:
+  "put key value", "get key", "del key"
+  "increment key [amount]", "append key value", "merge key json" (these update the value and print the result)
+
+Conditions can also use etcdctl syntax, such as 'mod("key") > "0"'; put, get and del then use etcdctl quoting too.
 The exit code is 1 if a condition was false.`,
   );
 }
@@ -182,12 +196,12 @@ The exit code is 1 if a condition was false.`,
 function addCompletion(program: Command, io: CliIo): void {
   const completion = program
     .command('completion')
-    .description('Print a script that completes commands and options.')
-    .argument('<shell>', 'bash, zsh or fish')
+    .description('Print a shell completion script.')
+    .argument('<shell>', 'shell to generate the script for: bash, zsh or fish')
     .action(async (shell: string, _options: unknown, self: Command) => {
       const { completionFor, SHELLS } = await import('../common/completion.js');
       const known = SHELLS.find((one) => one === shell);
-      if (known === undefined) self.error(`error: unknown shell '${shell}': there are ${SHELLS.join(', ')}`);
+      if (known === undefined) self.error(`error: unknown shell '${shell}': expected one of ${SHELLS.join(', ')}`);
       io.out(completionFor(program, known));
     });
   addExamples(completion, 'source <(quorate completion bash)', 'quorate completion fish | source');

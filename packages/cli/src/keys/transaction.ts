@@ -22,12 +22,15 @@ export function conditionOf(text: string): Condition {
   const [, presence, only = '', target, key = '', comparison, operand = ''] = CONDITION.exec(text) ?? [];
   if (presence !== undefined) return presence === 'exists' ? when.exists(only) : when.absent(only);
   if (comparison !== '=' && comparison !== '!=' && comparison !== '<' && comparison !== '>') {
-    throw new CliFailure(EXIT.usage, `"${printable(text)}" is not a condition, such as "key = value" or "absent key"`);
+    throw new CliFailure(
+      EXIT.usage,
+      `"${printable(text)}" is not a condition: expected a form such as "key = value" or "absent key"`,
+    );
   }
   if (target === undefined) return when.value(key, comparison, operand);
 
   if (!/^\d+$/.test(operand)) {
-    throw new CliFailure(EXIT.usage, `"${printable(text)}" does not compare with a whole number`);
+    throw new CliFailure(EXIT.usage, `"${printable(text)}" must compare against a non-negative integer`);
   }
   const number = Number(operand);
   if (target === 'version') return when.version(key, comparison, number);
@@ -37,7 +40,7 @@ export function conditionOf(text: string): Condition {
 }
 
 const OPERATIONS =
-  '"put key value", "get key", "del key", "increment key", "increment key by", "append key value" or "merge key json"';
+  '"put key value", "get key", "del key", "increment key", "increment key amount", "append key value" or "merge key json"';
 
 /** Parses an operation in one of the forms listed in OPERATIONS. The value is all the text after the key. */
 export function operationOf(text: string): Operation {
@@ -48,7 +51,7 @@ export function operationOf(text: string): Operation {
   if (name === 'put' && value !== undefined) return op.put(key, value);
   if (name === 'get' && value === undefined) return op.get(key);
   if (name === 'del' && value === undefined) return op.delete(key);
-  throw new CliFailure(EXIT.usage, `"${printable(text)}" is not an operation: ${OPERATIONS}`);
+  throw new CliFailure(EXIT.usage, `"${printable(text)}" is not an operation: expected ${OPERATIONS}`);
 }
 
 /** Runs the transaction and returns the exit code, which is EXIT.failed if a condition was false. */
@@ -58,7 +61,8 @@ export async function txn(io: CliIo, options: TxnOptions): Promise<number> {
   const isQuoted = options.if.some(isEtcdctlSyntax);
   const read = (text: string): Operation => (isQuoted ? etcdctlOperation(text) : undefined) ?? operationOf(text);
   const [success, failure] = [options.then.map(read), options.else.map(read)];
-  if (success.length + failure.length === 0) throw new CliFailure(EXIT.usage, 'a transaction needs --then or --else');
+  if (success.length + failure.length === 0)
+    throw new CliFailure(EXIT.usage, 'a transaction requires --then or --else');
 
   return await withStore(io, options, async (store) => {
     const { succeeded, revision, results } = await store

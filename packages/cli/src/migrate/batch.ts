@@ -107,8 +107,8 @@ function isTooLarge(error: unknown): boolean {
 
 function tooLargeError(key: Buffer, bytes: number, cause: unknown): MigrationFailure {
   return new MigrationFailure(
-    `the key ${printable(key.toString())} has ${bytes} bytes with its value, and the target refuses so large a request ` +
-      `(Quorate takes at most ${REQUEST_BYTES_MAX}): shrink or delete it at the source, and run the migration again`,
+    `the key ${printable(key.toString())} and its value total ${bytes} bytes, which exceeds the target's request size limit ` +
+      `(at most ${REQUEST_BYTES_MAX} in Quorate): shrink or delete it at the source, and run the migration again`,
     { cause },
   );
 }

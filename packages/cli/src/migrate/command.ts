@@ -49,7 +49,7 @@ const HTTP_FAILURES_MAX = 3;
 /** HTTP statuses with which the target refuses to raise its revision for lack of permission. */
 const DENIED_STATUSES: ReadonlySet<number> = new Set([401, 403]);
 const RESTART_CLIENTS_ADVICE =
-  'restart all clients of the source, or their watches may wait for ever and a stale compare-and-set may succeed';
+  'restart all clients of the source, or their watches may hang and a stale compare-and-set may succeed';
 
 export async function migrate(io: CliIo, options: MigrateOptions): Promise<void> {
   const { from, to, usersFile, json, allowLowerRevisions, ...settings } = options;
@@ -59,16 +59,16 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
   const cutOver = new AbortController();
   const removeHandler = onStopSignals(['SIGINT'], () => {
     io.err(
-      'cutting over: no client may write to the source from now on; repeat the signal after a second to give up\n',
+      'cutting over: clients must no longer write to the source; to abort, wait a second and press Ctrl-C again\n',
     );
     cutOver.abort();
   });
 
-  if (!settings.untilSynced) io.err('copying, then following changes; an interrupt (Ctrl-C) cuts over\n');
+  if (!settings.untilSynced) io.err('copying, then following changes; press Ctrl-C (SIGINT) to cut over\n');
   try {
     const users = usersFile === undefined ? {} : userCopyHooks(io, source, target, usersFile);
     const onReplace = ({ deleted, targetKeys }: TargetReplacement): void =>
-      io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
+      io.err(`deleting ${deleted} of the target's ${targetKeys} keys and overwriting the rest\n`);
 
     const raise = createRevisionRaiser(target, { ...to, timeoutMs: DEFAULT_TIMEOUT_MS });
     const raiseRevision = async (above: number): Promise<boolean> => {
@@ -76,7 +76,9 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
       if (obstacle === undefined) return true;
       const problem = `the target's revision cannot be raised above the source's (${obstacle})`;
       if (!allowLowerRevisions) {
-        throw new MigrationFailure(`${problem}: --allow-lower-revisions copies anyway; then ${RESTART_CLIENTS_ADVICE}`);
+        throw new MigrationFailure(
+          `${problem}: use --allow-lower-revisions to copy anyway; then ${RESTART_CLIENTS_ADVICE}`,
+        );
       }
       io.err(`${problem}: ${RESTART_CLIENTS_ADVICE}\n`);
       return false;
@@ -94,7 +96,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
     if (writtenSince) {
       throw new CliFailure(
         EXIT.failed,
-        'clients wrote to the source after that revision: the target lacks those writes',
+        'clients wrote to the source after the cut-over revision: those writes are missing from the target',
       );
     }
   } catch (error) {
@@ -126,7 +128,7 @@ function userCopyHooks(
       await revokeOutdated(source, target, preexisting);
       await migrateUsers(io, source, target, file);
       for (const grant of await targetOnlyGrants(source, target)) {
-        io.err(`warning: only the target has the ${printable(grant)}: remove it unless it is meant to stay\n`);
+        io.err(`warning: the ${printable(grant)} exists only on the target: remove it if this is not intended\n`);
       }
     },
   };
@@ -137,7 +139,7 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
     try {
       appendFileSync(file, text, { mode: 0o600 });
     } catch (cause) {
-      const message = `${file} cannot take the new passwords: ${(cause as Error).message}`;
+      const message = `cannot write the new passwords to ${file}: ${(cause as Error).message}`;
       throw new CliFailure(EXIT.failed, message, { cause });
     }
   };
@@ -201,13 +203,13 @@ function createRevisionRaiser(
     if (response === undefined) return 'it has no HTTP API';
     if (response instanceof CliFailure) return response.message;
     if (DENIED_STATUSES.has(response.status)) {
-      return `${errorTextOf(response)}; it needs a --to-user who has the role root`;
+      return `${errorTextOf(response)}; this requires a --to-user with the root role`;
     }
     if (response.status !== 200) return errorTextOf(response);
 
     // A proxy may send HTTP and gRPC to different servers.
     const { revision } = await withRetries(() => target.kv.range({ key: PROGRESS_MARKER_KEY, countOnly: true }));
-    return revision > above ? undefined : 'its HTTP API accepted the request without effect';
+    return revision > above ? undefined : 'its HTTP API accepted the request, but the revision was not raised';
   };
 }
 

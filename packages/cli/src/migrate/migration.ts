@@ -134,7 +134,7 @@ export class Migration {
       const { replaceTarget, source, onReplace } = options;
       if (replaceTarget === false) {
         throw new MigrationFailure(
-          `the target is not empty: it has ${keys} keys; --replace-target makes it a copy of the source, without them`,
+          `the target is not empty: it has ${keys} keys; use --replace-target to replace them with a copy of the source`,
         );
       }
       const deletedMax = replaceTarget === true ? undefined : replaceTarget;
@@ -171,7 +171,7 @@ export class Migration {
       restarts = this.#target.revision > before ? 0 : restarts + 1;
       if (restarts > RESTARTS_MAX) {
         throw new MigrationFailure(
-          'the source compacts its history faster than it can be copied: copy faster, or let it keep more',
+          "the source compacts its history faster than it can be copied: increase the copy rate or the source's history retention",
         );
       }
 
@@ -250,7 +250,8 @@ export class Migration {
     const leases = await this.#leases.leasesByKey();
     const difference = new TargetDifference(there, this.#target.revision, this.#raisedAbove !== Infinity);
     for await (const keyValue of source.kv.scan({ keysOnly: true, revision })) {
-      if (isProgressMarker(keyValue)) throw new MigrationFailure('the source is itself being filled by a migration');
+      if (isProgressMarker(keyValue))
+        throw new MigrationFailure('the source is itself the target of an unfinished migration');
       const { createRevision, modRevision } = keyValue;
       const name = keyValue.key.toString('latin1');
       difference.add({ name, createRevision, modRevision, lease: leases.get(name) ?? keyValue.lease });
@@ -344,7 +345,7 @@ export class Migration {
     let next = pending;
     while (this.#target.revision < end) {
       const { value } = await next;
-      if (value === undefined) throw new MigrationFailure('the watch of the source has ended');
+      if (value === undefined) throw new MigrationFailure('the watch on the source ended unexpectedly');
       next = batches.next();
       next.catch(() => undefined);
       await this.#apply(batch, value, end);
@@ -387,7 +388,7 @@ export class Migration {
 
     if (there.keys !== here.keys || there.hash !== here.hash) {
       throw new MigrationFailure(
-        `the target is not a copy: ${here.keys} keys (${here.hash.slice(0, 16)}), the source has ${there.keys} (${there.hash.slice(0, 16)}) at revision ${end}; did another client write to the target?`,
+        `the target does not match the source: it has ${here.keys} keys (${here.hash.slice(0, 16)}), and the source has ${there.keys} (${there.hash.slice(0, 16)}) at revision ${end}; did another client write to the target?`,
       );
     }
 

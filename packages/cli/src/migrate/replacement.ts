@@ -25,12 +25,12 @@ export async function checkReplacement(
   const { deleted, targetKeys, sourceKeys } = replacement;
   if (sourceKeys === 0) {
     throw new MigrationFailure(
-      `the source is empty, and the target has ${targetKeys} keys, which would be deleted: are the two swapped?`,
+      `the source is empty, and the target has ${targetKeys} keys, which would be deleted: are --from and --to swapped?`,
     );
   }
   if (deleted > (deletedMax ?? sourceKeys)) {
     throw new MigrationFailure(
-      `this would delete ${deleted} of the target's ${targetKeys} keys, and the source has ${sourceKeys}: are the two swapped? --replace-target=${deleted} confirms the deletion`,
+      `this would delete ${deleted} of the target's ${targetKeys} keys, and the source has ${sourceKeys}: are --from and --to swapped? Use --replace-target=${deleted} to confirm the deletion`,
     );
   }
   return replacement;

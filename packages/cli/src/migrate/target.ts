@@ -60,7 +60,7 @@ export class MigrationTarget {
       const marker = JSON.parse(found.value.toString()) as ProgressMarker;
       if (marker.sourceClusterId !== sourceClusterId) {
         throw new MigrationFailure(
-          `the target is being filled from another cluster (${marker.sourceClusterId}); delete its key ${PROGRESS_MARKER_KEY} to abandon that migration`,
+          `the target has an unfinished migration from another cluster (${marker.sourceClusterId}); delete its key ${PROGRESS_MARKER_KEY} to abandon that migration`,
         );
       }
       await onAccepted?.();
@@ -73,7 +73,7 @@ export class MigrationTarget {
 
     const marker = { sourceClusterId, revision: 0 };
     const { created, revision } = await client.kv.create(PROGRESS_MARKER_KEY, JSON.stringify(marker));
-    if (!created) throw new MigrationFailure('another migration has begun to fill the target');
+    if (!created) throw new MigrationFailure('another migration to this target has already started');
     return new MigrationTarget(client, marker, revision, count > 0);
   }
 
@@ -112,7 +112,7 @@ export class MigrationTarget {
       const [response] = result.results;
       const found = response?.kind === 'range' ? response.keyValues[0] : undefined;
       if (found?.value.toString() !== text) {
-        throw new MigrationFailure('the target was changed by another migration, or its mark was deleted');
+        throw new MigrationFailure('the target was changed by another migration, or its progress marker was deleted');
       }
       this.#markerRevision = found.modRevision;
     });

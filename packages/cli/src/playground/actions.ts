@@ -62,7 +62,7 @@ export class Actions {
         this.#cluster.clients.setConsistency(action.consistency);
         return this.#announce(
           `You made reads ${action.consistency}.`,
-          `${CONSISTENCY_EXPLANATIONS[action.consistency]} The verdict starts anew.`,
+          `${CONSISTENCY_EXPLANATIONS[action.consistency]} The linearizability check starts over.`,
         );
     }
   }
@@ -83,7 +83,7 @@ export class Actions {
     },
     pause: (member) => {
       requireProcessState(member, 'running');
-      if (!operatingSystem().hasSignals) throw new ActionRefused('Windows has no signal that pauses a process.');
+      if (!operatingSystem().hasSignals) throw new ActionRefused('Pausing a process is not supported on Windows.');
       member.setPaused(true);
       this.#announce(
         `You paused ${member.name}.`,
@@ -120,7 +120,7 @@ export class Actions {
   }
 
   #link({ name: from }: MemberProcess, { name: to }: MemberProcess, state: LinkState): void {
-    if (from === to) throw new ActionRefused('A link joins two different members.');
+    if (from === to) throw new ActionRefused('A link must connect two different members.');
     const { network, delaysMs } = this.#cluster;
     if (network.stateOf(from, to) === state) return;
     network.set(from, to, state);
@@ -137,7 +137,7 @@ export class Actions {
 
   async #add(): Promise<void> {
     if (this.#cluster.members.length >= MEMBERS_MAX) {
-      throw new ActionRefused(`The playground has room for ${MEMBERS_MAX} members.`);
+      throw new ActionRefused(`The playground supports at most ${MEMBERS_MAX} members.`);
     }
     const member = await this.#cluster.create();
     this.#announce(`You added ${member.name}.`, 'It starts with an empty data directory, and asks to join.');
@@ -162,13 +162,13 @@ export class Actions {
     }
 
     if (listed.filter((one) => one.voter && one.name !== name).length < MEMBERS_MIN) {
-      throw new ActionRefused(`The playground keeps at least ${MEMBERS_MIN} voters.`);
+      throw new ActionRefused(`The playground requires at least ${MEMBERS_MIN} voters.`);
     }
 
     // Send the request to another member: the removed one stops, and could not respond.
     const asked = running.find((one) => one !== member);
     if (asked === undefined || state.leader === undefined) {
-      throw new ActionRefused(`${name} cannot be removed without a leader: a removal is an entry in the log.`);
+      throw new ActionRefused(`${name} cannot be removed without a leader: the removal must be committed to the log.`);
     }
 
     this.#announce(`You asked the cluster to remove ${name}.`);

@@ -28,7 +28,7 @@ export async function runPlayground(io: CliIo, { members, port, electionTimeout 
   try {
     playground = new Playground({ program, members, electionMs: electionTimeout });
   } catch (cause) {
-    fail('the playground has no temporary directory', cause);
+    fail('cannot create a temporary directory for the playground', cause);
   }
 
   let page: PageServer | undefined;
@@ -48,7 +48,7 @@ export async function runPlayground(io: CliIo, { members, port, electionTimeout 
     if ((await Promise.race([started, stopped])) === 'stopped') return;
 
     io.out(
-      `\nOpen the playground in a browser:\n\n  ${page.url}#/playground\n\nCtrl-C ends the members and deletes their data.\n`,
+      `\nOpen the playground in a browser:\n\n  ${page.url}#/playground\n\nPress Ctrl-C to stop the members and delete their data.\n`,
     );
     await stopped;
   } finally {

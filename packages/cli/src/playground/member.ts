@@ -107,7 +107,7 @@ export class MemberProcess {
     this.leaderContactAtMs = performance.now();
     this.#isPaused = this.#isWiped = this.#hasReported = false;
 
-    let reason = 'its process ended';
+    let reason = 'its process exited';
     const { stderr } = child.process;
     if (stderr !== null) {
       createInterface({ input: stderr }).on('line', (text) => {

@@ -10,12 +10,15 @@ export function addPlayground(program: Command, io: CliIo, parsePort: (value: st
   const command = program
     .command('playground')
     .description(
-      'Run a cluster on this machine, and inject failures from a web page. Ctrl-C stops it and deletes its data.',
+      'Run a local cluster and inject failures from a web page. Ctrl-C stops the cluster and deletes its data.',
     )
     .option('--members <number>', `number of members, from ${MEMBERS_MIN} to ${MEMBERS_MAX}`, parseMembers, 5)
-    .option('--port <number>', 'port of the page (default: a free one)', parsePort)
+    .option('--port <number>', 'port for the web page (default: any free port)', parsePort)
     .addOption(
-      new Option('--election-timeout <duration>', 'from 500ms to 10s; messages between members take a fifteenth of it')
+      new Option(
+        '--election-timeout <duration>',
+        'election timeout, from 500ms to 10s; messages between members are delayed by 1/15 of this value',
+      )
         .argParser(parseElectionMs)
         .default(3000, '3s'),
     )
@@ -25,11 +28,11 @@ export function addPlayground(program: Command, io: CliIo, parsePort: (value: st
 
 function parseMembers(value: string): number {
   if (/^\d$/.test(value) && Number(value) >= MEMBERS_MIN && Number(value) <= MEMBERS_MAX) return Number(value);
-  throw new InvalidArgumentError(`A number from ${MEMBERS_MIN} to ${MEMBERS_MAX}.`);
+  throw new InvalidArgumentError(`Expected an integer from ${MEMBERS_MIN} to ${MEMBERS_MAX}.`);
 }
 
 function parseElectionMs(value: string): number {
   const durationMs = parseDurationMs(value) ?? 0;
   if (durationMs >= 500 && durationMs <= 10_000) return Math.round(durationMs);
-  throw new InvalidArgumentError('A duration from 500ms to 10s.');
+  throw new InvalidArgumentError('Expected a duration from 500ms to 10s.');
 }

@@ -41,12 +41,12 @@ export async function add(io: CliIo, name: string, json: string, options: JobAdd
   try {
     value = JSON.parse(json);
   } catch {
-    throw new CliFailure(EXIT.usage, `the value is not JSON; write a text in double quotes, such as '"hello"'`);
+    throw new CliFailure(EXIT.usage, 'the value is not JSON; enclose strings in double quotes, such as \'"hello"\'');
   }
 
   const changed = findLossyNumber(json);
   if (changed !== undefined) {
-    const problem = `the number ${changed} would become ${JSON.stringify(Number(changed))}, because JavaScript cannot hold it`;
+    const problem = `the number ${changed} would become ${JSON.stringify(Number(changed))}, because JavaScript cannot represent it exactly`;
     throw new CliFailure(EXIT.usage, `${problem}; put double quotes around it`);
   }
 
@@ -58,7 +58,7 @@ export async function add(io: CliIo, name: string, json: string, options: JobAdd
     ...(attempts && { attempts }),
   };
   const result = await withStore(io, options, (store) => store.queue(name).add(value, settings));
-  if (!result.added) io.err('not added: a job with this id exists, or was done a short while ago\n');
+  if (!result.added) io.err('not added: a job with this ID already exists or was completed recently\n');
   print(io, options, result, `${printable(result.id)}\n`);
 }
 
@@ -72,10 +72,10 @@ export async function changeJobs(
   const { all, group } = options;
   const { state, done } = CHANGES[change];
   if (given.length > 0 === (all !== undefined)) {
-    throw new CliFailure(EXIT.usage, 'give either the ids of jobs, or --all');
+    throw new CliFailure(EXIT.usage, 'specify either job IDs or --all');
   }
   if (group !== undefined && all === undefined) {
-    throw new CliFailure(EXIT.usage, '--group goes with --all, not with ids');
+    throw new CliFailure(EXIT.usage, '--group requires --all and cannot be used with job IDs');
   }
 
   await withStore(io, options, async (store) => {

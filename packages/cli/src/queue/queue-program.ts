@@ -8,7 +8,7 @@ import type { JobsFlags } from './reports.js';
 const STATES = ['running', 'waiting', 'delayed', 'failed', 'done'] as const;
 
 export function addQueues(program: Command, io: CliIo): void {
-  const queue = program.command('queue').description('Show and change job queues.');
+  const queue = program.command('queue').description('Inspect and manage job queues.');
   addReports(queue, io);
   addJobChanges(queue, io);
   addQueueChanges(queue, io);
@@ -17,7 +17,7 @@ export function addQueues(program: Command, io: CliIo): void {
 function integerParser(least: number): (value: string) => number {
   return (value) => {
     if (/^-?\d{1,15}$/.test(value) && Number(value) >= least) return Number(value);
-    throw new InvalidArgumentError(`A whole number, at least ${least}.`);
+    throw new InvalidArgumentError(`Expected an integer of at least ${least}.`);
   };
 }
 
@@ -25,29 +25,34 @@ function addReports(queue: Command, io: CliIo): void {
   const list = clientCommand(
     queue,
     'list',
-    'List the queues, with their numbers of jobs and workers, and how long the oldest ready job has waited.',
+    'List queues with their job and worker counts, and how long the oldest ready job has waited.',
   )
-    .argument('[prefix]', 'beginning of the names; a user must be allowed to read all keys that begin with it', '')
+    .argument(
+      '[prefix]',
+      'list only queues with this name prefix; requires read permission on all keys with the prefix',
+      '',
+    )
     .action(async (prefix: string, options: ClientFlags) => (await import('./reports.js')).list(io, prefix, options));
   addExamples(list, 'quorate queue list', 'quorate queue list app/ --json');
 
-  clientCommand(queue, 'show', 'Show the numbers of jobs in a queue, and its workers with their settings.')
+  clientCommand(queue, 'show', "Show a queue's job counts, workers and worker settings.")
     .argument('<queue>')
     .action(async (name: string, options: ClientFlags) => (await import('./reports.js')).show(io, name, options));
 
-  const jobs = clientCommand(queue, 'jobs', 'List the jobs of a queue. With --json: one line for each job.')
+  const jobs = clientCommand(queue, 'jobs', 'List the jobs in a queue. With --json, print one line per job.')
     .argument('<queue>')
     .addOption(
-      new Option('--state <state>', 'only the jobs in this state; kept results are listed only with done').choices(
-        STATES,
-      ),
+      new Option(
+        '--state <state>',
+        'list only jobs in this state; retained results are listed only with --state done',
+      ).choices(STATES),
     )
-    .option('--group <name>', 'only the jobs of this group')
-    .option('--limit <number>', 'maximum number of jobs; 0 for all', integerParser(0), 100)
+    .option('--group <name>', 'list only jobs in this group')
+    .option('--limit <number>', 'maximum number of jobs to list (0 for no limit)', integerParser(0), 100)
     .action(async (name: string, options: JobsFlags) => (await import('./reports.js')).jobs(io, name, options));
   addExamples(jobs, 'quorate queue jobs mail --state failed', 'quorate queue jobs mail --limit 0 --json > mail.jsonl');
 
-  clientCommand(queue, 'get', 'Show one job in full.')
+  clientCommand(queue, 'get', 'Show the details of a job.')
     .argument('<queue>')
     .argument('<id>')
     .action(async (name: string, id: string, options: ClientFlags) =>
@@ -56,13 +61,17 @@ function addReports(queue: Command, io: CliIo): void {
 }
 
 function addJobChanges(queue: Command, io: CliIo): void {
-  const add = clientCommand(queue, 'add', 'Add a job, and print its id.')
+  const add = clientCommand(queue, 'add', 'Add a job and print its ID.')
     .argument('<queue>')
-    .argument('<value>', 'JSON')
-    .option('--id <id>', 'a job with a known id is not added again (default: random)')
-    .option('--delay <duration>', 'time before the job may start', (value) => parseDuration(value))
-    .option('--priority <number>', 'jobs with a higher priority start first (default: 0)', integerParser(-1_000_000))
-    .option('--group <name>', 'the jobs of one group run one at a time, in order (default: none)')
+    .argument('<value>', 'job payload, as JSON')
+    .option('--id <id>', 'job ID; a job with a duplicate ID is not added (default: random)')
+    .option('--delay <duration>', 'delay before the job can start', (value) => parseDuration(value))
+    .option(
+      '--priority <number>',
+      'job priority; higher-priority jobs start first (default: 0)',
+      integerParser(-1_000_000),
+    )
+    .option('--group <name>', 'job group; jobs in the same group run one at a time, in order (default: none)')
     .option('--attempts <number>', "maximum number of attempts (default: the worker's setting)", integerParser(1))
     .action(async (name: string, value: string, options: JobAddFlags) =>
       (await import('./changes.js')).add(io, name, value, options),
@@ -74,12 +83,12 @@ function addJobChanges(queue: Command, io: CliIo): void {
       .argument('<queue>')
       .argument('[id...]')
       .addOption(all)
-      .option('--group <name>', 'with --all: only the jobs of this group')
+      .option('--group <name>', 'restrict --all to jobs in this group')
       .action(async (queueName: string, ids: readonly string[], options: JobSelectionFlags) =>
         (await import('./changes.js')).changeJobs(io, name, queueName, ids, options),
       );
 
-  const retry = jobCommand('retry', 'Queue failed jobs again.', new Option('--all', 'every failed job, oldest first'));
+  const retry = jobCommand('retry', 'Retry failed jobs.', new Option('--all', 'retry all failed jobs, oldest first'));
   addExamples(
     retry,
     'quorate queue retry mail order-7',
@@ -87,12 +96,12 @@ function addJobChanges(queue: Command, io: CliIo): void {
     'quorate queue retry webhooks --all --group shop-7',
   );
 
-  jobCommand('promote', 'Let delayed jobs start now.', new Option('--all', 'every delayed job'));
+  jobCommand('promote', 'Make delayed jobs ready to run immediately.', new Option('--all', 'promote all delayed jobs'));
 
   const remove = jobCommand(
     'remove',
     'Delete jobs.',
-    new Option('--all <state>', 'every job in this state').choices(STATES),
+    new Option('--all <state>', 'delete all jobs in this state').choices(STATES),
   );
   addExamples(
     remove,
@@ -104,9 +113,9 @@ function addJobChanges(queue: Command, io: CliIo): void {
 
 function addQueueChanges(queue: Command, io: CliIo): void {
   const descriptions = [
-    ['pause', 'Stop all workers from starting jobs. Running jobs continue.'],
-    ['resume', 'Let the workers of a paused queue start jobs again.'],
-    ['destroy', 'Delete all jobs of a queue, and remove it from the list of queues.'],
+    ['pause', 'Pause a queue so that workers start no new jobs. Running jobs continue.'],
+    ['resume', 'Resume a paused queue.'],
+    ['destroy', 'Delete a queue and all of its jobs.'],
   ] as const;
   for (const [change, description] of descriptions) {
     clientCommand(queue, change, description)

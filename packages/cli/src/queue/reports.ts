@@ -70,7 +70,7 @@ export async function jobs(io: CliIo, name: string, options: JobsFlags): Promise
     let count = 0;
     for await (const job of whileOutputIsOpen(io, store.queue(name).jobs(filter))) {
       if (count === limit && limit > 0) {
-        io.err(`these are the first ${limit} jobs; --limit 0 prints all\n`);
+        io.err(`showing the first ${limit} jobs; use --limit 0 to show all\n`);
         break;
       }
       count += 1;
@@ -114,7 +114,7 @@ export async function get(io: CliIo, name: string, id: string, options: ClientFl
 export async function requireQueue(store: ClientStore, name: string): Promise<QueueCounts> {
   const counts = await store.queue(name).counts();
   if (Object.values(counts).some(Boolean) || (await queueMayExist(store, name))) return counts;
-  throw new CliFailure(EXIT.notFound, `there is no queue ${printable(name)}`);
+  throw new CliFailure(EXIT.notFound, `queue ${printable(name)} does not exist`);
 }
 
 async function queueMayExist(store: ClientStore, name: string): Promise<boolean> {

@@ -46,7 +46,7 @@ export async function show(io: CliIo, name: string, options: ClientFlags): Promi
 
 export async function requireSchedule(store: ClientStore, name: string): Promise<ScheduleStatus> {
   const status = await store.scheduled(name).status();
-  if (status === undefined) throw new CliFailure(EXIT.notFound, `there is no schedule ${printable(name)}`);
+  if (status === undefined) throw new CliFailure(EXIT.notFound, `schedule ${printable(name)} does not exist`);
   return status;
 }
 

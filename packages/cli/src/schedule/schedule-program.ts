@@ -7,19 +7,23 @@ export function addSchedules(program: Command, io: CliIo): void {
   const schedule = program.command('schedule').description('Show, trigger and pause schedules.');
 
   const list = clientCommand(schedule, 'list', 'List the schedules, with their last and next runs.')
-    .argument('[prefix]', 'beginning of the names; a user must be allowed to read all keys that begin with it', '')
+    .argument(
+      '[prefix]',
+      'list only schedules with this name prefix; requires read permission on all keys with the prefix',
+      '',
+    )
     .action(async (prefix: string, options: ClientFlags) => (await import('./reports.js')).list(io, prefix, options));
   addExamples(list, 'quorate schedule list', 'quorate schedule list app/ --json');
 
-  clientCommand(schedule, 'show', 'Show a schedule with its last ten runs and its processes.')
+  clientCommand(schedule, 'show', 'Show a schedule, its last ten runs and the processes that run it.')
     .argument('<schedule>')
     .action(async (name: string, options: ClientFlags) => (await import('./reports.js')).show(io, name, options));
 
   const descriptions = [
-    ['trigger', 'Ask for a run now, or after the run in progress. Does not wait for the run.'],
-    ['pause', 'Skip the planned runs. A run in progress continues.'],
+    ['trigger', 'Trigger a run now, or as soon as the current run finishes. Does not wait for the run to complete.'],
+    ['pause', 'Pause a schedule, skipping its planned runs. A run in progress continues.'],
     ['resume', 'Resume a paused schedule at its next planned run.'],
-    ['destroy', 'Delete a schedule that no process runs any more.'],
+    ['destroy', 'Delete a schedule that is no longer used by any process.'],
   ] as const;
   for (const [change, description] of descriptions) {
     clientCommand(schedule, change, description)

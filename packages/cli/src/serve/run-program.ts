@@ -62,7 +62,7 @@ export async function runProgram(
     const failure = (output.signal.reason as Error | undefined) ?? stdout.errored;
     // A reader such as `head` may close the pipe early. Do not treat that as an error.
     if (failure === null || ('code' in failure && BROKEN_PIPE_CODES.has(failure.code))) process.exit(exitCode);
-    process.stderr.write(`standard output cannot be written: ${failure.message}\n`);
+    process.stderr.write(`cannot write to standard output: ${failure.message}\n`);
     process.exit(exitCode === EXIT.ok ? EXIT.failed : exitCode);
   });
 }

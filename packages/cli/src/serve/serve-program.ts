@@ -24,7 +24,7 @@ const COMMON_SETTINGS: ReadonlyMap<SettingKey, string> = new Map([
 ]);
 
 export function addServe(program: Command, io: CliIo, loadServe: () => Promise<ServeModules>): void {
-  const command = program.command('serve').description('Run a member.');
+  const command = program.command('serve').description('Run a cluster member.');
   const options = new Map(settingKeys.map((key) => [key, settingOption(key)]));
   const addSettings = (isCommon: boolean): void => {
     const keys = isCommon ? [...COMMON_SETTINGS.keys()] : settingKeys.filter((key) => !COMMON_SETTINGS.has(key));
@@ -37,10 +37,10 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
     .addOption(envFileOption('read settings from this file (default: .env in the working directory, if it exists)'))
     .option('--print-config', 'print each setting with its source, and exit')
     .optionsGroup('Other options:')
-    .option('--json', 'with --print-config: as JSON')
+    .option('--json', 'format the output of --print-config as JSON')
     .option(
       '--force-new-cluster',
-      'continue as the only member, with all data, after most of the others were lost for good (docs/operating/emergencies/lost-majority.md)',
+      "restart as a single-member cluster with this member's data, after a majority of members is permanently lost (see docs/operating/emergencies/lost-majority.md)",
     );
   addSettings(false);
   command.helpOption('-h, --help', 'print this help');
@@ -53,9 +53,9 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
   );
   command.addHelpText(
     'after',
-    '\nThe first example runs a single member, and the second one of three.' +
-      '\nFlags have priority, then come QUORATE_SETTINGS_FILE, the environment, the env file and the defaults.' +
-      '\nA flag that takes a list may be repeated. Older names, such as SERVER_ADDRESS and --server-address, work too.',
+    '\nThe first example runs a single-member cluster. The second runs one member of a three-member cluster.' +
+      '\nPrecedence, from highest to lowest: flags, QUORATE_SETTINGS_FILE, the environment, the env file, defaults.' +
+      '\nFlags that accept a list may be repeated. Older names, such as SERVER_ADDRESS and --server-address, still work.',
   );
 
   command.action(async (given: Readonly<Record<string, unknown>>) => {

@@ -224,7 +224,7 @@ function effectiveConnectionLimit({ connectionsMax: wanted }: Config, log: Log):
   const connectionsMax = connectionsWithin(wanted, handlesMax);
   if (connectionsMax < wanted) {
     const advice =
-      'raise the limit on open files (LimitNOFILE= of systemd, ulimit -n), or lower QUORATE_HTTP_CONNECTIONS_MAX';
+      "raise the limit on open files (systemd's LimitNOFILE=, or ulimit -n), or lower QUORATE_HTTP_CONNECTIONS_MAX";
     log.warn({ connectionsMax, wanted, openFilesMax: handlesMax, advice }, 'fewer connections than configured');
   }
   return connectionsMax;

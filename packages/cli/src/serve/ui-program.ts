@@ -9,11 +9,11 @@ import { addTlsOptions } from '../connection/tls-options.js';
 
 export function addUi(program: Command, io: CliIo, parsePort: (value: string) => string): void {
   const command = addUserOption(addTlsOptions(program.command('ui')))
-    .description('Serve the web page of a cluster on this machine, at a secret address. Ctrl-C stops it.')
-    .addOption(endpointOption('member to connect to; may be repeated: the next one is tried if a retry is safe'))
-    .addOption(timeoutOption('time limit for each request of the page', DEFAULT_TIMEOUT_MS, '30s'))
-    .option('--port <number>', 'port on 127.0.0.1 (default: a free one)', parsePort)
-    .option('--read-only', 'refuse every write')
+    .description("Serve a cluster's web UI locally at a secret URL. Press Ctrl-C to stop.")
+    .addOption(endpointOption('member to connect to (repeat to fail over when a retry is safe)'))
+    .addOption(timeoutOption('timeout for each request from the web UI', DEFAULT_TIMEOUT_MS, '30s'))
+    .option('--port <number>', 'port to listen on at 127.0.0.1 (default: any free port)', parsePort)
+    .option('--read-only', 'reject all writes')
     .configureHelp({ showGlobalOptions: false })
     .action(async (options: ClientFlags & { readonly port?: string; readonly readOnly?: boolean }) => {
       const { serveUi } = await import('./ui.js');

@@ -79,7 +79,7 @@ export async function findAnomalies(context: CommandContext, flags: BucketFlags)
     if (options === undefined) {
       const problem = status?.backup?.problem ?? status?.backup?.warning;
       if (problem !== undefined) {
-        warn(io, [`only the backup's settings show whether the history has lost writes: ${problem}`]);
+        warn(io, [`cannot check the history for lost writes without the backup settings: ${problem}`]);
       }
       return { forcedRestarts: forces };
     }
@@ -95,12 +95,12 @@ export async function findAnomalies(context: CommandContext, flags: BucketFlags)
     }
 
     const { timeline, writer, uploadedIndex = 0 } = status?.backup ?? {};
-    if (timeline === undefined) throw new Error('the member names no timeline of a backup');
+    if (timeline === undefined) throw new Error('the member did not report a backup timeline');
     const own = await archive.readTimeline(timeline, signal);
     if (own === undefined) {
       return {
         forcedRestarts: forces,
-        caveat: `${archive.bucket.url} lacks timeline ${timeline}, which this cluster writes, so nothing shows whether the history has lost writes`,
+        caveat: `cannot check the history for lost writes: ${archive.bucket.url} does not contain this cluster's timeline ${timeline}`,
       };
     }
 
@@ -114,7 +114,7 @@ export async function findAnomalies(context: CommandContext, flags: BucketFlags)
       ...(await readAnomalies(archive, own, signal)),
     };
   } catch (error) {
-    warn(io, [`the backup's notes of wrong clocks and lost writes were not read: ${(error as Error).message}`]);
+    warn(io, [`cannot read the backup's records of clock errors and lost writes: ${(error as Error).message}`]);
     return {
       forcedRestarts: forces,
       caveat: status?.backup?.uploadedIndex === 0 ? UNVERIFIED_BACKUP_WARNING : undefined,
@@ -145,7 +145,7 @@ async function readAnomalies(archive: Archive, own: TimelineRecord, signal: Abor
   } catch (error) {
     return {
       clockFaults: clocks,
-      caveat: `the backup may show lost writes, but was not read: ${(error as Error).message}`,
+      caveat: `cannot read the backup to check for lost writes: ${(error as Error).message}`,
     };
   }
 }

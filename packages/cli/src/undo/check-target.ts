@@ -15,7 +15,7 @@ import type { HistoryAnomalies } from './anomalies.js';
  */
 const WARNING_PERIOD_MS = 7 * 86_400_000;
 const UNVERIFIABLE_BACKUP_WARNING =
-  "a later leader could not compare the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
+  "a later leader could not compare the backup with its own log: if the cluster's disks were copied or rolled back, this state may come from the other copy";
 
 function isRecent(timeMs: number): boolean {
   return Date.now() - timeMs < WARNING_PERIOD_MS;
@@ -48,7 +48,7 @@ export async function checkTime(
   if (timeMs < lossMs) {
     throw new BeforeHistoryFailure(
       EXIT.failed,
-      `the history lacks writes from before ${formatLocalTime(lossMs)}, when the cluster was forced or rolled back`,
+      `the history is missing writes from before ${formatLocalTime(lossMs)}, when the cluster was force-restarted or rolled back`,
     );
   }
 
@@ -59,7 +59,7 @@ export async function checkTime(
     const note = `it showed ${formatLocalTime(fromMs)} when changes were already dated ${formatLocalTime(untilMs)}`;
     throw new CliFailure(
       EXIT.failed,
-      `a member's clock is or was wrong: ${note}, so that time names no certain revision; use --revision`,
+      `a member's clock is or was wrong: ${note}, so the requested time cannot be mapped to a revision reliably; use --revision`,
     );
   }
 
@@ -86,12 +86,12 @@ export async function checkCompetingTimelines(
   for (const { id, timeMs: beganMs, latestMs } of competingTimelines) {
     if (timeMs < beganMs) continue;
     if (timeMs <= latestMs || (await wasIdleSince(latestMs))) {
-      warn(io, [`timeline ${id} has another state for that time: a restored or copied cluster was running`]);
+      warn(io, [`timeline ${id} has a different state for that time: a restored or copied cluster was running`]);
       return true;
     }
     if (timeMs - latestMs < WARNING_PERIOD_MS) {
       warn(io, [
-        `the cluster of timeline ${id} wrote until ${formatLocalTime(latestMs)}, and clients may still have used it at that time`,
+        `the cluster on timeline ${id} accepted writes until ${formatLocalTime(latestMs)}, and clients may still have been using it at the requested time`,
       ]);
     }
   }
@@ -114,21 +114,22 @@ export function checkRevision(context: CommandContext, anomalies: HistoryAnomali
   const force = forces.findLast((one) => one.revision < revision && isRecent(one.timeMs));
   const sinceMs = (loss ?? force)?.timeMs;
   if (sinceMs !== undefined) {
-    const cause = `the cluster was forced or rolled back at ${formatLocalTime(sinceMs)}`;
+    const cause = `the cluster was force-restarted or rolled back at ${formatLocalTime(sinceMs)}`;
     warn(context.io, [
-      `${cause}, so revision ${revision} may have named another state before then; --at tells them apart`,
+      `${cause}, so revision ${revision} may have referred to a different state before then; use --at to avoid the ambiguity`,
     ]);
   }
 
   const caveats = competingTimelines
     .filter((rival) => rival.revision < revision && revision <= rival.highestRevision)
     .map(
-      ({ id }) => `timeline ${id} has another state at revision ${revision}: a forced or copied cluster was running`,
+      ({ id }) =>
+        `timeline ${id} has a different state at revision ${revision}: a force-restarted or copied cluster was running`,
     );
   if (caveat !== undefined) caveats.push(caveat);
   else if (unverifiedUntil !== undefined && isRecent(unverifiedUntil.timeMs)) {
     warn(context.io, [
-      `if the cluster was rolled back before ${formatLocalTime(unverifiedUntil.timeMs)}, revision ${revision} may have named another state before then`,
+      `if the cluster was rolled back before ${formatLocalTime(unverifiedUntil.timeMs)}, revision ${revision} may have referred to a different state before then`,
     ]);
   }
   warn(context.io, caveats);

@@ -53,7 +53,7 @@ export async function readBackup(
   if (config.backupUrl === undefined) {
     throw new CliFailure(
       EXIT.failed,
-      `${historyProblem}; to read the backup, give a member's --env-file, or set QUORATE_BACKUP_URL`,
+      `${historyProblem}; to read the backup, pass a member's --env-file, or set QUORATE_BACKUP_URL`,
     );
   }
 
@@ -73,7 +73,7 @@ export async function readBackup(
       const cluster = `cluster ${memberIdText(live.clusterId)} writes timeline ${timeline}`;
       throw new CliFailure(
         EXIT.failed,
-        `${config.backupUrl} is not the backup of this cluster: ${cluster}, which is not there`,
+        `${config.backupUrl} is not the backup of this cluster: ${cluster}, which this backup does not contain`,
       );
     }
     await requireOwnBackup(context, archive, catalog, config.backupUrl ?? '', live);
@@ -93,8 +93,8 @@ export async function readBackup(
     // numbers.
     const advice =
       read === timeline
-        ? 'to go back to its end, give that --revision'
-        : 'give an earlier --at, or restore that end elsewhere and export the keys';
+        ? 'to revert to the end of the backup, pass that revision to --revision'
+        : 'use an earlier --at, or restore the end of the backup elsewhere and export the keys';
     throw new CliFailure(EXIT.failed, `the backup ends before that time, at ${end}; ${advice}`);
   }
 
@@ -109,7 +109,7 @@ export async function readBackup(
 }
 
 export const UNVERIFIED_BACKUP_WARNING =
-  "the leader has not yet compared the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
+  "the leader has not yet compared the backup with its own log: if the cluster's disks were copied or rolled back, this state may come from the other copy";
 
 /**
  * Refuses the backup of a cluster that runs on a copy of this one's disks, and so has the same ids. The URL proves
@@ -136,10 +136,13 @@ async function requireOwnBackup(
       ? `the cluster writes to ${own}`
       : undefined;
   if (!hasLastFile || !isInStep) {
-    const problem = `${url} is not the backup that this cluster writes now: it ends at entry ${lastIndex}, and does not continue the cluster's uploads up to ${uploadedIndex}. If this member lags, ask the leader. If it is a former prefix, or has lost files, restore it elsewhere and export the keys`;
+    const problem =
+      `${url} is not this cluster's current backup: it ends at entry ${lastIndex} and does not match the cluster's ` +
+      `uploads up to entry ${uploadedIndex}. If this member is lagging, connect to the leader. If this is an old ` +
+      'backup location or files are missing, restore it elsewhere and export the keys';
     throw new CliFailure(EXIT.failed, writes === undefined ? problem : `${problem}; ${writes}`);
   }
-  if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same place`]);
+  if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same location`]);
 }
 
 /** Fetches the member's status. Returns undefined for a server that is not Quorate. */

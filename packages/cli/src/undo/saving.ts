@@ -23,7 +23,7 @@ export function saveUnwritten(io: CliIo, revision: number, what: string, differe
   const name = `quorate-undo-${revision}-${randomBytes(4).toString('hex')}`;
   if (values.length > 0) {
     const location = writeToFileOrStdout(io, `${name}.jsonl`, values);
-    const use = '`quorate import` writes them, also over later changes';
+    const use = '`quorate import` restores them, overwriting any later changes';
     io.err(`quorate: the old values of ${values.length} keys that ${what} are in ${location}; ${use}\n`);
   }
 
@@ -54,7 +54,7 @@ function writeToFileOrStdout(io: CliIo, name: string, differences: readonly Undo
     }
   }
   for (const one of differences) io.out(lineOf(one));
-  return 'the standard output';
+  return 'standard output';
 }
 
 function writeNew(file: string, differences: readonly UndoWrite[]): void {

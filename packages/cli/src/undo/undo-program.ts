@@ -11,20 +11,21 @@ export function addUndo(program: Command, io: CliIo): void {
   const command = clientCommand(
     program,
     'undo',
-    'Revert the keys below a prefix to an earlier state, while the cluster runs.',
+    'Revert the keys under a prefix to an earlier state while the cluster is running.',
   )
-    .requiredOption('--prefix <prefix>', "beginning of the keys; '' for all keys")
-    .option('--only-missing', 'only bring back deleted keys; leave every key that exists now as it is')
-    .option('--dry-run', 'list every difference, and change nothing')
-    .option('-y, --yes', 'do not ask')
+    .requiredOption('--prefix <prefix>', "prefix of the keys to revert; use '' for all keys")
+    .option('--only-missing', 'restore only deleted keys, leaving existing keys unchanged')
+    .option('--dry-run', 'list all differences without changing anything')
+    .option('-y, --yes', 'do not ask for confirmation')
     .addOption(envFileOption("read the backup's settings from this file (default: .env, if it exists)"))
     .action(async (options: UndoOptions, self: Command) => {
-      if (options.at === undefined && options.revision === undefined) self.error('error: give --at or --revision');
+      if (options.at === undefined && options.revision === undefined)
+        self.error('error: either --at or --revision is required');
       const { undo } = await import('./undo.js');
       await undo(io, options);
     });
 
-  addPointInTimeOptions(command, 'go back to the state');
+  addPointInTimeOptions(command, 'revert to the state at');
   addExamples(
     command,
     'quorate undo --prefix config/ --at 14:03',
@@ -34,7 +35,7 @@ export function addUndo(program: Command, io: CliIo): void {
   command.addHelpText(
     'after',
     `
-The old state comes from the cluster's history, or else from the continuous backup that QUORATE_BACKUP_URL names.
-Keys with a lease are skipped. A key that somebody changes meanwhile keeps that change; the exit code is then 1.`,
+The old state is read from the cluster's history, falling back to the continuous backup at QUORATE_BACKUP_URL.
+Keys with a lease are skipped. If a key is changed concurrently, it is not reverted and the exit code is 1.`,
   );
 }

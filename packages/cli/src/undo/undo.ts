@@ -33,7 +33,7 @@ const RETRY_MS = 500;
 const PROBE_TIMEOUT_MS = 3000;
 const QUOTA_MESSAGE = 'the store has reached its quota: raise QUORATE_QUOTA';
 const SUSPECT_STATE_MESSAGE =
-  'nothing was changed: that state is in doubt, as the warning says. To use it anyway, check the keys, and confirm in a terminal, without --yes';
+  'nothing was changed: the requested state may be unreliable (see the warning above). To use it anyway, run the command in a terminal without --yes, review the keys, and confirm';
 
 interface UndoContext {
   readonly context: CommandContext;
@@ -109,9 +109,9 @@ async function requireSameCluster(
   if (missing.length === 0) return;
 
   if (source === 'history') saveUnwritten(context.io, revision, 'may be missing', missing);
-  const problem = `${missing.length} keys may not be as they were at revision ${revision}`;
+  const problem = `${missing.length} keys may differ from their state at revision ${revision}`;
   if (isReplaced) throw new CliFailure(EXIT.failed, `the cluster has been restored or replaced, so ${problem}`);
-  const causes = 'programs have deleted them again, or the cluster is away or has lost writes';
+  const causes = 'clients deleted them again, or the cluster is unavailable or has lost writes';
   if (raftTerm !== identity.raftTerm) throw new CliFailure(EXIT.failed, `after an election, ${problem}: ${causes}`);
   // Only warn: queue workers may already have consumed the restored jobs.
   context.io.err(`quorate: warning: ${problem}: ${causes}\n`);
@@ -129,7 +129,7 @@ async function checkPermissions({ store, prefix, options }: UndoContext): Promis
   } catch (cause) {
     if (!(cause instanceof StoreError) || cause.code !== 'permission-denied') throw cause;
     const verbs = options.dryRun === true ? 'read' : 'read and write';
-    const message = `permission denied: you must be allowed to ${verbs} every key below "${keyText(prefix)}"; nothing was changed`;
+    const message = `permission denied: you must be allowed to ${verbs} every key under "${keyText(prefix)}"; nothing was changed`;
     throw new CliFailure(EXIT.failed, message, { cause });
   }
 }
@@ -226,13 +226,14 @@ async function warnOfQueues({ context, store, prefix }: UndoContext, plan: UndoP
     const end = key.lastIndexOf('/jobs/');
     if (end < 0 || !isWrite(difference) || !untouched.delete(key.slice(0, end))) continue;
     context.io.err(
-      `quorate: warning: ${printable(key.slice(0, end))} is a queue: jobs that come back run again, and deleted jobs never run\n`,
+      `quorate: warning: ${printable(key.slice(0, end))} is a queue: restored jobs will run again, and deleted jobs will never run\n`,
     );
   }
 }
 
 async function confirm(io: CliIo, plan: UndoPlan): Promise<void> {
-  if (io.ask === undefined) throw new CliFailure(EXIT.usage, 'nothing was changed: without a terminal, add --yes');
+  if (io.ask === undefined)
+    throw new CliFailure(EXIT.usage, 'nothing was changed: cannot ask for confirmation without a terminal; add --yes');
   const reply = await io.ask(`Write ${plan.writes} keys? [y/N] `);
   if (!/^y(?:es)?$/i.test(reply.trim())) throw new CliFailure(EXIT.failed, 'nothing was changed');
 }
@@ -273,7 +274,7 @@ function createRetryPolicy(run: UndoContext, comparison: Comparison, hasWritten:
       if (past === 'readable' || (past === 'unknown' && !isFull)) return false;
     }
 
-    const awaited = isFull ? 'room' : 'the cluster';
+    const awaited = isFull ? 'free space' : 'the cluster';
     if (lastReported !== awaited) {
       lastReported = awaited;
       const reason =
@@ -289,10 +290,10 @@ function createRetryPolicy(run: UndoContext, comparison: Comparison, hasWritten:
 /** Tells the user how to finish an incomplete undo. */
 function adviceOf(past: RevisionAvailability, isSaved: boolean, { revision, rerunFlag }: Comparison): string {
   if (past === 'compacted') {
-    return `revision ${revision} has been compacted, so the rest is only in what was saved above`;
+    return `revision ${revision} has been compacted, so the remaining keys can be restored only from the data saved above`;
   }
-  const rerun = `for the rest, run this command again with ${rerunFlag}`;
-  return isSaved ? `${rerun}, or use what was saved above if that revision has been compacted` : rerun;
+  const rerun = `to revert the rest, run this command again with ${rerunFlag}`;
+  return isSaved ? `${rerun}, or use the data saved above if that revision has been compacted` : rerun;
 }
 
 function failureOf(cause: StoreError, rest: string): CliFailure {
@@ -315,7 +316,7 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
   const saveRest = (): void => {
     saveUnwritten(io, revision, 'were not put back', unwritten.drain());
     saveUnwritten(io, revision, 'are too large', tooLarge);
-    saveUnwritten(io, revision, 'were changed meanwhile', conflicts);
+    saveUnwritten(io, revision, 'were changed concurrently', conflicts);
   };
   const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], () => {
     isStopped = true;
@@ -367,14 +368,14 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
 
   if (tooLarge.length > 0) {
     const values = isSaved
-      ? `their values of --revision ${revision} were saved above`
+      ? `their values at revision ${revision} were saved above`
       : `${rerunFlag} --dry-run --json lists their values`;
     throw new CliFailure(
       EXIT.failed,
-      `${tooLarge.length} keys are too large for a transaction, and need a plain put; ${values}`,
+      `${tooLarge.length} keys are too large for a transaction and must be written with put; ${values}`,
     );
   }
   if (conflicts.length > 0) {
-    throw new CliFailure(EXIT.failed, `${conflicts.length} keys were changed meanwhile, and keep that change`);
+    throw new CliFailure(EXIT.failed, `${conflicts.length} keys were changed concurrently and were not reverted`);
   }
 }

@@ -8,17 +8,19 @@ import type { KeyArguments, KeyFlags } from './users.js';
 
 export function addUsers(program: Command, io: CliIo): void {
   addAuth(program.command('auth').description('Enable and disable authentication.'), io);
-  addUser(program.command('user').description('Add users, and give them roles.'), io);
-  addRole(program.command('role').description('Add roles, and give them permissions on keys.'), io);
+  addUser(program.command('user').description('Manage users and their roles.'), io);
+  addRole(program.command('role').description('Manage roles and their permissions.'), io);
 }
 
 function addAuth(auth: Command, io: CliIo): void {
-  const enable = clientCommand(auth, 'enable', 'Require a user for every request. The user root must exist.').action(
-    async (options: ClientFlags) => (await import('./users.js')).enable(io, options),
-  );
+  const enable = clientCommand(
+    auth,
+    'enable',
+    'Enable authentication for all requests. The root user must already exist.',
+  ).action(async (options: ClientFlags) => (await import('./users.js')).enable(io, options));
   addExamples(enable, 'quorate user add root', 'quorate auth enable');
-  clientCommand(auth, 'disable', 'Allow all requests without a user.').action(async (options: ClientFlags) =>
-    (await import('./users.js')).disable(io, options),
+  clientCommand(auth, 'disable', 'Disable authentication, allowing all requests without credentials.').action(
+    async (options: ClientFlags) => (await import('./users.js')).disable(io, options),
   );
   clientCommand(auth, 'rotate-key', 'Sign tokens with a new key. All existing tokens become invalid.').action(
     async (options: ClientFlags) => (await import('../cluster/members.js')).rotateKey(contextOf(io, options)),
@@ -30,15 +32,15 @@ function addAuth(auth: Command, io: CliIo): void {
 
 function addUser(user: Command, io: CliIo): void {
   const add = clientCommand(user, 'add', 'Add a user.')
-    .argument('<name[:password]>', 'default: the password is read from standard input')
-    .option('--no-password', 'for a user who is the name in a client certificate')
+    .argument('<name[:password]>', 'user name and password; if omitted, the password is read from standard input')
+    .option('--no-password', 'create a user without a password, for client certificate authentication')
     .action(async (name: string, options: ClientFlags & { readonly password: boolean }) =>
       (await import('./users.js')).addUser(io, name, options),
     );
   addExamples(add, 'quorate user add anna < password.txt', 'quorate user add --no-password backup');
 
   clientCommand(user, 'passwd', "Change a user's password, and invalidate the user's tokens.")
-    .argument('<name[:password]>', 'default: the password is read from standard input')
+    .argument('<name[:password]>', 'user name and password; if omitted, the password is read from standard input')
     .action(async (name: string, options: ClientFlags) =>
       (await import('./users.js')).changePassword(io, name, options),
     );
@@ -47,11 +49,11 @@ function addUser(user: Command, io: CliIo): void {
     .argument('<name>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).deleteUser(io, name, options));
 
-  clientCommand(user, 'list', 'List the users.').action(async (options: ClientFlags) =>
+  clientCommand(user, 'list', 'List all users.').action(async (options: ClientFlags) =>
     (await import('./users.js')).listUsers(io, options),
   );
 
-  clientCommand(user, 'get', 'Show the roles of a user.')
+  clientCommand(user, 'get', "Show a user's roles.")
     .argument('<name>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).showUser(io, name, options));
 
@@ -70,14 +72,14 @@ function addUser(user: Command, io: CliIo): void {
       (await import('./users.js')).revokeRole(io, name, role, options),
     );
 
-  clientCommand(user, 'leases', 'Count the leases of each user, or list those of one user.')
-    .argument('[name]', 'may be a deleted user')
+  clientCommand(user, 'leases', "Show the number of leases per user, or list one user's leases.")
+    .argument('[name]', 'user name; deleted users are also accepted')
     .action(async (name: string | undefined, options: ClientFlags) =>
       (await import('./user-leases.js')).showLeases(io, name, options),
     );
 
-  const revoke = clientCommand(user, 'revoke-leases', 'Revoke all leases of a user, which deletes their keys.')
-    .argument('<name>', 'may be a deleted user')
+  const revoke = clientCommand(user, 'revoke-leases', "Revoke all of a user's leases and delete the attached keys.")
+    .argument('<name>', 'user name; deleted users are also accepted')
     .action(async (name: string, options: ClientFlags) =>
       (await import('./user-leases.js')).revokeLeases(io, name, options),
     );
@@ -87,9 +89,9 @@ function addUser(user: Command, io: CliIo): void {
 function addKeyRangeArguments(command: Command, key: string, description: string): Command {
   return command
     .argument(key, description)
-    .argument('[end]', 'the first key after the range')
-    .addOption(new Option('--prefix', 'all keys that begin with it').conflicts('fromKey'))
-    .option('--from-key', 'this key and all after it');
+    .argument('[end]', 'end of the key range (exclusive)')
+    .addOption(new Option('--prefix', 'apply to all keys that start with the given key').conflicts('fromKey'))
+    .option('--from-key', 'apply to all keys greater than or equal to the given key');
 }
 
 /**
@@ -113,20 +115,20 @@ function addRole(role: Command, io: CliIo): void {
     .argument('<role>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).deleteRole(io, name, options));
 
-  clientCommand(role, 'list', 'List the roles.').action(async (options: ClientFlags) =>
+  clientCommand(role, 'list', 'List all roles.').action(async (options: ClientFlags) =>
     (await import('./users.js')).listRoles(io, options),
   );
 
-  clientCommand(role, 'get', 'Show the permissions of a role.')
+  clientCommand(role, 'get', "Show a role's permissions.")
     .argument('<role>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).showRole(io, name, options));
 
   const grant = addKeyRangeArguments(
-    clientCommand(role, 'grant-permission', 'Grant a role a permission on keys, or on the cluster.')
+    clientCommand(role, 'grant-permission', 'Grant a key permission or a cluster permission to a role.')
       .argument('<role>')
-      .argument('<access>', 'read, write or readwrite; without a key: backup or monitor'),
+      .argument('<access>', 'permission type: read, write or readwrite for keys; backup or monitor for the cluster'),
     '[key]',
-    'needed for read, write and readwrite',
+    'key or start of the key range; required for read, write and readwrite',
   ).action(
     async (
       name: string,
@@ -144,13 +146,17 @@ function addRole(role: Command, io: CliIo): void {
   );
 
   addKeyRangeArguments(
-    clientCommand(role, 'revoke-permission', 'Revoke a permission from a role, with the same keys as in the grant.')
+    clientCommand(
+      role,
+      'revoke-permission',
+      'Revoke a permission from a role. The key range must match the one that was granted.',
+    )
       .argument('<role>')
       .addOption(
-        new Option('--cluster', 'revoke the cluster permission that <key> names').conflicts(['prefix', 'fromKey']),
+        new Option('--cluster', 'treat <key> as the name of a cluster permission').conflicts(['prefix', 'fromKey']),
       ),
     '<key>',
-    'with --cluster: backup or monitor',
+    'key or start of the key range; with --cluster, the permission name (backup or monitor)',
   ).action(async (name: string, key: string, end: string | undefined, options: ClientFlags & KeyFlags) =>
     (await import('./users.js')).revokePermission(io, name, keysOf(key, end, options), options),
   );

@@ -34,7 +34,7 @@ export async function enable(io: CliIo, options: ClientFlags): Promise<void> {
     } catch (error) {
       const name = error instanceof ClientError ? error.etcdName : undefined;
       if (name === 'RootUserNotExist') {
-        throw new CliFailure(EXIT.failed, 'there is no user root yet: quorate user add root');
+        throw new CliFailure(EXIT.failed, 'the root user does not exist: create it with quorate user add root');
       }
       if (name !== 'RootRoleNotExist') throw error;
 
@@ -47,8 +47,8 @@ export async function enable(io: CliIo, options: ClientFlags): Promise<void> {
   // password.
   const text =
     'authentication is enabled: add --user root:PASSWORD to commands, unless they use the client certificate named root\n' +
-    'that certificate works at members with QUORATE_TLS_DIR or QUORATE_TLS_CLIENT_CERT_AUTH=true\n' +
-    'members now need certificates or a common QUORATE_JOIN_TOKEN to join, also after a lost disk\n';
+    'that certificate works on members with QUORATE_TLS_DIR or QUORATE_TLS_CLIENT_CERT_AUTH=true\n' +
+    'members now need certificates or a shared QUORATE_JOIN_TOKEN to join, or to rejoin after losing a disk\n';
   print(io, options, { enabled: true }, text);
 }
 
@@ -85,12 +85,12 @@ async function passwordOf(io: CliIo, given: string): Promise<string> {
   const { password } = splitUser(given);
   if (password !== undefined) {
     const line = stripBomAndLineEnd(password);
-    if (line !== password) io.err('quorate: the password is stored without its line end or byte order mark\n');
+    if (line !== password) io.err('quorate: the trailing newline or byte order mark was removed from the password\n');
     return line;
   }
   const input = io.input?.();
   if (input === undefined) {
-    throw new CliFailure(EXIT.usage, 'no password: give name:password, or the password on standard input');
+    throw new CliFailure(EXIT.usage, 'no password: use name:password, or pass the password on standard input');
   }
   return await readSecretFromStdin(input);
 }
@@ -163,7 +163,7 @@ function keysText({ key, rangeEnd }: Permission): string {
 
 function clusterSelection(name: ClusterPermission, { key, end, prefix, fromKey }: KeyArguments): KeySelection {
   if (key !== undefined || end !== undefined || prefix === true || fromKey === true) {
-    throw new CliFailure(EXIT.usage, `${name} is a permission on the cluster, and takes no keys`);
+    throw new CliFailure(EXIT.usage, `${name} is a cluster permission and does not accept keys`);
   }
   return { from: clusterPermissionKey(name), to: clusterPermissionKey(name) };
 }
@@ -171,7 +171,7 @@ function clusterSelection(name: ClusterPermission, { key, end, prefix, fromKey }
 function selectionOf({ key, end, prefix, fromKey }: KeyArguments): KeySelection {
   if (key === undefined) throw new CliFailure(EXIT.usage, "missing required argument 'key'");
   if (end !== undefined && (prefix === true || fromKey === true)) {
-    throw new CliFailure(EXIT.usage, 'give an end, --prefix or --from-key, only one of them');
+    throw new CliFailure(EXIT.usage, 'specify only one of a range end, --prefix and --from-key');
   }
   if (prefix === true) return { prefix: key };
   if (fromKey === true) return { from: key };
@@ -189,7 +189,7 @@ export async function grantPermission(
   const kind = name === undefined ? ACCESSES.find((one) => one === access) : 'read';
   if (kind === undefined) {
     const allowed = `${ACCESSES.join(', ')}; without a key: ${CLUSTER_PERMISSIONS.join(', ')}`;
-    throw new CliFailure(EXIT.usage, `${access} is not a type of permission; allowed: ${allowed}`);
+    throw new CliFailure(EXIT.usage, `unknown permission type ${access}; allowed: ${allowed}`);
   }
 
   const selection = name === undefined ? selectionOf(keys) : clusterSelection(name, keys);
@@ -215,7 +215,7 @@ export async function revokePermission(
   if (options.cluster === true && name === undefined) {
     throw new CliFailure(
       EXIT.usage,
-      `${keys.key} is not a permission on the cluster; allowed: ${CLUSTER_PERMISSIONS.join(', ')}`,
+      `${keys.key} is not a cluster permission; allowed: ${CLUSTER_PERMISSIONS.join(', ')}`,
     );
   }
 

@@ -80,7 +80,7 @@ testModes('a backup that is older than its proof, as a proxy may give it, is not
   const file = backupFile(t);
   const { code, err } = await mode.quorate(['snapshot', 'save', file, '-e', address]);
   assert.deepEqual([code, existsSync(file)], [4, false]);
-  assert.match(err, /the backup has revision 1, but the cluster has 2/);
+  assert.match(err, /the backup is at revision 1, but the cluster is at 2/);
 });
 
 test('a learner that lags gives no backup if a load balancer sends the HTTP request to another member', async (t) => {
@@ -91,7 +91,7 @@ test('a learner that lags gives no backup if a load balancer sends the HTTP requ
   const address = await roundRobin(t, [learner.address, current.address]);
   const { code, err } = await plainQuorate(['snapshot', 'save', file, '-e', address]);
   assert.deepEqual([code, existsSync(file)], [4, false]);
-  assert.match(err, /the backup has revision 1, but the cluster has 2/);
+  assert.match(err, /the backup is at revision 1, but the cluster is at 2/);
 });
 
 for (const role of ['voter', 'learner']) {
@@ -106,7 +106,7 @@ for (const role of ['voter', 'learner']) {
     const file = backupFile(t);
     const { code, err } = await plainQuorate(['snapshot', 'save', file, '-e', address]);
     assert.deepEqual([code, existsSync(file)], [4, false]);
-    assert.match(err, /the backup is of cluster \w+, but cluster 2 confirmed/);
+    assert.match(err, /the backup came from cluster \w+, but the freshness check was answered by cluster 2/);
   });
 }
 
@@ -136,7 +136,7 @@ test('a stream that is damaged, cut off or interrupted leaves no file', async (t
   const save = (source: Iterable<Buffer>): Promise<unknown> =>
     saveStream(Readable.from(source), file, { overwrite: false, check: () => {} });
   await assert.rejects(save([]), /ends early/);
-  await assert.rejects(save(pieces.slice(0, -2)), /SHA-256 at the end is missing|ends early/);
+  await assert.rejects(save(pieces.slice(0, -2)), /SHA-256 checksum is missing|ends early/);
   await assert.rejects(save(pieces.with(pieces.length - 1, Buffer.alloc(32))), /SHA-256 does not match/);
   await assert.rejects(save(pieces.with(8, Buffer.alloc(32 * 1024, 1))), /block checksum/);
   const lost = new Error('the connection is lost');
@@ -160,7 +160,7 @@ test('the survivor to keep has the highest last term, and then the longest log',
 
 test('a backup gets a warning unless it has the whole log', () => {
   const view = { name: 'node3', lastIndex: 16, appliedIndex: 9 };
-  assert.match(backupWarning({ index: 9 }, view) ?? '', /lacks the last 7 entries of the log of node3/);
-  assert.match(backupWarning({ index: 9 }, undefined) ?? '', /may lack/);
+  assert.match(backupWarning({ index: 9 }, view) ?? '', /is missing the last 7 entries in node3's log/);
+  assert.match(backupWarning({ index: 9 }, undefined) ?? '', /may be missing/);
   assert.equal(backupWarning({ index: 16 }, view), undefined);
 });

@@ -125,9 +125,12 @@ it('restores a revision as a new cluster, which is compacted above the old one a
 
   assert.equal((await site.run('prune')).out, 'no timeline is old enough to be deleted\n');
   const { files } = site;
-  assert.match((await site.run(`prune --timeline ${old?.id}`)).err, /for good.*add --yes/);
+  assert.match((await site.run(`prune --timeline ${old?.id}`)).err, /permanently delete.*add --yes/);
   assert.match((await site.run(`prune --timeline ${old?.id} --dry-run`)).out, /^would delete timeline/);
-  assert.match((await site.run(`prune --timeline ${current?.id}`)).err, /a restore gives an older state.*revision 4/);
+  assert.match(
+    (await site.run(`prune --timeline ${current?.id}`)).err,
+    /a restore would produce an older state.*revision 4/,
+  );
   assert.deepEqual(site.files, files);
   assert.match((await site.run(`prune --timeline ${old?.id} --yes`)).out, /^deleted timeline/);
   assert.equal((await site.json<Listing>('list')).timelines.length, 1);
@@ -210,7 +213,7 @@ it('restores no time from a backup that a wrong clock has dated', async (t) => {
   });
   const { code, err } = await site.run('restore --at', '0s ago');
   assert.deepEqual([code, existsSync(site.at('new'))], [1, false]);
-  assert.match(err, /clock is or was wrong; use --revision, 1 or later/);
+  assert.match(err, /clock is or was wrong; use --revision with 1 or later/);
 });
 
 it('says what is missing from a command', async (t) => {
@@ -218,7 +221,7 @@ it('says what is missing from a command', async (t) => {
   const refusals = [
     [await site.run('restore'), 2, /--at, --revision or --latest/],
     [await site.run('restore --latest --revision 2'), 2, /cannot be used with/],
-    [await site.run('restore --revision 0'), 2, /at least 1/],
+    [await site.run('restore --revision 0'), 2, /a positive integer/],
     [await site.run('restore --latest --peer-address nowhere'), 2, /host:port/],
     [await site.run('list --url ftp://host'), 2, /s3:\/\/bucket\/prefix or file/],
     [await site.run('list'), 1, /holds no backup/],
@@ -330,7 +333,7 @@ it('warns of a restore of the latest moment while the cluster writes on', async 
     while (!state.isOver) await kv.put('a', 'later');
     return await restoring;
   });
-  assert.deepEqual([code, /still running.*lacks its later writes/.test(err)], [0, true]);
+  assert.deepEqual([code, /still running.*latest writes are missing/.test(err)], [0, true]);
 });
 
 const LACKS = /lacks entries \d+ to \d+ of timeline .* after the restore/;

@@ -77,7 +77,7 @@ function suite(mode: Mode): void {
     const endpoint = servers.endpoints[0] as string;
     const again = await quorate('snapshot', 'save', backup, '-e', endpoint);
     assert.equal(again.code, 1);
-    assert.match(again.err, /exists already; --overwrite/);
+    assert.match(again.err, /already exists; use --overwrite/);
     assert.equal((await quorate('snapshot', 'save', backup, '-e', endpoint, '--overwrite')).code, 0);
     assert.deepEqual(
       readdirSync(folder).filter((name) => name.includes('part')),
@@ -89,11 +89,11 @@ function suite(mode: Mode): void {
     const endpoint = servers.endpoints[0] as string;
     const missing = path.join(folder, 'missing');
     for (const [file, expected] of [
-      [path.join(missing, 'x.db'), `a backup cannot be saved in the directory ${missing}: ENOENT`],
-      [path.join(backup, 'x.db'), `${backup} is not a directory: a backup cannot be saved in it`],
-      [folder, `"${folder}" is a directory: name a file in it`],
-      [`${missing}/`, `"${missing}/" is a directory: name a file in it`],
-      ['', '"" is a directory: name a file in it'],
+      [path.join(missing, 'x.db'), `cannot save the backup in ${missing}: ENOENT`],
+      [path.join(backup, 'x.db'), `cannot save the backup: ${backup} is not a directory`],
+      [folder, `"${folder}" is a directory: specify a file name`],
+      [`${missing}/`, `"${missing}/" is a directory: specify a file name`],
+      ['', '"" is a directory: specify a file name'],
     ] as const) {
       for (const flags of [[], ['--overwrite']]) {
         const { code, err } = await quorate('snapshot', 'save', file, '-e', endpoint, ...flags);
@@ -188,7 +188,7 @@ function suite(mode: Mode): void {
     assert.deepEqual(stdout.subarray(-32), createHash('sha256').update(stdout.subarray(0, -32)).digest());
     const refused = await quorate('snapshot', 'status', pipe);
     assert.deepEqual([refused.code, refused.out], [1, '']);
-    assert.match(refused.err, /pipe is not a regular file: save the backup to one first/);
+    assert.match(refused.err, /pipe is not a regular file: save the backup to a file first/);
   });
 
   test('replaces the file that a link leads to, and keeps the link', {
@@ -253,9 +253,9 @@ function suite(mode: Mode): void {
     // A directory that holds only lost+found, like the root of a file system, must be accepted as empty.
     assert.equal((await quorate('snapshot', 'restore', backup, '--data-dir', other)).code, 0);
     const refusals: readonly (readonly [RegExp, ...string[]])[] = [
-      [/need each other/, '--bump-revision', '5'],
-      [/need each other/, '--mark-compacted'],
-      [/does not have "x"/, '--name', 'x', '--initial-cluster', 'y=http://localhost:1'],
+      [/must be used together/, '--bump-revision', '5'],
+      [/must be used together/, '--mark-compacted'],
+      [/does not include member "x"/, '--name', 'x', '--initial-cluster', 'y=http://localhost:1'],
       [/not of the form/, '--initial-cluster', 'nonsense'],
       [
         /has http:\/\/localhost:1 for/,
@@ -266,7 +266,7 @@ function suite(mode: Mode): void {
         '--initial-advertise-peer-urls',
         'http://localhost:2',
       ],
-      [/whole number/, '--bump-revision', '-1'],
+      [/non-negative integer/, '--bump-revision', '-1'],
     ];
     for (const [expected, ...flags] of refusals) {
       const { code, err } = await quorate(

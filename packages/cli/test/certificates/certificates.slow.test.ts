@@ -46,7 +46,7 @@ test('commands reach a secured member with the directory, or with single files',
     quorate(['status', '--json', '-e', endpoint, ...flags], env);
   assert.equal((await status({ QUORATE_TLS_DIR: dir })).code, 0);
   assert.equal((await status({ QUORATE_TLS_DIR: `${dir}-other` }, '--tls-dir', dir)).code, 0);
-  assert.match((await status({}, '--tls-dir', `${dir}-other`)).err, /--tls-dir: there is no ca\.crt in /);
+  assert.match((await status({}, '--tls-dir', `${dir}-other`)).err, /--tls-dir: ca\.crt not found in /);
   assert.equal(
     (await status({}, '--cacert', file('ca.crt'), '--cert', file('client.crt'), '--key', file('client.key'))).code,
     0,
@@ -56,7 +56,7 @@ test('commands reach a secured member with the directory, or with single files',
   assert.match((await status({}, '--cacert', file('ca.crt'))).err, /it may need a certificate/);
   const stranger = ['--cert', file('client.crt'), '--key', file('client.key'), '--cacert', file('members-ca.crt')];
   assert.match((await status({}, ...stranger)).err, /its certificate is signed by an unknown CA/);
-  assert.match((await status({}, '--cert', file('client.crt'))).err, /--cert and --key need each other/);
+  assert.match((await status({}, '--cert', file('client.crt'))).err, /--cert and --key must be used together/);
 });
 
 /** The certificates of a member, as its server loads them from the directory. */
@@ -123,12 +123,12 @@ test('a second run renews certificates, keeps the CAs, and lets nobody else read
     const kept = contents();
     rmSync(path.join(dir, missing));
     const refused = await quorate(['certificates', 'a', '--dir', dir]);
-    assert.deepEqual([refused.code, refused.err.includes(`without ${missing}`)], [1, true], refused.err);
+    assert.deepEqual([refused.code, refused.err.includes(`but not ${missing}`)], [1, true], refused.err);
     writeFileSync(path.join(dir, missing), kept.get(missing) ?? '', { mode: 0o600 });
     assert.deepEqual(contents().get('ca.crt'), kept.get('ca.crt'));
   }
   const wrong = await quorate(['certificates', '../a', '--dir', dir]);
-  assert.match(wrong.err, /"\.\.\/a" cannot be the name of a file/);
+  assert.match(wrong.err, /"\.\.\/a" cannot be used as a file name/);
 });
 
 /** Runs the command, and returns its exit code and the certificates that it has written. */
@@ -240,11 +240,11 @@ test('a revocation that cannot be done writes nothing, and says why', async (t) 
   await quorate(['certificates', 'kv1', '--client', 'alice', '--dir', dir]);
   rmSync(path.join(dir, 'members-ca.key'));
   for (const [words, code, expected] of [
-    [['--revoke', 'alice,alcie'], 2, /has no certificate for alcie; it has: alice, client, kv1\n/],
+    [['--revoke', 'alice,alcie'], 2, /has no certificate for alcie; available: alice, client, kv1\n/],
     [['--revoke', 'ca'], 2, /has no certificate for ca;/],
     [['--revoke', 'alice', 'kv1'], 2, /--revoke kv1/],
     [['--revoke', 'alice', '--client', 'bob'], 2, /cannot be used with/],
-    [['--revoke', 'kv1'], 1, /without members-ca.key/],
+    [['--revoke', 'kv1'], 1, /but not members-ca.key/],
   ] as const) {
     const refused = await quorate(['certificates', '--dir', dir, ...words]);
     assert.match(refused.err, expected);
@@ -271,7 +271,7 @@ test('hosts may be wildcards, addresses in brackets and international names', as
   );
   assert.deepEqual(certificate.subjectAltName?.match(/\[|0:0:0:0:0:0:0:1/g), ['0:0:0:0:0:0:0:1']);
   for (const host of ['*', '*.test', 'a.*.test', 'abc:2380', '[kv.test]', '']) {
-    assert.match((await quorate(['certificates', '--dir', dir, '--host', host])).err, /wildcards such as/, host);
+    assert.match((await quorate(['certificates', '--dir', dir, '--host', host])).err, /a wildcard such as/, host);
   }
 });
 
@@ -304,7 +304,7 @@ test("an operator's own CA may have an Ed25519 key, and an unusable one is named
   assert.ok(certificateIn(dir, 'a').verify(certificateIn(dir, 'ca').publicKey));
   assert.match(
     (await withCa('-newkey', 'ed448', '-nodes')).err,
-    /ca\.key is a key of type ed448; allowed: ec, rsa, ed25519/,
+    /ca\.key has unsupported key type ed448; allowed: ec, rsa, ed25519/,
   );
   assert.match((await withCa('-newkey', 'ed25519', '-passout', 'pass:secret')).err, /ca\.key .* has a passphrase/);
   assert.match(

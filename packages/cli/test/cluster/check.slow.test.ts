@@ -72,7 +72,7 @@ test('from equal members to an alarm, and to one member that differs', async (t)
   await flip(b, 1);
   await flip(c, 2);
   const undecided = await quorate(['check', '-e', address]);
-  assert.match(undecided.err, /no majority agrees: the alarm CORRUPT is raised/);
+  assert.match(undecided.err, /no majority agrees: the CORRUPT alarm is active/);
   assert.equal(undecided.code, 1);
   await assert.rejects(a.kv.put('key', 'more'), { code: 'corrupt' });
 
@@ -117,7 +117,7 @@ test('from equal members to an alarm, and to one member that differs', async (t)
   const saving = c.door.snapshot();
   // The member that differs passes on what the operator needs.
   assert.match((await quorate(['check', '-e', served.address])).err, /c has data that differs/);
-  assert.match((await quorate(['disarm', '-e', served.address])).out, /^ended the alarm CORRUPT/);
+  assert.match((await quorate(['disarm', '-e', served.address])).out, /^cleared the CORRUPT alarm/);
   assert.equal((await quorate(['disarm', '--json', '-e', served.address])).out, '{"ended":false}\n');
   assert.throws(() => saving.next(), /differs from the majority/);
   saving.release();

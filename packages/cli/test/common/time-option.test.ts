@@ -41,17 +41,17 @@ test('a time is read in the local zone unless it names one, and is printed in a 
 test('a time that is malformed, impossible, ambiguous or in the future is refused with its cause', () => {
   inBerlin(() => {
     for (const [text, cause] of [
-      ['', /Write 14:03/],
-      ['ago', /Write 14:03/],
-      ['10 ago', /Write 14:03/],
-      ['-5m ago', /Write 14:03/],
-      ['99999d ago', /Write 14:03/],
-      ['2026-07-01', /Write 14:03/],
-      ['14:03.5', /Write 14:03/],
+      ['', /Expected a time such as 14:03/],
+      ['ago', /Expected a time such as 14:03/],
+      ['10 ago', /Expected a time such as 14:03/],
+      ['-5m ago', /Expected a time such as 14:03/],
+      ['99999d ago', /Expected a time such as 14:03/],
+      ['2026-07-01', /Expected a time such as 14:03/],
+      ['14:03.5', /Expected a time such as 14:03/],
       ['2026-02-30 10:00', /no such date/],
       ['yesterday 24:00', /no such date/],
-      ['2026-03-29 02:30', /skipped/],
-      ['2026-10-25 02:30', /twice: add \+02:00 or \+01:00/],
+      ['2026-03-29 02:30', /does not exist in the local time zone/],
+      ['2026-10-25 02:30', /twice in the local time zone because of a clock change: add \+02:00 or \+01:00/],
       ['14:03', /2026-12-02T14:03:00\+01:00 is in the future: it is now 2026-12-02T00:30:00\+01:00/],
     ] as const) {
       assert.throws(() => parsePastTime(text, NOW_MS), cause, text);

@@ -38,5 +38,5 @@ for (const [line, intervalMs, isAtStart, env] of [
 test('another feature gate is ignored with a warning, and a value that is no boolean is refused', () => {
   assert.match(plan('--feature-gates=LeaseCheckpoint=true').warnings.join(), /LeaseCheckpoint=true is ignored/);
   const made = plan('--feature-gates=InitialCorruptCheck=maybe');
-  assert.match(made.ok ? '' : made.errors.join(), /InitialCorruptCheck=maybe: allowed is/);
+  assert.match(made.ok ? '' : made.errors.join(), /InitialCorruptCheck=maybe: expected/);
 });

@@ -150,17 +150,17 @@ describe('the configuration file of etcd', () => {
 
   it('is refused with the cause', () => {
     for (const [content, expected] of [
-      ['name: [a\nsecret', /is not YAML: .* at line \d+, column \d+$/],
-      ['ETCD_NAME=a', /must hold lines of the form `name: value`/],
-      ['election-timeout: soon', /election-timeout has an invalid value; allowed: a whole number from 0 on/],
+      ['name: [a\nsecret', /is not valid YAML: .* at line \d+, column \d+$/],
+      ['ETCD_NAME=a', /must contain lines of the form `name: value`/],
+      ['election-timeout: soon', /election-timeout has an invalid value; allowed: a non-negative integer/],
       ['name: {a: b}', /name has an invalid value; allowed: a value or a list/],
       ['name: &self [*self]', /name has an invalid value/],
       ['client-transport-security: true', /client-transport-security must be a section/],
       ['client-transport-security:\n  allowed-cn: [api]', /allowed-cn is refused/],
       ['ClientTLSInfo:\n  CRLFile: revoked.crl', /clienttlsinfo is refused: .* client-crl-file/],
-      ['\ndata-dir: 3.10', /line 2: data-dir is a text that YAML reads as a number.*put quotes/],
-      ['name: 007', /name is a text that YAML reads as a number/],
-      ['max-txn-ops: 010', /max-txn-ops begins with 0, which makes it octal/],
+      ['\ndata-dir: 3.10', /line 2: data-dir must be a string, but YAML parses it as a number.*put quotes/],
+      ['name: 007', /name must be a string, but YAML parses it as a number/],
+      ['max-txn-ops: 010', /max-txn-ops has a leading 0, which etcd parses as octal/],
       [Buffer.from('data-dir: données', 'latin1'), /line 1: data-dir is not UTF-8/],
       ['peer-transport-security:\n\u00a0\u00a0client-cert-auth: true', /line 2: client-cert-auth has an invisible/],
       ['name: "a\nclient-crl-file: b"', /line 1: name has the key client-crl-file in its value/],

@@ -92,7 +92,7 @@ describe('arguments', () => {
     assert.match(bitnami.warnings.join(), /ETCD_ROOT_PASSWORD: authentication is off.*auth enable/);
     assert.match(
       wrong('', { ETCD_ELECTION_TIMEOUT: 'long' }),
-      /ETCD_ELECTION_TIMEOUT has an invalid value; allowed: a whole/,
+      /ETCD_ELECTION_TIMEOUT has an invalid value; allowed: a non-negative integer/,
     );
   });
 
@@ -205,7 +205,7 @@ describe('the server that they make', () => {
     ],
     ['--tls-min-version TLS1.3 --tls-max-version TLS1.2', /--tls-min-version is greater than --tls-max-version/],
     ['--tls-min-version TLS1.1', /unexpected TLS version "TLS1.1"/],
-    ['--peer-cert-allowed-cn a --peer-cert-allowed-hostname b', /exclude each other/],
+    ['--peer-cert-allowed-cn a --peer-cert-allowed-hostname b', /are mutually exclusive/],
     ['--listen-peer-urls unix://a', /unix sockets are not supported/],
     ['--advertise-client-urls 10.0.0.1:1', /is not a URL of the form/],
     ['--initial-cluster a=http://x:1', /couldn't find local name "default" in the initial cluster configuration/],
@@ -220,10 +220,10 @@ describe('the server that they make', () => {
     ['--election-timeout 60000', /is too long/],
     ['--auto-compaction-mode daily', /unknown auto-compaction-mode/],
     ['--auto-compaction-retention daily', /error parsing CompactionRetention/],
-    ['--max-txn-ops 16385', /^--max-txn-ops=16385 is too large: at most 16384 is allowed$/],
+    ['--max-txn-ops 16385', /^--max-txn-ops=16385 is too large: the maximum is 16384$/],
     ['--log-level loud', /unrecognized log level/],
     ['--unsafe-no-fsync', /--unsafe-no-fsync=true is refused/],
-    ['--auth-token jwt', /--auth-token: allowed is simple, or jwt,sign-method=/],
+    ['--auth-token jwt', /invalid --auth-token: expected simple, or jwt,sign-method=/],
     ['--discovery-srv example.com', /--discovery-srv=example.com is refused/],
   ] as const) {
     it(`refuses "${line}"`, () => assert.match(refused(line), expected));
@@ -334,7 +334,7 @@ it('refuses a name with control characters, except for a member that already has
 it('refuses quotes that docker keeps from an env file, except for a member that already has such a name', () => {
   const env = { ETCD_DATA_DIR: '"/data"', ETCD_NAME: 'a\r' };
   const errors = refused('', env);
-  assert.match(errors, /--data-dir is "\\"\/data\\"", and "\/data" seems to be meant/);
+  assert.match(errors, /--data-dir is "\\"\/data\\""; did you mean "\/data"\?/);
   assert.match(errors, /--name is "a\\r"/);
   assert.ok(plan('', env, true).ok);
 });

@@ -96,7 +96,7 @@ testModes('import decodes the exports of etcdctl and Consul', async (t, mode) =>
   assert.equal((await load('{"header":{"revision":1}}')).out, 'imported 0 keys\n');
   const locked = await load(JSON.stringify({ kvs: [kvs[0], { ...kvs[1], lease: 7 }] }));
   assert.deepEqual(locked.stored, { 'app/colour': 'blue' });
-  assert.match(locked.err, /warning: left out 1 keys of leases/);
+  assert.match(locked.err, /warning: skipped 1 keys attached to leases/);
   assert.match((await load('[{"key":"a","flags":4,"value":""}]')).err, /warning: 1 keys .* without their flags/);
 });
 
@@ -108,21 +108,21 @@ testModes('import names the cause of what it does not understand', async (t, mod
     [Buffer.from(`\n${line}`, 'latin1'), /standard input is not UTF-8 in line 2: save the file as UTF-8/],
     [Buffer.from(line, 'utf16le').subarray(0, 9), /begins as UTF-16, but is cut off/],
     [gzipSync(line), /is compressed with gzip/],
-    ['city\nZürich\n', /line 1 is not \{"key"/],
-    [line.slice(0, -2), /line 1 is not complete/],
+    ['city\nZürich\n', /line 1 is not in a supported format \(\{"key"/],
+    [line.slice(0, -2), /line 1 is incomplete/],
     ["{'key':'a'}", /line 1 is not valid JSON/],
-    ['{"key":"a","value":12}', /needs a string as "value"/],
+    ['{"key":"a","value":12}', /must have a string in "value"/],
     ['{"key":"","value":"b"}', /has an empty key/],
-    ['{"key":"a","value":"\\udcfc"}', /half of a surrogate pair/],
-    ['{"key":"a","valueBase64":"not base64!"}', /needs base64 as "valueBase64"/],
+    ['{"key":"a","value":"\\udcfc"}', /an unpaired surrogate/],
+    ['{"key":"a","valueBase64":"not base64!"}', /must have base64 in "valueBase64"/],
     [
       '[{"key":"a","flags":0,"value":""},{"key":"b","flags":0,"value":"?"}]',
-      /entry 2 of the JSON in line 1 needs base64/,
+      /entry 2 of the JSON in line 1 must have base64/,
     ],
-    ['{"key":"a","flags":0,"value":"blue-green"}', /needs base64 as "value".*jq -c '\{key, value\}'/],
-    ['{"key":"/app/config","create_revision":2,"mod_revision":2,"value":"on"}', /needs base64 as "key"/],
+    ['{"key":"a","flags":0,"value":"blue-green"}', /must have base64 in "value".*jq -c '\{key, value\}'/],
+    ['{"key":"/app/config","create_revision":2,"mod_revision":2,"value":"on"}', /must have base64 in "key"/],
     ['{"header":{},"count":500}', /without --limit and --count-only/],
-    ['[{"key":"a","value":"blue"}]', /does not show how its value is encoded/],
+    ['[{"key":"a","value":"blue"}]', /has an ambiguous value encoding/],
     [`{"header":{},"kvs":[${keyOnly}]}`, /without --keys-only/],
     [`{"header":{},"kvs":[${keyOnly}],"more":true}`, /without --limit/],
   ] as const) {

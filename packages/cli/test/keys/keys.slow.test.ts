@@ -76,7 +76,7 @@ testModes('a value that was forgotten is not an empty one', async (t, { quorate,
   const { address } = await runEtcd(t);
   const nothing = await quorate(['put', 'k', '-e', address], {}, { input: () => pieces() });
   assert.equal(nothing.code, 2);
-  assert.match(nothing.err, /^quorate: no value: give it after the key \(''/);
+  assert.match(nothing.err, /^quorate: no value: pass it after the key \(''/);
   const terminal = await quorate(['put', 'k', '-e', address], {}, { input: () => undefined });
   assert.equal(terminal.code, 2);
   assert.match(terminal.err, /missing required argument 'value'/);
@@ -112,7 +112,7 @@ test('any bytes become an argument and bytes again', () => {
       assert.equal(isText(argument), isUtf8(bytes));
     }),
   );
-  assert.throws(() => bytesOfArgument('k\udfff'), /this system does not pass such arguments to programs/);
+  assert.throws(() => bytesOfArgument('k\udfff'), /this system does not support in command-line arguments/);
 });
 
 testModes('a serializable read is asked for as such', async (t, { quorate, runEtcd }) => {
@@ -153,11 +153,11 @@ testModes(
     );
     assert.equal((await quorate(['-e', nobody, 'get', 'a', '-e', address])).code, 0, 'in front and behind');
     const nothingToAsk = await quorate(['-e', address, 'serve', '--print-config']);
-    assert.deepEqual([nothingToAsk.code, nothingToAsk.err], [2, 'quorate: serve takes no --endpoint\n']);
+    assert.deepEqual([nothingToAsk.code, nothingToAsk.err], [2, 'quorate: serve does not accept --endpoint\n']);
     const none = await quorate(['get', 'a', '-e', nobody]);
     assert.deepEqual(none, { code: 4, out: '', err: `quorate: ${nobody}: connection refused\n` });
     const wrong = await quorate(['get', 'a', '-e', 'nowhere']);
-    assert.deepEqual([wrong.code, wrong.err], [2, 'quorate: endpoint "nowhere" is not host:port\n']);
+    assert.deepEqual([wrong.code, wrong.err], [2, 'quorate: invalid endpoint "nowhere": expected host:port\n']);
   },
 );
 
@@ -326,10 +326,7 @@ testModes(
     const { address } = await runEtcd(t, { requestBytesMax: 1000 });
     const { code, err } = await quorate(['put', 'k', 'x'.repeat(1000), '-e', address]);
     assert.equal(code, 1);
-    assert.match(
-      err,
-      /^quorate: request is too large: a request may have at most 1572864 bytes, or the value of --max-request-bytes/,
-    );
+    assert.match(err, /^quorate: request is too large: requests are limited to 1572864 bytes \(or --max-request-bytes/);
   },
 );
 

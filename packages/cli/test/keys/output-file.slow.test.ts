@@ -25,6 +25,6 @@ test('a command fails if only a part of its output fits into the file', { skip: 
   assert.deepEqual(JSON.parse(readFileSync(path.join(cwd, 'output'), 'utf8')), entry);
 
   for (const command of ['export', 'get page --json']) {
-    await assert.rejects(run(8, command), { code: 1, stderr: /^standard output cannot be written: EFBIG.*\n$/ });
+    await assert.rejects(run(8, command), { code: 1, stderr: /^cannot write to standard output: EFBIG.*\n$/ });
   }
 });

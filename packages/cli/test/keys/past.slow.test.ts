@@ -29,13 +29,13 @@ test('the time of a deletion reads the keys from before it, until a compaction',
   assert.equal((await run('compact')).out, 'compacted the history before revision 6\n');
   assert.equal((await run('compact')).code, 0);
   for (const [argv, code, cause] of [
-    [['ls', '--at', time], 1, /the history does not reach .*: it begins at /],
+    [['ls', '--at', time], 1, /the history does not go back to .*: it begins at /],
     [['get', 'b', '--revision', '4'], 1, /has been compacted: QUORATE_HISTORY_KEEP/],
     [['export', '--revision', '99'], 1, /future revision/],
     [['compact', '--revision', '99'], 1, /future revision/],
     [['undo', '--prefix', 'a/', '--revision', '4'], 1, /revision 4 has been compacted/],
-    [['undo', '--prefix', 'a/'], 2, /give --at or --revision/],
-    [['ls', '--revision', '0'], 2, /whole number from 1/],
+    [['undo', '--prefix', 'a/'], 2, /either --at or --revision is required/],
+    [['ls', '--revision', '0'], 2, /a positive integer/],
     [['ls', '--revision', '2', '--at', time], 2, /cannot be used with/],
   ] as const) {
     const ran = await run(...argv);
@@ -58,7 +58,7 @@ test('--at fails clearly at a server without times', async (t) => {
     `127.0.0.1:${(server.address() as AddressInfo).port}`,
   ]);
   assert.equal(code, 1);
-  assert.match(err, /--at needs Quorate 0\.6\.0 or later.*; use --revision/);
+  assert.match(err, /--at requires Quorate 0\.6\.0 or later.*; use --revision/);
 });
 
 test('a time has no revision without dates, or if the changes after it are dated in the future', () => {

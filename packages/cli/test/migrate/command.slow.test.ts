@@ -156,7 +156,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     await withBoth(async ({ source, target, migrate }) => {
       await source.kv.put('a', '1');
       await target.kv.put('b', '2');
-      await assert.rejects(migrate(), /not empty: it has 1 keys; --replace-target/);
+      await assert.rejects(migrate(), /not empty: it has 1 keys; use --replace-target/);
       await assert.rejects(migrate({ target: source }), /the same cluster/);
       await migrate({ replaceTarget: true });
       assert.deepEqual(await contents(target), ['a=1@0']);
@@ -192,7 +192,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
       assert.match(err, /would delete 2 of the target's 3 keys/);
       words.push('2');
       assert.equal(await run(), 0, err);
-      assert.match(err, /deletes 2 of the target's 3 keys, and overwrites the others/);
+      assert.match(err, /deleting 2 of the target's 3 keys and overwriting the rest/);
       assert.deepEqual(await contents(target), ['a=1@0']);
     });
   });

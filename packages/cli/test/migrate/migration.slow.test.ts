@@ -207,7 +207,7 @@ describe('a migration', () => {
     const onReplace = (replacement: TargetReplacement): void => void told.push(replacement);
     await assert.rejects(
       migrate({ replaceTarget: true, onReplace }),
-      /would delete 3 of the target's 4 keys.* --replace-target=3 confirms/,
+      /would delete 3 of the target's 4 keys.* --replace-target=3 to confirm/,
     );
     await assert.rejects(migrate({ replaceTarget: 2, onReplace }), /would delete 3/);
     assert.deepEqual([names(await queue(target, '')), told], [['a', 'b', 'c', 'd'], []]);
@@ -320,7 +320,7 @@ test('a value that the target refuses for its size fails the migration with its 
   const key = Buffer.from('reports/yearly');
   for (const bytes of [1_800_000, 3_000_000]) {
     const change = { key, operation: op.put(key, Buffer.alloc(bytes)), bytes, revision: 2, isOrdered: false };
-    const message = new RegExp(`reports/yearly has ${bytes} bytes.*1572864`);
+    const message = new RegExp(`reports/yearly and its value total ${bytes} bytes.*1572864`);
     await assert.rejects(batch.add(change), { name: 'MigrationFailure', message });
   }
 });

@@ -84,7 +84,9 @@ test('the cut-over brings the changes of users and roles since the start, and na
   assert.deepEqual(await target.auth.users(), ['ben', 'carl', 'own']);
   assert.deepEqual([await target.auth.roles(), await target.auth.rolesOf('ben')], [['app'], []]);
   assert.deepEqual(await target.auth.permissionsOf('app'), await source.auth.permissionsOf('app'));
-  assert.deepEqual(err.match(/only the target has [^:]*/gu), ['only the target has the user "own"']);
+  assert.deepEqual(err.match(/(?<=warning: ).* exists only on the target/gu), [
+    'the user "own" exists only on the target',
+  ]);
 });
 
 test('a target that is refused gets no users', async (t) => {

@@ -57,7 +57,7 @@ testModes('the queue commands list, retry and remove the jobs of one group', asy
   assert.equal((await run('queue retry q --all --group g')).out, 'retried 20 jobs\n');
   assert.deepEqual(await listed('waiting'), ids);
   await queue.add(0);
-  assert.match((await run('queue remove q 999 --group g')).err, /--group goes with --all/);
+  assert.match((await run('queue remove q 999 --group g')).err, /--group requires --all/);
   assert.equal((await run('queue remove q --all waiting --group g')).out, 'removed 20 jobs\n');
   assert.equal((await run('queue remove q --all done')).out, 'removed 1 job\n');
   const { waiting, failed, done } = await queue.counts();

@@ -39,7 +39,7 @@ testModes('the queue commands show and change jobs', async (t, mode) => {
     const first = await run('jobs', 'mail', '--json', '--limit', '1');
     assert.deepEqual(
       [JSON.parse(first.out), first.err],
-      [await queue.get('b'), 'these are the first 1 jobs; --limit 0 prints all\n'],
+      [await queue.get('b'), 'showing the first 1 jobs; use --limit 0 to show all\n'],
     );
     assert.equal(await out('retry', 'mail', '--all'), 'retried 1 job\n');
     assert.deepEqual(await run('promote', 'mail', 'a', 'b'), {
@@ -80,7 +80,7 @@ testModes('the queue commands show groups, the rate limit and kept results', asy
 testModes('the queue commands refuse mistakes, and print stored text as text', async (t, mode) => {
   const { address } = await mode.runEtcd(t);
   const run = (...argv: readonly string[]): Promise<CliResult> => mode.quorate(['queue', ...argv, '-e', address]);
-  assert.deepEqual(await run('pause', 'mial'), { code: 3, out: '', err: 'quorate: there is no queue mial\n' });
+  assert.deepEqual(await run('pause', 'mial'), { code: 3, out: '', err: 'quorate: queue mial does not exist\n' });
   assert.equal((await run('get', 'mail', 'a')).code, 3);
   assert.match((await run('add', 'q', '1', '--group', '')).err, /group.*1 to 256/);
   for (const argv of [

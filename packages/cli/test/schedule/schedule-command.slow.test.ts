@@ -10,7 +10,7 @@ testModes('the schedule commands show and change a schedule, and print stored te
   const run = (...argv: readonly string[]): Promise<CliResult> => mode.quorate(['schedule', ...argv, '-e', address]);
   const out = async (...argv: readonly string[]): Promise<string> => (await run(...argv)).out;
   assert.equal(await out('list'), 'no schedules\n');
-  assert.deepEqual(await run('trigger', 'x'), { code: 3, out: '', err: 'quorate: there is no schedule x\n' });
+  assert.deepEqual(await run('trigger', 'x'), { code: 3, out: '', err: 'quorate: schedule x does not exist\n' });
   const store = await connect(mode.clientOptions([address]));
   try {
     const [name, shown] = ['a\x1b[2J\x9b\u202e', 'a\\x1b[2J\\x9b\\u202e'];
@@ -34,7 +34,10 @@ testModes('the schedule commands show and change a schedule, and print stored te
     stopping.abort();
     await scheduled;
     await waitUntil(async () => (await schedule.status())?.processes.length === 0, 'the process has left');
-    assert.equal((await run('trigger', name)).err, 'no process runs this schedule; the run waits for one\n');
+    assert.equal(
+      (await run('trigger', name)).err,
+      'no process is running this schedule; the run will start when one is available\n',
+    );
     assert.match(await out('show', name), / no processes .*\n\nPLANNED.*\n20\S+Z +- +trigger +- +- +- +waiting\n/);
     assert.deepEqual([await out('destroy', name), await out('list')], [`destroyed ${shown}\n`, 'no schedules\n']);
   } finally {

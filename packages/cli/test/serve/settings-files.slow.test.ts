@@ -162,11 +162,11 @@ test("a value that has swallowed another program's variable is warned of", () =>
 
 test('a source that may have lost its settings is refused, and /dev/null is not', () => {
   const { output } = delivered(Buffer.from('A=1'), 'drained pipe', ofEnvFile);
-  assert.match(output, /pipe that gave nothing.* QUORATE_SETTINGS_FILE/);
+  assert.match(output, /the pipe is empty.* QUORATE_SETTINGS_FILE/);
   symlinkSync('missing', path.join(folder, 'link'));
   const files = new SettingsFiles();
-  assert.throws(() => files.read(path.join(folder, 'link')), /link to a missing file/);
-  assert.throws(() => files.read('/dev/zero'), /more than 16777216 bytes/);
+  assert.throws(() => files.read(path.join(folder, 'link')), /broken symbolic link/);
+  assert.throws(() => files.read('/dev/zero'), /exceeds 16777216 bytes/);
   assert.deepEqual([files.read('/dev/null'), [...files.paths]], ['', ['/dev/null']]);
 });
 
@@ -228,7 +228,7 @@ test('a key of TLS that has become part of a comment is warned of, unless it beg
 test('a second --env-file is refused, and a key in the place of its path is not shown', async () => {
   for (const command of [['serve', '--print-config'], ['backup', 'list'], ['undo']]) {
     const { code, err } = await quorate([...command, '--env-file', 'one.env', '--env-file', '/dev/null']);
-    assert.deepEqual([code, err.includes('Give --env-file once')], [2, true]);
+    assert.deepEqual([code, err.includes('--env-file can be specified only once')], [2, true]);
   }
   for (const key of [`-----BEGIN PRIVATE KEY-----\n${SECRET}\n`, SECRET.repeat(3)]) {
     const { err } = await quorate(['backup', 'list', '--url', `file://${folder}`, `--key-file=${key}`]);

@@ -75,21 +75,21 @@ test("an undo reads the cluster's own backup once the history is compacted, and 
   const undo = ['undo', '--prefix', 'a/', '--at', new Date(nextMs).toISOString(), '--yes'];
   assert.match(
     (await run({}, ...undo)).err,
-    /the history does not reach .*; to read the backup, give a member's --env-file/,
+    /the history does not go back to .*; to read the backup, pass a member's --env-file/,
   );
   assert.match((await run(other.backup, ...undo)).err, /is not the backup of this cluster/);
-  assert.match((await run(at('-copy'), ...undo)).err, /is not the backup that this cluster writes now/);
+  assert.match((await run(at('-copy'), ...undo)).err, /is not this cluster's current backup/);
   // A copy of the disks may have come just as far, but under another writer.
   const real = cluster.status();
   const twin = t.mock.method(ContinuousBackup.prototype, 'status', () => ({ ...real.backup, writer: '0'.repeat(16) }));
-  assert.match((await run(backup, ...undo)).err, /is not the backup that this cluster writes now/);
+  assert.match((await run(backup, ...undo)).err, /is not this cluster's current backup/);
   twin.mock.restore();
   const linked = await run(at('-link'), ...undo.slice(0, -1), '--dry-run');
-  assert.deepEqual([linked.code, linked.err.includes('is the same place')], [0, true]);
+  assert.deepEqual([linked.code, linked.err.includes('is the same location')], [0, true]);
   const note = path.join(bucket, real.backup?.timeline ?? '', '_notes', 'unproven-999');
   mkdirSync(path.dirname(note), { recursive: true });
   writeFileSync(note, '\n');
-  assert.match((await run(backup, ...undo)).err, /of the other copy.*nothing was changed: .* in doubt/s);
+  assert.match((await run(backup, ...undo)).err, /of the other copy.*nothing was changed: .* may be unreliable/s);
   assert.match((await quorate(['backup', 'list'], backup)).err, /may be that of the other copy/);
   rmSync(note);
   assert.equal((await run({}, 'ls')).out, 'b\n');
@@ -119,11 +119,14 @@ for (const lastIndex of [2, 1]) {
     const forced = { id, clusterId, parent, timeMs: Date.now() + 1_000, revision: 2 };
     t.mock.method(Archive.prototype, 'readTimeline', async () => forced);
     const { err } = await run('undo', '--prefix', 'a/', '--at', at, '--dry-run');
-    assert.match(err, /^the history lacks writes from before .* forced or rolled back; reading the backup/m);
+    assert.match(
+      err,
+      /^the history is missing writes from before .* force-restarted or rolled back; reading the backup/m,
+    );
     for (const source of ['history', 'backup']) {
       const byRevision = await run('undo', '--prefix', 'a/', '--revision', '2', '--yes');
       assert.match(byRevision.out, new RegExp(`read from the ${source}`));
-      assert.match(byRevision.err, /revision 2 may have named another state.*nothing was changed/s);
+      assert.match(byRevision.err, /revision 2 may have referred to a different state.*nothing was changed/s);
       await run('compact');
     }
   });
@@ -138,7 +141,10 @@ test('an undo doubts a history that the backup does not confirm', async (t) => {
     (await quorate(['undo', '--prefix', 'a/', '--at', new Date(atMs).toISOString(), '--yes', '-e', address], env)).err;
   const bare = new URL('../bare', `${backup.QUORATE_BACKUP_URL}/`);
   mkdirSync(bare);
-  assert.match(await undo({ QUORATE_BACKUP_URL: bare.href }), /lacks timeline.*nothing was changed/s);
+  assert.match(
+    await undo({ QUORATE_BACKUP_URL: bare.href }),
+    /does not contain this cluster's timeline.*nothing was changed/s,
+  );
   const status = cluster.status().backup;
   const failing = t.mock.method(ContinuousBackup.prototype, 'status', () => ({
     ...status,
@@ -155,12 +161,12 @@ test('an undo doubts a history that the backup does not confirm', async (t) => {
   const parent = { timeline: status?.timeline ?? '', index: 1, lastIndex: 1 };
   const child = { id: '2'.repeat(16), clusterId: 1, parent, timeMs: atMs, revision: 1 };
   await archive.ensureTimeline(child);
-  assert.match(await undo(backup), /timeline 2{16} has another state for that time.*\n.*nothing was changed/);
+  assert.match(await undo(backup), /timeline 2{16} has a different state for that time.*\n.*nothing was changed/);
   rmSync(new URL(`${backup.QUORATE_BACKUP_URL}/${status?.timeline}/_notes`), { recursive: true });
   await quorate(['compact', '-e', address], {});
   const { appliedIndex } = cluster.status();
   await waitUntil(() => (cluster.status().backup?.uploadedIndex ?? 0) >= appliedIndex);
-  assert.match(await undo(backup), /reading the backup.*has another state for that time.*nothing was changed/s);
+  assert.match(await undo(backup), /reading the backup.*has a different state for that time.*nothing was changed/s);
 });
 
 test('an undo takes no time from a backup that a wrong clock has dated', async (t) => {
@@ -181,7 +187,7 @@ test('an undo takes no time from a backup that a wrong clock has dated', async (
   assert.deepEqual([code, (await run('get', 'a/1')).out], [1, 'bad\n']);
   // The leader's note of the wrong clock gives the second message, once it has reached the bucket.
   const refusal =
-    /^the history .* reading the backup\n.*clock (?:is or was wrong; use --revision, 1 or later|was wrong, .*\(revision 1\).*choose a revision)/;
+    /^the history .* reading the backup\n.*clock (?:is or was wrong; use --revision with 1 or later|was wrong, .*\(revision 1\).*choose a revision)/;
   assert.match(err, refusal);
 });
 
@@ -210,7 +216,7 @@ test('an undo takes no time from the history that a wrong clock has dated, by th
   t.mock.method(RevisionDates.prototype, 'doubtOf', () => undefined);
   assert.match((await undoAt(spoiltMs, backup)).err, refusal);
   const missing = await undoAt(soundMs, { QUORATE_BACKUP_URL: `${backup.QUORATE_BACKUP_URL}-missing` });
-  assert.match(missing.err, /warning: the backup's notes of wrong clocks and lost writes were not read/);
+  assert.match(missing.err, /warning: cannot read the backup's records of clock errors and lost writes/);
   for (const { code, out } of [missing, await undoAt(soundMs, backup)]) {
     assert.deepEqual([code, out.includes('2 to delete')], [0, true]);
   }

@@ -85,7 +85,7 @@ from revision ${latest} back to ${revision}, read from the history: 1 to bring b
   assert.deepEqual(await undo(revision, []), {
     code: 2,
     out: shown,
-    err: 'quorate: nothing was changed: without a terminal, add --yes\n',
+    err: 'quorate: nothing was changed: cannot ask for confirmation without a terminal; add --yes\n',
   });
   assert.equal((await undo(revision, [], { ask: async () => '\n' })).code, 1);
   assert.equal((await store.kv.range({ key: 'b' })).revision, latest);
@@ -125,7 +125,7 @@ test('a write during the question is kept, and a compaction then takes nothing f
     [
       '! a/0007  skipped: changed meanwhile',
       '! a/new  skipped: changed meanwhile',
-      'quorate: 2 keys were changed meanwhile, and keep that change',
+      'quorate: 2 keys were changed concurrently and were not reverted',
     ],
   );
   assert.deepEqual([code, await contents(store)], [1, { ...many(250), ...concurrent }]);
@@ -147,7 +147,7 @@ test("keys with leases and the recipes' records are skipped and named, and a que
     '! quorate/schedules/daily/last',
     '! was-leased',
   ]);
-  assert.match(err, /mail is a queue: jobs that come back run again/);
+  assert.match(err, /mail is a queue: restored jobs will run again/);
   const after = await contents(store);
   assert.deepEqual(
     [after['is-leased'], after['was-leased'], after['quorate/schedules/daily/last']],
@@ -197,7 +197,7 @@ test('an undo that has the only copy of the old values waits for room in a full 
     return 'yes';
   };
   const err = (text: string): void => {
-    if (!text.includes('waiting for room')) return;
+    if (!text.includes('waiting for free space')) return;
     t.mock.method(Object.getPrototypeOf(store.txn()) as { commit(): Promise<unknown> }, 'commit', down, { times: 1 });
     alarm('deactivate');
   };
@@ -323,7 +323,7 @@ test("an undo keeps to the server's limits, and a key that fits no transaction h
   const { code, out, err } = await undo(revision, ['--yes']);
   assert.deepEqual([code, await contents(store)], [1, values]);
   assert.match(out, /put back 30 keys/);
-  assert.match(err, new RegExp(`^! ${large}  skipped: too large.*\\n.*\\n.* 1 keys .* --revision ${revision}`));
+  assert.match(err, new RegExp(`^! ${large}  skipped: too large.*\\n.*\\n.* 1 keys .* at revision ${revision}`));
   assert.equal(JSON.parse(readFileSync(savedIn(err)[0] as string, 'utf8')).key, large);
 });
 
@@ -384,11 +384,11 @@ test('a user must be allowed to write the whole prefix, and may ask for times', 
     quorate([...argv, '-e', address], { QUORATE_USER: 'anna', QUORATE_PASSWORD: PASSWORD });
   const undo = (prefix: string, flag: string): Promise<CliResult> =>
     anna('undo', '--prefix', prefix, '--revision', `${revision}`, flag);
-  assert.match((await undo('', '--dry-run')).err, /allowed to read every key below ""/);
-  assert.match((await undo('a/', '--yes')).err, /allowed to read and write every key below "a\/"; nothing was changed/);
+  assert.match((await undo('', '--dry-run')).err, /allowed to read every key under ""/);
+  assert.match((await undo('a/', '--yes')).err, /allowed to read and write every key under "a\/"; nothing was changed/);
   assert.match((await undo('a/', '--dry-run')).out, /2 to bring back/);
   assert.match((await undo('a/mine/', '--yes')).out, /put back 1 keys/);
-  assert.match((await anna('ls', 'a/', '--at', '1d ago')).err, /the history does not reach/);
+  assert.match((await anna('ls', 'a/', '--at', '1d ago')).err, /the history does not go back to/);
   assert.equal((await fetch(`http://${address}/cluster/revision?at=1`)).status, 401);
 });
 

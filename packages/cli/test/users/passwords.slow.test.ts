@@ -56,7 +56,10 @@ test('a user who was added from a file of PowerShell logs in with the typed pass
     out: '',
     err: 'quorate: the password on standard input is not UTF-8: save the file as UTF-8\n',
   });
-  assert.match((await run(['user', 'passwd', 'anna:from a variable\r'], ROOT)).err, /without its line end/);
+  assert.match(
+    (await run(['user', 'passwd', 'anna:from a variable\r'], ROOT)).err,
+    /trailing newline or byte order mark was removed/,
+  );
   assert.equal((await run(['user', 'get', 'anna', '--user', 'anna:from a variable'], {})).code, 0);
 });
 
@@ -78,7 +81,7 @@ test('the password of a login may be in a file, or in a variable with a line end
   }
   const quoted = await get({ QUORATE_PASSWORD: `"${PASSWORD}"` });
   assert.equal(quoted.out, '0\n');
-  assert.match(quoted.err, /warning: the password was refused at first, .* without its quotes/);
+  assert.match(quoted.err, /warning: the password was rejected on the first attempt, .* without surrounding quotes/);
   // Each of these commands fails once and then logs in, which must not add up.
   for (let time = 0; time < 6; time += 1) assert.equal((await get({ QUORATE_PASSWORD: `"${PASSWORD}"` })).out, '0\n');
   const refused = await get({ QUORATE_PASSWORD: 'wrong' });
@@ -87,7 +90,7 @@ test('the password of a login may be in a file, or in a variable with a line end
   assert.equal((await get({ QUORATE_PASSWORD: PASSWORD })).out, '0\n', 'three failed logins are not throttled');
   assert.match(
     (await get({ QUORATE_PASSWORD_FILE: dir })).err,
-    /the file in QUORATE_PASSWORD_FILE cannot be read: EISDIR/,
+    /the file specified by QUORATE_PASSWORD_FILE cannot be read: EISDIR/,
   );
   assert.match((await get({ QUORATE_PASSWORD_FILE: file, QUORATE_PASSWORD: 'other' })).err, /are both set/);
 });
