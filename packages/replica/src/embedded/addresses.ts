@@ -29,10 +29,11 @@ export function memberOptions(options: ClusterOptions): OpenOptions {
   const { name, peer } = others;
   const own = peer?.advertise ?? peer?.listen;
   const shown = cluster.map(String).join(', ');
-  if (own === undefined) throw invalidArgument(`cluster needs peer: { listen }, one of ${shown}`);
-  if (!cluster.includes(own)) throw invalidArgument(`peer is ${own}, which is not in cluster: ${shown}`);
+  if (own === undefined)
+    throw invalidArgument(`the cluster option requires peer: { listen } with one of these addresses: ${shown}`);
+  if (!cluster.includes(own)) throw invalidArgument(`the peer address ${own} is not listed in cluster: ${shown}`);
   if (name !== undefined && name !== own) {
-    throw invalidArgument('members of a list of addresses have their addresses as names; leave out name');
+    throw invalidArgument('omit name when cluster is a list of addresses: each member is named after its address');
   }
   const members = cluster.map((address) => ({ name: address, peerUrls: [`http://${address}`] }));
   return { ...others, name: own, cluster: { token: 'quorate', members, state: 'new' } };

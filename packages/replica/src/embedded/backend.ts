@@ -248,9 +248,7 @@ export class MemberBackend implements Backend {
           else this.#retrier.execute(this.#door, command, call, done, long);
         } catch (error) {
           // A command cannot be encoded if, for example, its transactions are nested too deeply.
-          throw error instanceof StoreCodecError
-            ? invalidArgument(`this is not a command: ${error.message}`, error)
-            : error;
+          throw error instanceof StoreCodecError ? invalidArgument(`invalid command: ${error.message}`, error) : error;
         }
       }),
     );

@@ -24,7 +24,7 @@ export function checkRanges({ roles = [] }: AuthOptions): void {
   for (const [at, { permissions }] of roles.entries()) {
     if (new Set(permissions.map((keys) => JSON.stringify(rangeOf(keys)))).size < permissions.length) {
       throw invalidArgument(
-        `auth.roles[${at}].permissions has the same keys twice: use readwrite to grant both permissions`,
+        `auth.roles[${at}].permissions lists the same keys twice: use readwrite to grant both permissions`,
       );
     }
   }
@@ -134,7 +134,9 @@ async function updatePassword(member: BareMember, auth: MemberAuth, { name, pass
 function changeableHashOf(member: BareMember, name: string): string | undefined {
   const hash = directDoor(member.door).rights().auth.users.get(toKey('name', name))?.passwordHash;
   if (hash === '') {
-    throw invalidArgument(`auth: the user ${name} was added without a password and cannot get one: delete it first`);
+    throw invalidArgument(
+      `auth: cannot set a password for user ${name}, who was added without a password: delete the user first`,
+    );
   }
   return hash;
 }

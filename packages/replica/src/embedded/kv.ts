@@ -126,5 +126,5 @@ function refusalOf(key: Bytes, options: MemberPutOptions | undefined): Promise<n
     options?.limits === undefined
       ? undefined
       : INCOMPATIBLE_WITH_WRITE_LIMITS.find((name) => options[name] !== undefined);
-  return other === undefined ? undefined : Promise.reject(invalidArgument(`a put has either limits, or ${other}`));
+  return other === undefined ? undefined : Promise.reject(invalidArgument(`a put cannot combine limits with ${other}`));
 }

@@ -100,7 +100,7 @@ export class TestClock implements Clock {
 
   /** Advances the clock. Resolves after all timers and lease expiries due by then have run. */
   advance(byMs: number): Promise<void> {
-    if (!(byMs >= 0)) throw new RangeError(`the clock moves by 0 ms or more, not by ${byMs}`);
+    if (!(byMs >= 0)) throw new RangeError(`the clock must advance by 0 ms or more, got ${byMs}`);
     // Queue this call behind earlier advance() calls, so that they never overlap, even if the test does not await them.
     this.#advancing = this.#advancing.then(() => this.#advance(this.#nowMs + byMs));
     return this.#advancing;

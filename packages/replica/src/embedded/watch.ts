@@ -37,7 +37,7 @@ function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbo
   const { startRevision, previous, noPut, noDelete, holdersMax, keysOnly, eventsMax = Infinity } = settings;
   const [key, rangeEnd] = [keyOf(range.key), rangeEndOf(range.rangeEnd)];
   if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && rangeEnd <= key) {
-    throw invalidArgument('the range of the watch is empty: to must be greater than from');
+    throw invalidArgument('the watch range is empty: `to` must be greater than `from`');
   }
   if (!door.canWatch) throw new QuorateError('busy', 'rejected', 'this member has reached its limit of watchers');
   const converted = new ConvertedEvents<WatchEvent>((event) => ({
@@ -46,7 +46,7 @@ function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbo
     previous: previous && event.previous !== undefined ? keyValueOf(event.previous) : undefined,
   }));
   const compacted = (compactRevision: number): void => {
-    const message = `the changes before revision ${compactRevision} are compacted: read the keys, and watch from there`;
+    const message = `the changes before revision ${compactRevision} have been compacted: read the keys again, and watch from the revision of that read`;
     mailbox.end(Object.assign(new QuorateError('compacted', 'invalid', message), { compactRevision }));
   };
   return door.watch(

@@ -30,7 +30,7 @@ function warnOnce(): (error: unknown) => void {
     hasWarned = true;
     const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
     process.emitWarning(
-      `the trace of a Quorate member threw an error, and the member keeps running: ${reason}`,
+      `a Quorate member's trace callback threw an error; the member keeps running: ${reason}`,
       'QuorateWarning',
     );
   };

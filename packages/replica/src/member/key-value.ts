@@ -44,9 +44,9 @@ const STORE_ERRORS: Readonly<
   Record<Exclude<StoreErrorCode, 'out-of-bounds'>, readonly [QuorateError['code'], string]>
 > = {
   'key-not-found': ['invalid-argument', 'key not found'],
-  'key-empty': ['key-empty', 'a key has at least one byte'],
-  'value-provided': ['invalid-argument', 'a value is provided although it is to be ignored'],
-  'lease-provided': ['invalid-argument', 'a lease is provided although it is to be ignored'],
+  'key-empty': ['key-empty', 'key must not be empty'],
+  'value-provided': ['invalid-argument', 'a value must not be provided with ignoreValue'],
+  'lease-provided': ['invalid-argument', 'a lease must not be provided with ignoreLease'],
   'lease-not-found': ['invalid-argument', 'requested lease not found'],
   'lease-exists': ['invalid-argument', 'lease already exists'],
   'lease-ttl-too-large': ['invalid-argument', 'too large lease TTL'],
@@ -59,7 +59,7 @@ const STORE_ERRORS: Readonly<
   'key-too-long': ['key-too-long', 'the key is longer than the limit'],
   'value-too-long': ['value-too-long', 'the value is longer than the limit'],
   'too-many-keys': ['too-many-keys', 'the store has reached its limit of keys'],
-  'no-command': ['invalid-argument', 'this is not a command'],
+  'no-command': ['invalid-argument', 'invalid command'],
   'session-lost': ['outcome-unknown', "the cluster no longer knows the caller's session"],
   'result-not-kept': ['outcome-unknown', 'the write was applied, but its response was too large to keep'],
   'user-empty': ['permission-denied', 'user name is empty'],

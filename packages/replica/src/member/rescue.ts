@@ -37,7 +37,7 @@ export interface RescuedMember extends ClusterAndMemberIds {
 const REPLACE_ADVICE =
   'If other members still have the data, follow "Replace a lost disk" in docs/operating/membership.md';
 const RESTORE_ADVICE =
-  'Restore only if all have lost it, and only the newest backup: the one with the highest revision in `quorate snapshot status`. ' +
+  'Restore only if all members have lost it, and use only the newest backup: the one with the highest revision in `quorate snapshot status`. ' +
   'Under quorate-etcd, follow "Restore several members at once" in docs/operating/backup.md with that backup';
 
 /** Returns the advice for the operator. After a backup, its last words are the command that restores the backup. */
@@ -63,7 +63,9 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
     try {
       writeBackup(file, state, member);
       const location =
-        failures.length === 0 ? 'next to the directory' : `among the temporary files, so copy it soon (${failures[0]})`;
+        failures.length === 0
+          ? 'next to the directory'
+          : `in the temporary directory, so copy it soon (${failures[0]})`;
       const command = ['quorate', 'snapshot', 'restore', file, ...flags].map(shellWord).join(' ');
       return `${saved} is in a backup ${location}. ${when}, keep the member stopped, set aside anything in the directory, and run: ${command}`;
     } catch (error) {

@@ -45,16 +45,16 @@ export async function findRescuedFile(dataDir: string, restoreFrom?: RestoreSour
 
   const file = path.join(dir, newest);
   if (file.endsWith(STOPPED_SUFFIX)) return { file };
-  const effect = restoreFrom === undefined ? 'creates no empty store' : await restoreRefusal(file, restoreFrom);
+  const effect = restoreFrom === undefined ? 'will not create an empty store' : await restoreRefusal(file, restoreFrom);
   if (effect === undefined) return { file };
 
   const refusal =
     `this member lost its data directory and saved the data in ${file}, so it ${effect}. ` +
     'If other members still have the data, replace the member ("Replace a lost disk" in docs/operating/membership.md; ' +
     'under quorate-etcd, remove and add it, and start it with --initial-cluster-state existing). ' +
-    'Only if all have lost it, run the `quorate snapshot restore` command that the member logged then ' +
+    'Only if all members have lost it, run the `quorate snapshot restore` command that the member logged at the time ' +
     '("A removed directory" in docs/operating/emergencies/member-differs.md). ' +
-    'To do without that data, delete the file and restart the member';
+    'To discard that data, delete the file and restart the member';
   return { file, refusal };
 }
 
@@ -63,7 +63,7 @@ export async function warnOfRescuedFile(dataDir: string): Promise<void> {
   const { file } = (await findRescuedFile(dataDir)) ?? {};
   if (file === undefined) return;
   const advice = 'delete it, or see "A removed directory" in docs/operating/emergencies/member-differs.md';
-  process.emitWarning(`this store starts without its earlier data, which is in ${file}: ${advice}`, {
+  process.emitWarning(`this store is starting without its earlier data, which is in ${file}: ${advice}`, {
     code: 'QUORATE_DIRECTORY',
   });
 }
@@ -75,8 +75,8 @@ async function restoreRefusal(file: string, { backup, signal, waiting }: Restore
     const { highestRevision } = await readCatalog(archive, signal);
     const { revision } = await inspectSnapshot(createReadStream(file));
     if (revision <= highestRevision) return undefined;
-    return `does not restore the continuous backup, which ends at revision ${highestRevision} instead of ${revision}`;
+    return `will not restore the continuous backup, which ends at revision ${highestRevision} instead of ${revision}`;
   } catch (error) {
-    return `does not restore the continuous backup, which could not be compared with that file (${messageOf(error)})`;
+    return `will not restore the continuous backup, which could not be compared with that file (${messageOf(error)})`;
   }
 }

@@ -341,13 +341,13 @@ export class RunningMember implements BareMember {
     if (!ownership.isLost && damage?.isReplaced !== false && cause.code !== 'not-found') return undefined;
     const problem = ownership.isLost
       ? `because it has lost the directory ${disk.root}: ${LOCK_GONE}`
-      : `before it could write its files again: ${damage?.reason ?? 'a file is missing'} (${cause.message})`;
+      : `before it could rewrite its files: ${damage?.reason ?? 'a file is missing'} (${cause.message})`;
     const advice = rescue(this.#driver.replica.state, {
       ...this.#options,
       dir: disk.root,
       startIndex: this.#startIndex,
     });
-    return new QuorateError('disk', 'unknown', `this member stops ${problem}. ${advice}`, { cause });
+    return new QuorateError('disk', 'unknown', `this member is stopping ${problem}. ${advice}`, { cause });
   }
 
   /** Shuts the member down after its replica has halted, for example because the disk failed. */

@@ -368,6 +368,6 @@ class StandaloneCluster implements Cluster {
 }
 
 function refuse(): Promise<never> {
-  const message = 'this member runs without Raft: it has no cluster';
+  const message = 'this member runs without Raft and is not part of a cluster';
   return Promise.reject(new QuorateError('configuration-refused', 'rejected', message));
 }

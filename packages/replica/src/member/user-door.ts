@@ -341,7 +341,7 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
 }
 
 function forbidden(): never {
-  throw new Error('this function of the store is not for users');
+  throw new Error('this store method cannot be called on behalf of a user');
 }
 
 /** Wraps the store with permission checks on methods that return keys or values. Metadata is readable by every user. */

@@ -14,7 +14,7 @@ const REPEAT_MS = 23 * 3_600_000;
 const ABSENT_MS = 300_000;
 const SEE_DIFFERS = 'see docs/operating/emergencies/member-differs.md';
 const CLEANUP_ADVICE =
-  'The store writes its data again from memory. Keep cleanups and builds out of its data directory. To erase a store, await close() first';
+  'The store is rewriting its data from memory. Exclude its data directory from cleanups and builds. To erase a store, await close() first';
 
 type Handlers = { readonly [Name in TraceEventName]?: (data: TraceEvents[Name]) => unknown };
 
@@ -36,9 +36,11 @@ export function warningTrace(clock: Clock): Tracer {
     halted: ({ reason, hasLostFiles }) =>
       reason === removedFailure.message || warn(hasLostFiles ? 'DIRECTORY' : 'MEMBER', 'halt', reason),
     'disk-hangs': () =>
-      warn('DIRECTORY', 'hang', 'the disk of the data directory hangs, so this member stores nothing'),
-    'file-check-failed': ({ reason }) => warn('DIRECTORY', 'files', `a snapshot or a check of files failed: ${reason}`),
-    'repair-begun': ({ reason }) => warn('MEMBER', 'repair', `this member repairs itself: ${reason}; ${SEE_DIFFERS}`),
+      warn('DIRECTORY', 'hang', "the data directory's disk is not responding, so this member cannot store anything"),
+    'file-check-failed': ({ reason }) =>
+      warn('DIRECTORY', 'files', `a snapshot or a file integrity check failed: ${reason}`),
+    'repair-begun': ({ reason }) =>
+      warn('MEMBER', 'repair', `this member is repairing itself: ${reason}; ${SEE_DIFFERS}`),
     check: ({ result }) =>
       result === 'different' && warn('MEMBER', 'check', `the members' data differs; ${SEE_DIFFERS}`),
     'no-space': ({ action }) =>

@@ -43,7 +43,7 @@ test('a range in slices that was released early refuses to go on', async () => {
   const slices = member.door.store().rangeInSlices(rangeOf('a', 'b'));
   assert.ok(!('kind' in slices));
   slices.release();
-  assert.throws(() => slices.next(), { code: 'invalid-argument', message: /released before its end/ });
+  assert.throws(() => slices.next(), { code: 'invalid-argument', message: /after it was released/ });
   await member.close();
 });
 

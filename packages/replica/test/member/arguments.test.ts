@@ -61,7 +61,7 @@ describe('options of calls', () => {
       ["get has no option 'revison'; did you mean revision?", (kv) => kv.get('a', as({ revison: 1 }))],
       ["range has no option 'limits'; did you mean limit?", (kv) => kv.range(as({ limits: 1 }))],
       ["put has no option 'ttlms'; did you mean ttlMs?", (kv) => kv.put('a', 'b', as({ ttlms: 60 }))],
-      ['a put has either limits, or once', (kv) => kv.put('a', 'b', as({ limits: {}, once: 'a' }))],
+      ['a put cannot combine limits with once', (kv) => kv.put('a', 'b', as({ limits: {}, once: 'a' }))],
       ["delete has no option 'Signal'; did you mean signal?", (kv) => kv.delete('a', as({ Signal: 1 }))],
     ];
     for (const [message, call] of misspelt) {
@@ -262,11 +262,11 @@ describe('a saved state', () => {
     const options: RestoreOptions = { source: pieces, dir, name: 'a' };
     const wrong: readonly (readonly [RegExp, unknown])[] = [
       [/^clusterId is 'abc'; allowed: an integer/, { ...options, clusterId: 'abc' }],
-      [/^name is ''; allowed: a string that is not empty/, { ...options, name: '' }],
+      [/^name is ''; allowed: a non-empty string/, { ...options, name: '' }],
       [/^name is 'x+'\.\.\. .*; allowed: .* at most 10000 characters/, { ...options, name: 'x'.repeat(70_000) }],
       [/^dir is missing/, { source: pieces, name: 'a' }],
       [/^source is 'backup'; allowed: an iterable/, { ...options, source: 'backup' }],
-      [/a piece of source is a string/, { ...options, source: ['text'] }],
+      [/a chunk of source is a string/, { ...options, source: ['text'] }],
       [/^bumpRevision is 1.5/, { ...options, bumpRevision: 1.5 }],
       [/did you mean bumpRevision/, { ...options, bumprevision: 5 }],
       [/^members\[0\]\.id is 0/, { ...options, members: [{ name: 'a', id: 0, peerAddress: 'a:1' }] }],

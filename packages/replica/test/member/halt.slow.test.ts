@@ -73,7 +73,7 @@ describe('an error in a turn', () => {
     await assert.rejects(member.kv.create('c', 'd'), { name: 'QuorateError', outcome: 'unknown' });
     const reason = await member.stopped;
     assert.ok(reason instanceof QuorateError);
-    assert.match(reason.message, /this member stops after an internal error: the store is broken/);
+    assert.match(reason.message, /this member is stopping after an internal error: the store is broken/);
     assert.equal((reason.cause as Error).message, 'the store is broken');
     assert.deepEqual(events.at(-1), ['halted', { reason: reason.message }]);
     await assert.rejects(member.kv.put('e', 'f'), { code: 'stopped', outcome: 'rejected' });
@@ -132,7 +132,7 @@ describe('a trace that throws', () => {
     assert.deepEqual(warnings.length, 1);
     assert.match(
       warnings[0]?.message ?? '',
-      /the trace of a Quorate member threw an error, and the member keeps running/,
+      /a Quorate member's trace callback threw an error; the member keeps running/,
     );
   });
 });

@@ -72,7 +72,7 @@ describe('a member that joins', () => {
       members: [{ name: 'a', peerUrls: [`http://${listen}`] }],
     };
     for (const options of [alone, { ...alone, cluster }]) {
-      await assert.rejects(start(options), { message: /a running cluster dials this peer address.*option join/ });
+      await assert.rejects(start(options), { message: /a running cluster dials this peer address.*join option/ });
     }
   });
 

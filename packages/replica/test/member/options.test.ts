@@ -41,7 +41,7 @@ describe('options of open()', () => {
     const listen = '127.0.0.1:0';
     const cluster = { token: 't', members: [{ name: 'a', peerUrls: ['http://a:1'] }], state: 'new' };
     const wrong: readonly (readonly [string, unknown])[] = [
-      ['dir is missing; allowed: the path of a directory', undefined],
+      ['dir is missing; allowed: a directory path', undefined],
       ['dir is missing', null],
       ['dir is missing', {}],
       ['dir is 5', { dir: 5 }],

@@ -105,7 +105,7 @@ test('members with certificates form a cluster, and whoever has none is cut off'
   await closed(portOf(first), { ca: ca.pair.cert, cert, key });
   const reasons = first.events.flatMap(({ name, data }) => (name === 'tls-refused' ? [String(data['reason'])] : []));
   assert.equal(reasons.length, 3);
-  assert.deepEqual(reasons.slice(0, 2), ['it does not speak TLS', 'it has no certificate']);
+  assert.deepEqual(reasons.slice(0, 2), ['the remote side does not speak TLS', 'it presented no certificate']);
   assert.doesNotMatch(JSON.stringify(first.events), /\?:\?/);
   assert.match(reasons[2] ?? '', /^its certificate is not valid: /);
   await writeAndRead(members, 'two');

@@ -348,7 +348,7 @@ describe('a restored directory', () => {
       [{ source, dir, name: 'a', members: [{ ...a, peerAddress: 'h' }] }, /peerAddress of "a" is 'h'/],
       [{ source, dir, name: 'a', clusterId: 9, members: [a, { ...a, name: 'b' }] }, /same id/],
       [{ source, dir, name: 'a', clusterId: 9, members: [a, { ...a, id: 2 }] }, /same name/],
-      [{ source: ['text'], dir }, /a piece of source is a string/],
+      [{ source: ['text'], dir }, /a chunk of source is a string/],
     ];
     for (const [options, message] of refusals) {
       await assert.rejects(restore(options as Parameters<typeof restore>[0]), { code: 'invalid-argument', message });

@@ -38,7 +38,7 @@ export interface AuthOptions {
 
 function secretCheck<T>(allowed: string, isOf: (value: unknown) => boolean, check: Check<T>): Check<T> {
   return (name, value) => {
-    if (!isOf(value)) throw invalidArgument(`${name} is not ${allowed}`);
+    if (!isOf(value)) throw invalidArgument(`${name} must be ${allowed}`);
     return check(name, value);
   };
 }
@@ -67,12 +67,12 @@ const permission: Check<AuthRole['permissions'][number]> = (name, value) => {
   const checked = permissionFields(name, value);
   const { key, prefix, from, to } = checked;
   if ([key, prefix, from].filter((one) => one !== undefined).length !== 1) {
-    throw invalidArgument(`${name} needs exactly one of key, prefix and from`);
+    throw invalidArgument(`${name} must have exactly one of key, prefix and from`);
   }
   if (key?.length === 0) throw invalidArgument(`${name}.key is empty`);
   const isOfCluster = clusterPermissionOf({ key: from?.toString() ?? '', rangeEnd: to?.toString() }) !== undefined;
   if (to !== undefined && !isOfCluster && (from === undefined || from.compare(to) >= 0)) {
-    throw invalidArgument(`${name}.to needs a from that is smaller`);
+    throw invalidArgument(`${name}.to requires \`from\`, and must be greater than it`);
   }
   return checked as AuthRole['permissions'][number];
 };
@@ -103,10 +103,10 @@ export const authOptions: Check<AuthOptions> = secretCheck('an object with rootP
   const checked = fields(name, value);
   const { roles = [], users = [] } = checked;
   if (new Set(['root', ...users.map((one) => one.name)]).size <= users.length) {
-    throw invalidArgument(`${name}.users has a name twice, or has root, which rootPassword declares`);
+    throw invalidArgument(`${name}.users must not contain duplicate names or root, which is declared by rootPassword`);
   }
   if (new Set(roles.map((one) => one.name)).size < roles.length) {
-    throw invalidArgument(`${name}.roles has a name twice`);
+    throw invalidArgument(`${name}.roles contains a duplicate name`);
   }
   const declared = checks.listOf(checks.oneOf('root', ...roles.map((one) => one.name)), 'a list of names');
   for (const [at, one] of users.entries()) declared(`${name}.users[${at}].roles`, one.roles ?? []);

@@ -19,7 +19,7 @@ function secretString(allowed: string, pattern: RegExp = /^\S+$/): Check<string>
 }
 
 const word = checks.optional(secretString('a string without spaces'));
-const file = checks.optional(secretString('the path of a file', /^[^\0]+$/));
+const file = checks.optional(secretString('a file path', /^[^\0]+$/));
 
 const S3_CHECKS: FieldChecks<BackupS3Options> = {
   endpoint: checks.optional(secretString('a URL such as https://s3.example.org', BACKUP_ENDPOINT)),
@@ -48,7 +48,7 @@ export const backupOptions: Check<BackupOptions> = (name, value) => {
   const options = checkFields(name, value);
   if (options.url.startsWith('s3:') && options.keyFile === undefined) {
     throw invalidArgument(
-      `${name}.keyFile is needed for S3: the path of a file with keys, or 'none' for no encryption`,
+      `${name}.keyFile is required for S3: specify the path to a key file, or 'none' for no encryption`,
     );
   }
   return options;

@@ -38,7 +38,7 @@ export const storeKey: Check<Key> = checks.kind(
 );
 
 export const leaseId: Check<LeaseId> = checks.kind(
-  'a bigint of 64 bits',
+  'a 64-bit bigint',
   (value) => typeof value === 'bigint' && BigInt.asIntN(64, value) === value,
 );
 
@@ -120,7 +120,7 @@ const OPERATION_CHECKS: Checks<AnyOperation> = {
     leases: checks.listOf(leaseId, 'a list of leases'),
     timeMs: checks.integer(0),
     date: checks.optional((name) => {
-      throw invalidArgument(`${name} is set only by the leader`);
+      throw invalidArgument(`${name} can be set only by the leader`);
     }),
   },
   alarm: {
@@ -151,7 +151,7 @@ const txn = operationOf<TxnOperation>('txn');
 export const readOnlyTxn: Check<TxnOperation> = (name, value) => {
   const operation = txn(name, value);
   if (isReadOnly(operation)) return operation;
-  throw invalidArgument(`${name} may write: that is a command, see execute()`);
+  throw invalidArgument(`${name} must be read-only: use execute() for a transaction that can write`);
 };
 
 const command: Check<Command> = checks.record<Omit<Command, 'author' | 'ticket'>>({
@@ -184,6 +184,6 @@ export function commandOf(given: unknown): Command {
     if (error instanceof QuorateError) throw error;
     // The command cannot be encoded. Examples: a transaction that contains itself, or `limits` on an operation that
     // takes no limits.
-    throw invalidArgument(`this is not a command: ${messageOf(error)}`, error);
+    throw invalidArgument(`invalid command: ${messageOf(error)}`, error);
   }
 }

@@ -37,6 +37,6 @@ export function copyOfResponse(response: Response): Response {
     case 'error':
       return response;
     default:
-      throw new Error(`no response: ${String(response satisfies never)}`);
+      throw new Error(`unknown response kind: ${String(response satisfies never)}`);
   }
 }

@@ -198,7 +198,7 @@ function encodedCommand(given: Uint8Array): Result<{ readonly bytes: Uint8Array;
     try {
       return { bytes: command, hasAuthor: decodeCommand(nodePlatform, command).author !== undefined };
     } catch (error) {
-      throw invalidArgument('these are not the bytes of a command, which encodeCommand() makes', error);
+      throw invalidArgument('invalid command: expected bytes produced by encodeCommand()', error);
     }
   });
 }

@@ -11,7 +11,7 @@ export function invalidArgument(message: string, cause?: unknown): QuorateError 
 export const checks: Checks = new Checks(invalidArgument);
 
 export const memberName: Check<string> = checks.kind(
-  `a string that is not empty and has at most ${NAME_CHARS_MAX} characters`,
+  `a non-empty string of at most ${NAME_CHARS_MAX} characters`,
   (value) => typeof value === 'string' && value !== '' && value.length <= NAME_CHARS_MAX,
 );
 
@@ -27,13 +27,16 @@ export const publishedAddress: Check<string> = checks.kind(
 
 export const publishedUrls: Check<readonly string[]> = (name, value) => {
   const checked = checks.listOf(publishedAddress, 'a list of URLs')(name, value);
-  if (checked.length > URLS_MAX) throw invalidArgument(`${name} has ${checked.length} URLs; allowed: ${URLS_MAX}`);
+  if (checked.length > URLS_MAX)
+    throw invalidArgument(`${name} has ${checked.length} URLs; the maximum is ${URLS_MAX}`);
   return checked;
 };
 
 /** Refuses a `members` option whose encoded size is too large for the member list. */
 export function requireMembersFit(bytes: number): void {
   if (bytes > MEMBER_LIST_FULL_BYTES) {
-    throw invalidArgument(`members is too long; allowed: ${MEMBER_LIST_FULL_BYTES} bytes of names and addresses`);
+    throw invalidArgument(
+      `members is too long: names and addresses must total at most ${MEMBER_LIST_FULL_BYTES} bytes`,
+    );
   }
 }

@@ -10,7 +10,7 @@ export interface CloseOptions {
 
 export const closeOptions: (given?: CloseOptions) => CloseOptions = checks.optionalRecord<CloseOptions>({
   timeoutMs: checks.optional(
-    checks.kind('a number of milliseconds from 0', (value) => typeof value === 'number' && value >= 0),
+    checks.kind('a non-negative number of milliseconds', (value) => typeof value === 'number' && value >= 0),
   ),
 });
 

@@ -309,7 +309,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...openOptions(given) };
   const { heartbeatMs, electionMs, requestTimeoutMs, quotaBytes, userLeasesMax, historyBytesMax } = options;
   if ((options.restore ?? 'never') !== 'never' && options.backup === undefined) {
-    throw invalidArgument(`restore: '${options.restore}' needs the option backup, which names the bucket`);
+    throw invalidArgument(`restore: '${options.restore}' requires the backup option, which specifies the bucket`);
   }
   checks.integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
   // Round the tick interval down to whole milliseconds. Timers drop fractions of a millisecond, which would make
@@ -328,7 +328,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
 }
 
 export const directoryPath: Check<string> = checks.kind(
-  'the path of a directory',
+  'a directory path',
   (value) => typeof value === 'string' && value !== '' && !value.includes('\0'),
 );
 
@@ -367,7 +367,7 @@ const PEER_CHECKS: FieldChecks<PeerOptions> = {
 const tlsVersion: Check<'TLSv1.2' | 'TLSv1.3'> = checks.oneOf('TLSv1.2', 'TLSv1.3');
 
 const file: Check<string> = checks.kind(
-  'the path of a file',
+  'a file path',
   (value) => typeof value === 'string' && value !== '' && !value.includes('\0'),
 );
 
@@ -430,7 +430,7 @@ const OPEN_CHECKS: FieldChecks<OpenOptions & HostCallbacks> = {
   diskTimeoutMs: checks.optional(checks.integer(100, 3_600_000)),
   clusterVersionMax: checks.optional(checks.integer(VERSIONS.lowest, VERSIONS.highest)),
   trace: checks.optional(
-    checks.kind('an object with a function event', (value) => typeof (value as Trace | null)?.event === 'function'),
+    checks.kind('an object with an event() method', (value) => typeof (value as Trace | null)?.event === 'function'),
   ),
   onFault: checks.optional(checks.callback()),
 };

@@ -65,7 +65,7 @@ export const savedState: Check<SavedState> = (name, value) => {
 };
 
 async function* checkedPieces(name: string, source: Exclude<SavedState, Uint8Array>): AsyncGenerator<Uint8Array> {
-  for await (const piece of source) yield checks.uint8Array(`a piece of ${name}`, piece);
+  for await (const piece of source) yield checks.uint8Array(`a chunk of ${name}`, piece);
 }
 
 const restoredMember = checks.record<RestoredMember>({
@@ -110,11 +110,11 @@ export function planRestore(given: RestoreOptions): CheckedRestore {
   const { source, dir, name = 'default', bumpRevision = 0, segmentBytes = SEGMENT_BYTES_DEFAULT } = options;
   const { members = [{ name, peerAddress: '' }], requireDigest = false } = options;
   const own = members.findIndex((one) => one.name === name);
-  if (own < 0) throw invalidArgument(`members has no "${name}"; allowed: a list that includes the member to restore`);
+  if (own < 0) throw invalidArgument(`members must include "${name}", the member to restore`);
   const isComplete = options.clusterId !== undefined && members.every((one) => one.id !== undefined);
   if (members.length > 1 && !isComplete) {
     throw invalidArgument(
-      'a cluster of several members needs clusterId and the ids of all members, the same for each directory',
+      'restoring several members requires clusterId and all member ids, with the same values for every directory',
     );
   }
   const recorded = members.map(recordOf);
@@ -142,7 +142,7 @@ function requireAddress(name: string, peerAddress: string): void {
     throw checks.invalidValue(
       `the peerAddress of "${name}"`,
       peerAddress,
-      "host:port, or '' for a member that is alone",
+      "host:port, or '' for a single-member cluster",
     );
   }
 }

@@ -109,7 +109,8 @@ export class CheckedStoreReader implements StoreReader {
     let isReleased = false;
     return wrapRangeInSlices(slices, {
       next: () => {
-        if (isReleased && !slices.isDone) throw invalidArgument('this range was released before its end');
+        if (isReleased && !slices.isDone)
+          throw invalidArgument('cannot continue reading a range after it was released');
         try {
           return slices.next().map(copyOfKeyValue);
         } catch (error) {

@@ -19,7 +19,7 @@ export function backupReader(
   // Without a trace listener, open() would otherwise wait silently.
   const warn = (reason: string): void => {
     if (settings.trace === undefined) {
-      process.emitWarning(`open() waits to restore: ${reason}`, { code: 'QUORATE_BACKUP' });
+      process.emitWarning(`open() is waiting to restore: ${reason}`, { code: 'QUORATE_BACKUP' });
     }
   };
   let latest: LatestBackupReader | undefined;

@@ -32,7 +32,7 @@ const PROGRESS_MS = 5_000;
 
 const UNREADABLE_BUCKET_REASON = 'the bucket cannot be read, and may hold a backup';
 const NO_BACKUP_REASON =
-  "holds no backup, and one is required: check the URL and the mount, or use 'if-empty' for a cluster's first start";
+  "holds no backup, but one is required: check the URL and the mount, or use 'if-empty' for a cluster's first start";
 const ADVICE = 'Nothing was restored: see docs/operating/emergencies/everything-lost.md';
 
 export interface LatestBackupOptions {

@@ -23,7 +23,7 @@ export function promiseCallback<T>(
 /** Builds the error reported when a member stops on its own. */
 export function haltError(reason: HaltReason): QuorateError {
   if (reason instanceof DiskError) {
-    const message = `the disk failed, this member stops: ${reason.message}`;
+    const message = `this member is stopping because the disk failed: ${reason.message}`;
     return new QuorateError('disk', 'unknown', message, { cause: reason });
   }
   if (reason instanceof EscapedError) {
@@ -33,14 +33,14 @@ export function haltError(reason: HaltReason): QuorateError {
     if (reason.cause instanceof StoreVersionError) {
       return new QuorateError('data-folder', 'unknown', reason.message, { cause: reason.cause });
     }
-    const message = `this member stops after an internal error: ${reason.message}`;
+    const message = `this member is stopping after an internal error: ${reason.message}`;
     return new QuorateError('stopped', 'unknown', message, { cause: reason.cause });
   }
   return toError(reason);
 }
 
 export const DAMAGE_ADVICE: string =
-  '; nothing was changed: start this member with an empty directory, so that it joins again and gets everything from the others, or restore a snapshot';
+  '; nothing was changed: start this member with an empty directory, so that it rejoins and gets its data from the other members, or restore a snapshot';
 
 /** Whether the error shows that stored bytes are lost. Files that are newer, foreign or forbidden are not damaged. */
 export function isDamage(error: unknown): error is WalError | DiskError {

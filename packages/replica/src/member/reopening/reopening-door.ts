@@ -39,7 +39,7 @@ import { ReopeningWatcher } from './reopening-watcher.js';
 
 /** Maximum number of requests that wait for a repair. */
 const WAITING_MAX = 10_000;
-const BUSY = failure('busy', 'rejected', 'too many requests are waiting for the repair of this member');
+const BUSY = failure('busy', 'rejected', 'too many requests are waiting for this member to be repaired');
 const REPAIR_TIMED_OUT = failure('timeout', 'rejected', 'this member is being repaired');
 
 export interface ReopeningDoorOptions {

@@ -88,7 +88,7 @@ export class FileVerifier {
   async identity(instance: string): Promise<void> {
     const { bytes } = await this.#readNow(IDENTITY_FILE, 0, IDENTITY_BYTES_MAX);
     if (decodeIdentity(nodePlatform, bytes, IDENTITY_FILE).instance === instance) return;
-    throw new WalError('foreign', IDENTITY_FILE, 0, 'this is the identity of another data directory');
+    throw new WalError('foreign', IDENTITY_FILE, 0, 'the identity file belongs to a different data directory');
   }
 
   async size(path: string, expectedBytes: number): Promise<void> {
@@ -107,7 +107,7 @@ export class FileVerifier {
     for (const end of ends) {
       if (end <= SEGMENT_HEADER_BYTES) continue;
       const [last = 0] = (await this.#readNow(path, end - 1, 1)).bytes;
-      if (last === 0) throw new WalError('corrupt', path, end, 'the file lacks writes, as an older copy would');
+      if (last === 0) throw new WalError('corrupt', path, end, 'the file is missing writes and may be an older copy');
     }
   }
 
@@ -120,7 +120,8 @@ export class FileVerifier {
       offset += bytes.length;
       isOver = bytes.length < READ_WINDOW_BYTES;
     }
-    if (unframer.finish().trailer.length > 0) throw new WalError('corrupt', file, offset, 'bytes after the end');
+    if (unframer.finish().trailer.length > 0)
+      throw new WalError('corrupt', file, offset, 'unexpected bytes after the end of the data');
   }
 
   /**
@@ -147,13 +148,13 @@ export class FileVerifier {
       const damage = reading.kind === 'damaged' ? reading.detail : undefined;
       if (offset >= endBytes) {
         if (chain !== lastChain) {
-          throw new WalError('corrupt', path, offset, 'these are not the frames that were written');
+          throw new WalError('corrupt', path, offset, 'the frames differ from those that were written');
         }
         // A start would take stray bits after the last frame for a damaged frame.
         if (damage !== undefined && isLast()) throw new WalError('corrupt', path, offset, damage);
         return;
       }
-      if (reading.kind !== 'frame') throw new WalError('corrupt', path, offset, damage ?? 'a frame is lost');
+      if (reading.kind !== 'frame') throw new WalError('corrupt', path, offset, damage ?? 'a frame is missing');
       memory.release(0);
       offset = reading.end;
       chain = reading.header.chain;
@@ -161,10 +162,10 @@ export class FileVerifier {
   }
 
   #headerOf(path: string, sequence: number, { bytes, sizeBytes }: Piece): SegmentHeader {
-    if (bytes.length < SEGMENT_HEADER_BYTES) throw new WalError('corrupt', path, 0, 'segment header cut off');
+    if (bytes.length < SEGMENT_HEADER_BYTES) throw new WalError('corrupt', path, 0, 'the segment header is truncated');
     const header = decodeSegmentHeader(nodePlatform, bytes, path, { ...this.#options, sequence });
     if (sizeBytes >= header.capacityBytes) return header;
-    throw new WalError('corrupt', path, sizeBytes, `the file is truncated, it had ${header.capacityBytes} bytes`);
+    throw new WalError('corrupt', path, sizeBytes, `the file is truncated: expected ${header.capacityBytes} bytes`);
   }
 
   async #read(path: string, offset: number, length: number): Promise<Piece> {

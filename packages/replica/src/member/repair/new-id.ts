@@ -34,7 +34,7 @@ const PAUSE_MS_MAX = 1_000;
 export const NO_OTHER_MEMBER: Failure = failure('invalid-argument', 'invalid', 'no other member is known');
 const OTHER_CLUSTER = failure('no-leader', 'rejected', 'a member of another cluster has responded');
 const NOT_CAUGHT_UP = failure('no-leader', 'rejected', 'a member has not caught up with its cluster');
-const OLD_RELEASE = failure('invalid-argument', 'invalid', 'a member runs a release that cannot repair');
+const OLD_RELEASE = failure('invalid-argument', 'invalid', 'a member runs a release that does not support repair');
 
 export interface NewIdOptions extends Pick<MemberSettings, 'name' | 'cluster' | 'locate' | 'signal'> {
   readonly transport: Transport;
@@ -102,7 +102,7 @@ async function askOnce(pending: PendingRepair, options: NewIdOptions): Promise<R
     addresses.map(async (address) => {
       try {
         const view = decodePeerView(await ask(address, id, VIEW_TIMEOUT_MS));
-        return view.isMember && view.clusterId === clusterId ? undefined : `${address}: no member of this cluster`;
+        return view.isMember && view.clusterId === clusterId ? undefined : `${address}: not a member of this cluster`;
       } catch (error) {
         return `${address}: ${(error as Error).message}`;
       }

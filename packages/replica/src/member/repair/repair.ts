@@ -158,7 +158,7 @@ class Repair {
       },
     });
     if (!result.ok && result.code === 'removed') {
-      throw new QuorateError('removed', 'rejected', `${result.message}; besides, ${pending.reason}`);
+      throw new QuorateError('removed', 'rejected', `${result.message}; in addition, ${pending.reason}`);
     }
     if (!result.ok) return result.message;
     const { memberId: newId, members } = result.value;

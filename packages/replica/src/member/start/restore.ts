@@ -73,7 +73,7 @@ export interface RestoreResult {
 }
 
 const DIGEST_MISSING =
-  "the SHA-256 at its end is missing: the file is truncated, or not a backup but a member's own snapshot (requireDigest: false accepts that)";
+  "the trailing SHA-256 is missing: the file is truncated, or is a member's internal snapshot rather than a backup (use requireDigest: false to accept it)";
 /** Names of the files and directories that restore() creates. */
 const CREATED_NAMES = [ETCD_GUARD_FILE, SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
 const DIGEST_DIGITS = 8;
@@ -195,13 +195,13 @@ class RestoredCopy extends StateCopy {
   override header(...[header, ...rest]: Parameters<StateCopy['header']>): void {
     const { clusterId, bumpRevision } = this.#plan;
     if (this.#source().header?.ids.clusterId === clusterId) {
-      throw invalidArgumentError(`clusterId is ${clusterId}, the id of the old cluster; the new one needs another`);
+      throw invalidArgumentError(`clusterId must differ from the old cluster's id, ${clusterId}`);
     }
     const { revision } = header;
     const bumpMax = Math.max(0, REVISION_MAX - revision);
     if (bumpRevision > bumpMax) {
       throw invalidArgumentError(
-        `bumpRevision is ${bumpRevision}; allowed after revision ${revision}: at most ${bumpMax}`,
+        `bumpRevision is ${bumpRevision}; for a snapshot at revision ${revision} it must be at most ${bumpMax}`,
       );
     }
     this.#output.add(encodeHead(this.#source().restored(this.#plan.members).encode()));
@@ -398,7 +398,7 @@ function requireEmpty(dir: string): void {
   );
   if (first === undefined) return;
   const found = others.length === 0 ? first : `${first} and ${others.length} more`;
-  const message = `the data directory is not empty: ${dir} holds ${found}; a state is restored into an empty one`;
+  const message = `the data directory is not empty: ${dir} contains ${found}; a restore requires an empty directory`;
   throw new QuorateError('data-folder', 'rejected', message);
 }
 

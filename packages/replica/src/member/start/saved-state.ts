@@ -54,7 +54,7 @@ export class SavedStateReader {
   finish(): SnapshotHeader & { readonly hasDigest: boolean } {
     const { trailer, ...header } = this.#unframer.finish();
     const hasDigest = trailer.length > 0;
-    if (hasDigest && !isPaddedDigest(trailer)) throw new Error('the bytes after its end are no SHA-256');
+    if (hasDigest && !isPaddedDigest(trailer)) throw new Error('its trailing bytes are not a SHA-256 digest');
     if (hasDigest && !this.#digest.digest().equals(this.#tail)) throw new Error('its SHA-256 does not match');
     this.#stream.finish();
     this.#store.finish();

@@ -109,8 +109,8 @@ async function runStep(step: BootStep, options: StartOptions, listener: StartLis
 async function refuseIfDialled(findCaller: () => Promise<ConnectingPeer | undefined>): Promise<void> {
   if ((await findCaller()) === undefined) return;
   throw new StartRefused(
-    'the data directory is empty, but a running cluster dials this peer address, so this member bootstraps no second one. ' +
-      'To join that cluster, open the member with the option join. To start a new cluster, stop that cluster first',
+    'the data directory is empty, but a running cluster dials this peer address, so this member will not bootstrap a second one. ' +
+      'To join that cluster, open the member with the join option. To start a new cluster, stop that cluster first',
   );
 }
 

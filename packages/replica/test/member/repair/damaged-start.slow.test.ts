@@ -165,7 +165,7 @@ describe('a member with damaged files', () => {
     await members.at(0).cluster.remove(id);
     await assert.rejects(members.open(2), {
       code: 'removed',
-      message: /removed from the cluster; besides, .*log is missing/,
+      message: /removed from the cluster; in addition, .*log is missing/,
     });
     assert.equal(members.at(0).cluster.status().members.length, 2);
   });
