@@ -212,9 +212,9 @@ class FileDirectoryLock implements DirectoryLock {
 
   #explainWait(name: string, takeoverTimeoutMs: number): void {
     const { pid, host = 'an unknown host' } = readLockFile(this.#directory, name, this.#lockFile.owner);
-    const reason = `the process with pid ${pid} on ${host} did not close it, and may still run on another machine`;
+    const reason = `the process with pid ${pid} on ${host} did not close it and may still be running on another machine`;
     process.emitWarning(
-      `waiting ${takeoverTimeoutMs / 1000} s for ${this.#directory}: ${reason} (this is ${this.#lockFile.owner.host})`,
+      `waiting ${takeoverTimeoutMs / 1000} s for ${this.#directory}: ${reason} (this host is ${this.#lockFile.owner.host})`,
       {
         code: 'QUORATE_DIRECTORY',
       },

@@ -45,7 +45,7 @@ export function writeAll(fd: number, offset: number, chunks: readonly Uint8Array
     }
     const rest = dropBytes(filled, written);
     if (rest.length === 0) finished(null);
-    else if (written === 0) finished(new Error('the system writes nothing and reports no error'));
+    else if (written === 0) finished(new Error('the write returned 0 bytes without an error'));
     else writeAll(fd, offset + written, rest, finished);
   };
   // The log usually writes a single buffer. For that case use write(), which has less overhead than writev().

@@ -26,7 +26,7 @@ export async function refuseTilde(dir: string): Promise<void> {
   // relative() throws if the working directory is gone, which must not affect other paths.
   const given = dir.includes('~') ? relative('.', dir) : '';
   if (given.split(sep)[0] !== '~' || (await readdir(dir).catch(() => [])).length > 0) return;
-  throw new Error(`${given} begins with ~, which only a shell expands: give the data directory's absolute path`);
+  throw new Error(`${given} begins with ~, which only a shell expands: use an absolute path for the data directory`);
 }
 
 /** Returns the path's missing directories, outermost first. Tests replace `parentOf` to simulate other platforms. */
@@ -38,7 +38,7 @@ export async function missingDirectories(
   const missing: string[] = [];
   // Do not normalize the path: collapsing `..` after a symbolic link would change the target.
   for (let at = directory; !(await isPresent(at)); at = parentOf(at)) {
-    if (parentOf(at) === at) throw new Error(`${directory} cannot be made: there is no ${at}`);
+    if (parentOf(at) === at) throw new Error(`cannot create ${directory}: ${at} does not exist`);
     missing.push(at);
   }
   return missing.toReversed();

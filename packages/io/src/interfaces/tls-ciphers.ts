@@ -24,7 +24,7 @@ export const CIPHER_SUITES: readonly string[] = [...SUITES.keys()];
 export function opensslCiphers(names: readonly string[]): string {
   const unknown = names.find((name) => !SUITES.has(name));
   if (unknown !== undefined) {
-    throw new RangeError(`the cipher suite ${unknown} is unknown or not safe; allowed: ${CIPHER_SUITES.join(', ')}`);
+    throw new RangeError(`the cipher suite ${unknown} is unknown or insecure; allowed: ${CIPHER_SUITES.join(', ')}`);
   }
   return names.map((name) => SUITES.get(name)).join(':');
 }

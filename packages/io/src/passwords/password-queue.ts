@@ -34,7 +34,7 @@ export class PasswordQueue {
     isWanted: () => boolean = () => true,
   ): Promise<Value> {
     const begin = async (): Promise<Value> => {
-      if (!isWanted()) throw new PasswordsBusyError('the caller has given up');
+      if (!isWanted()) throw new PasswordsBusyError('the caller cancelled the request');
       return await work();
     };
     return new Promise((resolve, reject) => {
@@ -58,7 +58,7 @@ export class PasswordQueue {
     const job = longest.line.pop();
     if (longest.line.length === 0) this.#queues.delete(longest.source);
     this.#jobs -= 1;
-    job?.reject(new PasswordsBusyError('too many passwords wait to be checked, try again in a few seconds'));
+    job?.reject(new PasswordsBusyError('too many passwords are waiting to be checked; try again in a few seconds'));
   }
 
   async #drain(): Promise<void> {

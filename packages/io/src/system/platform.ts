@@ -39,7 +39,7 @@ function writeLatin1(text: string, into: Uint8Array, offset: number): number {
 const BEYOND_LATIN1 = /[^\0-\xff]/;
 
 function beyondLatin1(): RangeError {
-  return new RangeError('a char of the text takes more than one byte');
+  return new RangeError('the text contains a character outside Latin-1');
 }
 
 function latin1(bytes: Uint8Array, start: number, end: number): string {
@@ -61,7 +61,7 @@ let blockUsed = 0;
 /** Allocates a plain Uint8Array rather than a Buffer, because Buffer's slice() does not copy. */
 function allocate(bytes: number): Uint8Array {
   // Reject a negative or fractional size, which would make later allocations overlap.
-  if (!Number.isSafeInteger(bytes) || bytes < 0) throw new RangeError(`${String(bytes)} is not a number of bytes`);
+  if (!Number.isSafeInteger(bytes) || bytes < 0) throw new RangeError(`invalid byte count: ${String(bytes)}`);
   if (bytes > SMALL_BYTES_MAX) return new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer);
   if (blockUsed + bytes > BLOCK_BYTES) {
     block = new ArrayBuffer(BLOCK_BYTES);

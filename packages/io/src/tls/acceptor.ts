@@ -159,7 +159,7 @@ export class TlsAcceptor {
       if (socket.destroyed) return;
       socket.off('error', ignore);
       if (isAllowed) onSecure(socket, identity);
-      else this.#refuse(socket, `its certificate is not for ${String(socket.remoteAddress)}`);
+      else this.#refuse(socket, `its certificate is not valid for ${String(socket.remoteAddress)}`);
     });
   }
 

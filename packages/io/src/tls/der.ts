@@ -25,7 +25,7 @@ export function elementsOf(der: Buffer): readonly Element[] {
     const first = der[at + 1] ?? 0x80;
     const lengthBytes = first < 0x80 ? 0 : first & 0x7f;
     const start = at + 2 + lengthBytes;
-    if (first === 0x80 || lengthBytes > 4 || start > der.length) throw new RangeError('this is not DER');
+    if (first === 0x80 || lengthBytes > 4 || start > der.length) throw new RangeError('invalid DER encoding');
     const end = start + (lengthBytes === 0 ? first : der.readUIntBE(at + 2, lengthBytes));
     if (end > der.length) throw new RangeError('the file is truncated');
     elements.push({ tag, body: der.subarray(start, end), whole: der.subarray(at, end) });

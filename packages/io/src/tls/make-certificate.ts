@@ -128,7 +128,7 @@ export function makeRevocationList(revoked: readonly Revocation[], issuer: KeyPa
 
 function algorithmOf({ asymmetricKeyType }: KeyObject): Algorithm {
   const algorithm = ALGORITHMS[asymmetricKeyType ?? ''];
-  if (algorithm === undefined) throw new RangeError(`a key of type ${asymmetricKeyType} cannot sign`);
+  if (algorithm === undefined) throw new RangeError(`cannot sign with a key of type ${asymmetricKeyType}`);
   return algorithm;
 }
 

@@ -55,7 +55,7 @@ function serialAndIssuerOf(certificate: Uint8Array): { readonly serial: Element;
   const fields = signedFieldsOf(Buffer.from(certificate));
   // The serial number, the algorithm and the issuer follow the version, which is optional.
   const [serial, , issuer] = fields[0]?.tag === INTEGER ? fields : fields.slice(1);
-  if (serial === undefined || issuer === undefined) throw new RangeError('this is not a certificate');
+  if (serial === undefined || issuer === undefined) throw new RangeError('not a valid certificate');
   return { serial, issuer };
 }
 
@@ -105,5 +105,5 @@ function timeOf({ tag, body }: Element): number {
 }
 
 function notAList(): RangeError {
-  return new RangeError('this is not a revocation list in PEM or DER');
+  return new RangeError('not a revocation list in PEM or DER format');
 }

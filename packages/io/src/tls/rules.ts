@@ -40,8 +40,8 @@ export interface VerifiedConnection {
 }
 
 export const REVOKED = 'its certificate is revoked';
-const PEER_PORT_ONLY = 'its certificate is for the port between members';
-const NO_CHAIN = 'its chain of certificates has a link that is not valid';
+const PEER_PORT_ONLY = 'its certificate is valid only for the peer port';
+const NO_CHAIN = 'its certificate chain is invalid';
 const ANONYMOUS: VerifiedConnection = {
   identity: { name: undefined, isMember: false },
   leaf: undefined,
@@ -58,7 +58,7 @@ export function verifyClient(socket: TLSSocket, trust: Trust): VerifiedConnectio
       credentials.requiresCertificate ? reason : ANONYMOUS;
     const authorities = authoritiesOf(trust);
     const presented = peerCertificatesOf(socket, authorities);
-    if (presented === undefined) return unverified('it has no certificate');
+    if (presented === undefined) return unverified('it presented no certificate');
     const { leaf, commonName } = presented;
     // OpenSSL's servers cannot trust a leaf that is itself in the CA file. chainTo() checks the dates of that leaf.
     const isListed = authorities.includes(leaf) && allowsPurpose(leaf, 'clientAuth');
@@ -144,7 +144,7 @@ function nameRefusal({ leaf, commonName }: PeerCertificates, { options }: TlsCre
     return `its certificate has the common name ${JSON.stringify(commonName ?? '')}, which is not allowed`;
   }
   if (allowedHosts.length > 0 && !allowedHosts.some((host) => matchesHost(leaf, host))) {
-    return 'its certificate is for no allowed host name';
+    return 'its certificate does not match any allowed host name';
   }
   return undefined;
 }

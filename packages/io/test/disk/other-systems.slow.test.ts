@@ -181,7 +181,7 @@ describe('a disk on other systems', () => {
         (one) => path.win32.dirname(one),
       ),
       {
-        message: 'Q:\\data\\one cannot be made: there is no Q:\\',
+        message: 'cannot create Q:\\data\\one: Q:\\ does not exist',
       },
     );
   });

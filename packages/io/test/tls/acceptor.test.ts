@@ -59,7 +59,7 @@ test('GHSA-5x4g-q5rc-36jp: a cipher suite without forward secrecy is refused by 
   const { certFile, keyFile } = ca.issue('a', 'server');
   for (const name of ['TLS_RSA_WITH_AES_128_CBC_SHA', 'TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA']) {
     const loaded = TlsCredentials.load({ certFile, keyFile, cipherSuites: [name] });
-    await assert.rejects(loaded, new RegExp(`the cipher suite ${name} is unknown or not safe; allowed: TLS_ECDHE`));
+    await assert.rejects(loaded, new RegExp(`the cipher suite ${name} is unknown or insecure; allowed: TLS_ECDHE`));
   }
 });
 

@@ -181,13 +181,19 @@ test('an expired certificate does not get in by resuming its session', async (t)
   for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
     verdicts.push(await visit({ ...brief, maxVersion, session: sessions.get(maxVersion) }));
   }
-  assert.deepEqual(verdicts, ['its certificate is not valid: it has expired, or its CA has', 'refused as before']);
+  assert.deepEqual(verdicts, [
+    'its certificate is not valid: the certificate or its CA has expired',
+    'refused as before',
+  ]);
 });
 
 test('a client whose certificate is only for servers is refused in plain words', async (t) => {
   const ca = new TestCa(t);
   const unfit = openssl(ca, 'web', ['-newkey', 'ed25519', '-subj', '/CN=web'], ['extendedKeyUsage=serverAuth']);
-  assert.match(await (await port(t, { caFile: ca.caFile }))(unfit), /it is not for clients: .* lacks clientAuth/);
+  assert.match(
+    await (await port(t, { caFile: ca.caFile }))(unfit),
+    /it is not a client certificate: .* lacks clientAuth/,
+  );
   const { certFile, keyFile } = unfit;
   assert.deepEqual((await load(t, { certFile, keyFile })).keyUsageProblems('serverAuth', 'clientAuth'), [
     `${certFile} is not for clients: its extended key usage lacks clientAuth`,

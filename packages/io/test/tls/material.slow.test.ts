@@ -28,7 +28,7 @@ test('an unusable file is named with its cause', async (t) => {
     ['certFile', key, 'it holds a private key in place of a certificate'],
     ['caFile', new X509Certificate(ca.pair.cert).raw, 'it is in DER'],
     ['caFile', cert.replace(/\n.{8}/, '\n'), 'a certificate in it is damaged'],
-    ['crlFile', cert, 'this is not a revocation list'],
+    ['crlFile', cert, 'not a revocation list'],
     ['optionalCrlFile', list + list.slice(0, 100), 'the file is truncated'],
   ];
   for (const [option, content, cause] of rows) {
