@@ -86,7 +86,7 @@ function decodePermission(message: Buffer, position: number): Permission {
     else if (fields.field === 3) rangeEnd = fields.text;
   }
   const type = TYPES[code];
-  if (type === undefined) throw corruptionError(position, `a permission has the unknown type ${code}`);
+  if (type === undefined) throw corruptionError(position, `unknown permission type ${code}`);
   return { type, key, rangeEnd: rangeEnd === '' ? undefined : rangeEnd };
 }
 

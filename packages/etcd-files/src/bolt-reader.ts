@@ -54,7 +54,8 @@ export class BoltReader {
     this.#file = file;
     this.meta = readMeta(file);
     const usedBytes = this.meta.pages * this.meta.pageBytes;
-    if (usedBytes > file.bytes) throw new EtcdFileError(`it is cut off: it has ${file.bytes} of ${usedBytes} bytes`);
+    if (usedBytes > file.bytes)
+      throw new EtcdFileError(`the file is truncated: it has ${file.bytes} of ${usedBytes} bytes`);
     this.#visited = new Uint8Array(this.meta.pages);
     for (const row of this.#tree(this.#node(this.meta.root))) if (row.isBucket) this.#buckets.set(row.key, row);
   }
@@ -101,14 +102,15 @@ export class BoltReader {
 
   #node(page: number): Extent {
     const { pages, pageBytes } = this.meta;
-    if (page < 2 || page >= pages) throw new EtcdFileError(`it is damaged: it refers to page ${page} of ${pages}`);
+    if (page < 2 || page >= pages)
+      throw new EtcdFileError(`the file is damaged: it refers to page ${page}, but has only ${pages} pages`);
     const start = page * pageBytes;
     const header = this.#file.read(start, NODE_HEADER_BYTES, pageBytes);
     const after = page + 1 + header.readUInt32LE(12);
     if (header.readBigUInt64LE(0) !== BigInt(page)) {
-      throw corruptionError(start, `page ${page} has another page's number`);
+      throw corruptionError(start, `page ${page} has the wrong page number in its header`);
     }
-    if (after > pages) throw corruptionError(start, `page ${page} reaches beyond the last page`);
+    if (after > pages) throw corruptionError(start, `page ${page} extends beyond the last page`);
     if (this.#visited.subarray(page, after).includes(1)) {
       throw corruptionError(start, `its pages form a cycle or overlap at page ${page}`);
     }
@@ -122,7 +124,7 @@ export class BoltReader {
     const header = this.#file.read(start, NODE_HEADER_BYTES);
     const [kind, count] = [header.readUInt16LE(8), header.readUInt16LE(10)];
     if (kind !== KIND.leaf && kind !== KIND.branch) {
-      throw corruptionError(start, `a node is of the unknown kind ${kind}`);
+      throw corruptionError(start, `unknown node type ${kind}`);
     }
     const first = start + NODE_HEADER_BYTES;
     let free = first + count * ELEMENT_BYTES;
@@ -137,7 +139,7 @@ export class BoltReader {
       const [keyBytes, length] = [elements.readUInt32LE(at + 8), elements.readUInt32LE(at + 12)];
       const position = keyStart + keyBytes;
       if (keyStart < free || position + length > end || keyBytes > KEY_BYTES_MAX) {
-        throw corruptionError(first + at, 'a row lies outside its place');
+        throw corruptionError(first + at, 'a leaf element is out of bounds');
       }
       free = position + length;
       const isBucket = (elements.readUInt32LE(at) & BUCKET_FLAG) !== 0;
@@ -147,7 +149,7 @@ export class BoltReader {
 }
 
 export function corruptionError(position: number, what: string): EtcdFileError {
-  return new EtcdFileError(`it is damaged at byte ${position}: ${what}`);
+  return new EtcdFileError(`the file is damaged at byte ${position}: ${what}`);
 }
 
 /**
@@ -166,13 +168,13 @@ function readMeta(file: FileWindow): BoltMeta {
 function metaAt(file: FileWindow, position: number): BoltMeta {
   const page = file.read(position, META.end);
   if (page.readUInt32LE(META.magic) !== MAGIC || page.readBigUInt64LE(META.checksum) !== metaChecksum(page)) {
-    throw corruptionError(position, 'the checksum of a meta page is wrong');
+    throw corruptionError(position, 'checksum mismatch in a meta page');
   }
   const [version, pageBytes] = [page.readUInt32LE(META.version), page.readUInt32LE(META.pageBytes)];
   if (version !== FORMAT_VERSION) {
-    throw new EtcdFileError(`it has bbolt's format ${version}; allowed is ${FORMAT_VERSION}`);
+    throw new EtcdFileError(`unsupported bbolt format version ${version}: expected ${FORMAT_VERSION}`);
   }
-  if (!PAGE_SIZES.includes(pageBytes)) throw corruptionError(position, `its pages have ${pageBytes} bytes`);
+  if (!PAGE_SIZES.includes(pageBytes)) throw corruptionError(position, `invalid page size of ${pageBytes} bytes`);
   const [pages, root] = [Number(page.readBigUInt64LE(META.pages)), Number(page.readBigUInt64LE(META.root))];
   return { pageBytes, pages, root, transaction: page.readBigUInt64LE(META.transaction) };
 }

@@ -55,7 +55,7 @@ export function requireApplied(folder: string, applied: AppliedState): void {
     (name) => Number.parseInt(FILE_NAME.exec(name)?.[1] ?? '', 16) <= applied.index + 1,
   );
   if (first === -1) {
-    throw new EtcdFileError(`${folder} lacks the log from index ${applied.index + 1} on: ${LOG_ADVICE}`);
+    throw new EtcdFileError(`${folder} is missing the log from index ${applied.index + 1} onwards: ${LOG_ADVICE}`);
   }
   const effects: EntryEffect[] = [];
   for (const name of names.slice(first)) {
@@ -90,7 +90,7 @@ function areEffectsApplied(applied: AppliedState, effects: readonly EntryEffect[
 
 function logAheadError({ index }: AppliedState, last: number | bigint): EtcdFileError {
   return new EtcdFileError(
-    `its log is ahead of its database (index ${last} and ${index}), so the database may lack acknowledged writes: ${LOG_ADVICE}`,
+    `etcd's log is ahead of its database (index ${last} versus ${index}), so the database may lack acknowledged writes: ${LOG_ADVICE}`,
   );
 }
 
@@ -102,7 +102,7 @@ function recordEffect(effects: EntryEffect[], entry: Buffer, appliedIndex: numbe
     else if (fields.field === 4) request = fields.bytes;
   }
   const at = index - appliedIndex - 1;
-  if (at > effects.length) throw new EtcdFileError(`its log has a gap before index ${index}: ${LOG_ADVICE}`);
+  if (at > effects.length) throw new EtcdFileError(`etcd's log has a gap before index ${index}: ${LOG_ADVICE}`);
   // As in Raft, an entry overwrites all earlier entries with the same or a higher index.
   effects.length = Math.max(0, at);
   if (at >= 0) effects.push(type === 0 ? effectOf(request) : { kind: 'none' });
@@ -152,12 +152,12 @@ function* recordsOf(name: string): Generator<{ readonly type: number; readonly d
       }
       checksum = type === RECORD.checksum ? Math.max(0, expected) : crc32c(data, checksum);
       if (checksum !== Math.max(0, expected) || type === 0) {
-        throw new EtcdFileError('the checksum of a record is wrong');
+        throw new EtcdFileError('record checksum mismatch');
       }
       yield { type, data };
       position += 8 + length + (last >= 0x80 ? last & 7 : 0);
     }
-    if (position === 0) throw new EtcdFileError('it is empty');
+    if (position === 0) throw new EtcdFileError('the file is empty');
   } catch (error) {
     if (!(error instanceof EtcdFileError)) throw error;
     throw new EtcdFileError(`${name} is torn or damaged at byte ${position} (${error.message}): ${LOG_ADVICE}`);

@@ -75,7 +75,7 @@ export class ProtobufFieldReader {
 }
 
 function malformedError(): EtcdFileError {
-  return new EtcdFileError('it is damaged: a record is not a protobuf message');
+  return new EtcdFileError('the file is damaged: a record is not a valid protobuf message');
 }
 
 /** Encodes a small message. Field numbers are below 16. Text has one char for each byte. */

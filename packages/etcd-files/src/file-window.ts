@@ -26,11 +26,13 @@ export class FileWindow {
 
   #fill(position: number, length: number, aheadBytes: number): void {
     if (position + length > this.bytes) {
-      throw new EtcdFileError(`it is cut off: it has ${this.bytes} bytes, and refers to byte ${position + length}`);
+      throw new EtcdFileError(
+        `the file is truncated: it has ${this.bytes} bytes, but refers to byte ${position + length}`,
+      );
     }
     if (length > READ_BYTES_MAX) {
       throw new EtcdFileError(
-        `it has a record of ${length} bytes at byte ${position}; at most ${READ_BYTES_MAX} are allowed`,
+        `a record of ${length} bytes at byte ${position} exceeds the limit of ${READ_BYTES_MAX} bytes`,
       );
     }
     const wanted = Math.min(Math.max(length, aheadBytes), this.bytes - position);
@@ -40,7 +42,7 @@ export class FileWindow {
     while (this.#end < position + wanted) {
       const done = this.#end - position;
       const read = readSync(this.#descriptor, this.#buffer, done, wanted - done, this.#end);
-      if (read === 0) throw new EtcdFileError('it became shorter while it was read');
+      if (read === 0) throw new EtcdFileError('the file was truncated while it was being read');
       this.#end += read;
     }
   }

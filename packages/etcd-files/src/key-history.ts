@@ -44,7 +44,7 @@ export class KeyHistory {
     if (row.key.length === 0 && row.modRevision === 0) return;
     const isConsistent = row.modRevision === revision && row.createRevision <= revision && row.version > 0;
     if (row.key.length === 0 || !(isDeletion(rowKey) || (isConsistent && row.version <= revision))) {
-      throw corruptionError(position, `the change at revision ${revision} contradicts itself`);
+      throw corruptionError(position, `the change at revision ${revision} has inconsistent fields`);
     }
     const key = row.key.toString('latin1');
     const map = this.#mapOf(key);
