@@ -65,12 +65,14 @@ export class Applier {
    */
   apply(state: StateMachine, entries: readonly Entry[]): number {
     if (entries.length === 0) return 0;
+
     const { raft, requests, watches, work, workBytesMax } = this.#deps;
     const endBytes = state.workBytes + workBytesMax;
     work.begin();
     watches.gather();
     this.#events = 0;
     this.#delivered = 0;
+
     // An indexed loop, because for-of allocates an object per entry until V8 has optimised the code.
     let at = 0;
     for (; at < entries.length && state.workBytes < endBytes; at += 1) {
@@ -81,10 +83,12 @@ export class Applier {
         this.#applyNormal(state, entry);
       }
     }
+
     work.endCommands();
     watches.deliver();
     if (this.#events > 0) work.eventsPublished(this.#events);
     work.end();
+
     raft.applied(state.appliedIndex);
     if (at < entries.length) raft.core.log.takeBackUnapplied();
     requests.reachedTerm(state.appliedTerm);
@@ -95,6 +99,7 @@ export class Applier {
   #applyNormal(state: StateMachine, entry: Entry): void {
     const { requests, watches, work, resultsMax } = this.#deps;
     if (decodeDateEntry(entry.data) !== undefined) this.beforeDateEntry?.();
+
     const need = requests.neededResponseOf(entry.index, entry.term);
     const applied = state.apply(entry, work, need === 'nothing' ? 0 : resultsMax, need === 'long');
     if (applied !== undefined) {
@@ -104,6 +109,7 @@ export class Applier {
     } else {
       this.#deps.onNonCommandApplied(entry);
     }
+
     if (applied?.hasTooManyResults === true) {
       requests.appliedWithoutResponse(entry.index, entry.term, this.#tooManyResults);
     } else if (applied !== undefined && applied.kind !== 'alarm' && this.#deps.isQuarantined()) {
@@ -111,6 +117,7 @@ export class Applier {
     } else if (applied?.walks !== undefined) {
       requests.appliedLong(entry.index, { response: applied.response, walks: applied.walks }, resultsMax);
     } else requests.applied(entry.index, entry.term, applied?.response);
+
     if (applied === undefined) return;
     const { events } = applied;
     // A `raise-revision` command skips revisions, so resynchronise the watchers as if a snapshot had been installed.
@@ -121,9 +128,11 @@ export class Applier {
       watches.onStoreReplaced();
       return;
     }
+
     if (events.length === 0 && applied.isPartial !== true) return;
     watches.publish(events, state.store.revision, applied.isPartial, applied.deferred);
     this.#events += events.length;
+
     if (this.#events - this.#delivered < BUFFERED_EVENTS_MAX) return;
     this.#delivered = this.#events;
     watches.deliver();

@@ -47,28 +47,34 @@ export function deliver(to: Recipients, from: MemberId, message: PeerMessage): v
       if (!to.departure.ignores(message.message)) to.raft.step(message.message);
       if (message.message.type === 'heartbeat-response') to.outbox.spares.onResponse();
       break;
+
     case 'forward':
       to.router.receive(from, message);
       break;
+
     case 'forward-reply':
       to.leaderless.unreachableLeader.responded();
       to.router.receiveReply(from, message);
       break;
+
     case 'snapshot-begin':
     case 'snapshot-chunk':
     case 'snapshot-ack':
       if (message.kind === 'snapshot-begin') validateSnapshotBegin(message);
       to.snapshots.receive(from, message);
       break;
+
     case 'priority-request':
     case 'priority':
       to.priorities.receive(from, message);
       break;
+
     case 'check-request':
     case 'hash-request':
     case 'hash':
       to.checks.receive(from, message);
       break;
+
     case 'date-request':
     case 'date':
       to.storeTasks.outages.receive(from, message);

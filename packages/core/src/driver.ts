@@ -124,6 +124,7 @@ export class Driver implements NetworkInput {
     this.#ticker = this.#loop.timer(this.#wake);
     this.#postponedTimer = this.#loop.timer(() => this.#sendPostponed());
     this.#tickMs = options.tickMs;
+
     this.replica = new Replica(options, { ...io, network: this.#guardNetwork(io.network) }, recovered, {
       requestTurn: () => this.requestTurn(),
       requestPostponed: () => this.#requestPostponed(),
@@ -133,6 +134,7 @@ export class Driver implements NetworkInput {
       work: deps.work,
       leaderChanged: (leader) => deps.leaderChanged?.(leader),
     });
+
     this.#nextTickMs = this.#clock.nowMs() + this.#tickMs;
     this.#ticker.start(this.#tickMs);
   }
@@ -204,6 +206,7 @@ export class Driver implements NetworkInput {
     this.#hasNewInputs = this.#turnRequested;
     if (this.#turnRequested || this.#isStopped) return;
     this.#turnRequested = true;
+
     // The replica calls this method from its constructor, when `this.replica` is still undefined.
     const isRunning = (this.replica as Replica | undefined)?.turns.isRunning ?? true;
     if (this.#turnsAtOnce < TURNS_AT_ONCE_MAX && !isRunning && this.isLightlyLoaded) {
@@ -211,6 +214,7 @@ export class Driver implements NetworkInput {
       this.#loop.next(this.#turn);
       return;
     }
+
     this.#turnsAtOnce = 0;
     this.#gatherRounds = 0;
     this.#requestedMs = this.#clock.nowMs();

@@ -17,8 +17,9 @@ export function validateRaftMessage(message: WireMessage): void {
  * again.
  */
 export function validateSnapshotBegin({ term, metadata }: SnapshotBegin): void {
-  if (term === 0 || metadata.term > term)
+  if (term === 0 || metadata.term > term) {
     throw new WireError(`snapshot term ${metadata.term} is invalid in a message of term ${term}`);
+  }
   try {
     checkInvariants(metadata.config);
   } catch (error) {

@@ -44,10 +44,12 @@ export class Outbox {
    */
   sendReady({ messages, committedEntries }: Ready, nowTick: number): void {
     if (messages.length === 0) return;
+
     // Notify followers at once when a configuration change is committed. Any delay would hold up the next configuration
     // change, which waits until all members have seen the previous one.
     const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
     const asksAll = this.#deps.turns.isQuiet && !this.#deps.isEncrypted;
+
     let sent = 0;
     for (const message of messages) {
       if (mayWait && message.type === 'append' && message.entries.length === 0) this.notices.postpone(message);
@@ -56,6 +58,7 @@ export class Outbox {
         sent += 1;
       }
     }
+
     // Send the queued frames now, so that peers can work while this member writes its log or responds to clients.
     if (sent > 0) this.#deps.network.flush();
     if (sent < messages.length) this.#deps.requestPostponed();

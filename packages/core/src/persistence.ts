@@ -50,21 +50,25 @@ export class Persistence {
     const { wal } = this.#deps;
     const unpersisted: PendingReady = { id: ready.id, messages: ready.messagesAfterPersist, durable: true };
     this.#unpersisted.push(unpersisted);
+
     if (!ready.mustSync && ready.entries.length === 0 && ready.snapshot === undefined) {
       this.#lazyHardState = ready.hardState ?? this.#lazyHardState;
       this.#finish();
       return;
     }
+
     unpersisted.durable = false;
     const hardState = ready.hardState ?? this.#lazyHardState;
     this.#lazyHardState = undefined;
     const reset = ready.snapshot && { index: ready.snapshot.index, term: ready.snapshot.term };
+
     wal.append({ hardState, entries: ready.entries, reset, mustSync: true }, (error) => {
       if (this.#deps.hasHalted()) return;
       if (error !== undefined) {
         this.#deps.failed(error);
         return;
       }
+
       unpersisted.durable = true;
       durable();
       this.#finish();

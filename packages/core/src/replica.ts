@@ -6,7 +6,8 @@
  * called a Ready:
  *
  *   inputs ... -> turn:  all waiting reads share one read index
- *                        send Ready.messages                      followers write while this member writes (thesis 10.2.1)
+ *                        send Ready.messages                      followers write while this member writes
+ *                                                                 (thesis 10.2.1)
  *                        snapshot, hardState, entries -> wal      one write and one sync for all of it (group commit)
  *                        committedEntries -> state machine        complete requests, notify watchers
  *                        readStates -> serve reads that are due
@@ -126,12 +127,14 @@ export class Replica implements NetworkInput {
     this.#wal = recovered.wal;
     this.#requests = new Requests(1 + io.random.stream('forward-ids').integer(FORWARD_ID_BOUND));
     this.#reads = new Reads(io.random.stream('read-contexts').integer(READ_CONTEXT_BOUND), deps);
+
     const limits = { ...REPLICA_LIMITS, ...options.limits };
     this.window = new LogWindow(limits.logMemoryStepBytes);
     this.#raft = openMemberRaft(options, limits, io, recovered.initial, () => this.#state);
     this.directoryIds = new DirectoryIdTracker(options, this);
     this.#raft.core.firstEntry = () => this.directoryIds.firstEntry(this.#peers.directoryIds);
     this.window.appendedAll(recovered.initial.entries);
+
     this.#persistence = new Persistence({
       raft: this.#raft,
       wal: this.#wal,
@@ -145,6 +148,7 @@ export class Replica implements NetworkInput {
       },
       failed: (error) => this.#halt(error),
     });
+
     this.#outbox = new Outbox({
       ...io,
       rounds: this.#raft.core.reads,
@@ -153,6 +157,7 @@ export class Replica implements NetworkInput {
       sendSnapshot: (message) => this.#snapshots.send(message),
       requestPostponed: () => deps.requestPostponed(),
     });
+
     this.#peers = new Peers(options.memberId, io, options.initialPeers, options.electionTicks);
     this.#leaderless = new LeaderlessTimer(options);
     this.#idle = new IdleDetector(options);
@@ -162,10 +167,12 @@ export class Replica implements NetworkInput {
       release: (data, waiter) => this.#submitNow(data, waiter),
     });
     this.#firstElection = new FirstElection(options, (id) => this.#peers.handshaken.has(id), recovered.initial);
+
     this.time = new ClusterTime(io.clock, this.#state.store.timeMs);
     const resultsMax = resultsMaxOf(options);
     this.watches = new WatchHub(() => this.#state.store, deps, { eventsPerRevisionMax: resultsMax });
     this.#applier = this.#makeApplier(resultsMax, limits.committedBytesPerTurnMax);
+
     const parts = this.#parts();
     this.#snapshots = makeSnapshots(parts, recovered.snapshot);
     ({ priorities: this.#priorities, departure: this.#gracefulStop } = makeLeadershipTransfer(parts));
@@ -175,6 +182,7 @@ export class Replica implements NetworkInput {
     this.#addressPublisher = new AddressPublisher(options, (operation, done) => this.administer(operation, done));
     this.#recipients = this.#makeRecipients();
     this.#haltCheck = new HaltCheck({ ...parts, ...this.#recipients });
+
     this.#updatePeers();
     // A sole voter campaigns immediately, because no other member can be the leader.
     if (isOnlyVoter(this.#state.config, options.memberId)) this.#raft.campaign();
@@ -427,25 +435,31 @@ export class Replica implements NetworkInput {
     this.#peers.tick(this.#nowTick);
     this.#gracefulStop.tick(this.#nowTick);
     this.#raft.tick();
+
     const isDue = !this.quarantine.isActive && this.#firstElection.isDue(this.#raft, this.#state, this.#nowTick);
     if (isDue && this.#raft.campaign()) this.#firstElection.end();
+
     this.#leaderless.tick(this.#raft.leader, this.#requests, this.#reads);
     if (this.#raft.leader !== NO_MEMBER) this.#router.submitWaiting();
     this.#requests.expire(this.#nowTick);
     this.#router.queryLostReplies();
     this.#reads.expire(this.#nowTick);
     this.#reads.reissue(this.#nowTick - this.#options.electionTicks);
+
     this.#adminHandler.tick(this.#nowTick);
     this.#priorities.tick(this.#nowTick);
     this.#storeTasks.tick(this.#nowTick);
     this.#earlyCommands.tick(this.#nowTick);
     this.checks.tick(this.#nowTick);
     this.quarantine.tick();
+
     this.turns.keysSwept = this.#storeTasks.sweeper.tick();
     this.window.compact(this.#raft, this.#snapshots.floorIndex, this.#state.appliedIndex);
+
     if (this.#peers.isUpdateDue(this.#nowTick)) this.#updatePeers();
     if (this.#raft.leader !== NO_MEMBER) this.#addressPublisher.tick(this.#state.directory);
     this.#snapshots.tick();
+
     this.#stopIfRemoved();
     this.#idle.tick(this.#raft.lastIndex, this.#awaitsTicks);
     if (!this.#haltIfRequired()) this.#requestTurnIfDue();
@@ -532,12 +546,15 @@ export class Replica implements NetworkInput {
     this.turns.entriesAppended += ready.entries.length;
     if (ready.softState !== undefined) this.#roleChanged(ready.softState.leader);
     this.#outbox.sendReady(ready, this.#nowTick);
+
     const installed = ready.snapshot && this.#install(ready.snapshot.index);
     this.window.appendedAll(ready.entries);
     this.#persistence.write(ready, () => {
       if (installed !== undefined) this.#snapshots.installed(installed);
     });
+
     this.turns.entriesApplied += this.#applier.apply(this.#state, ready.committedEntries);
+
     for (const state of ready.readStates) this.#reads.confirm(state);
     if (ready.readStates.length > 0) this.#leaderless.unreachableLeader.responded();
     const { pending } = this.#reads;
@@ -595,11 +612,13 @@ export class Replica implements NetworkInput {
       this.#snapshots.leadershipLost();
       this.#outbox.leadershipLost();
     }
+
     this.#adminHandler.leaderChanged(leader, this.#nowTick);
     this.#priorities.leaderChanged(leader);
     this.#storeTasks.roleChanged();
     if (leader !== this.#leader) this.#deps.leaderChanged?.(leader);
     this.#leader = leader;
+
     if (leader === NO_MEMBER) return;
     this.counters.leaderChanges += 1;
     this.#leaderless.onLeaderKnown();

@@ -143,6 +143,7 @@ function unknownPeerFailure(
   if (state.directory.wasForced) return undefined;
   const isCertain = raft.role === 'leader' && appliedTerm === raft.term && raft.core.pendingConfigIndex <= appliedIndex;
   if (!isCertain) return undefined;
+
   for (const id of met) {
     if (!isUnknownPeer(id, self, state)) continue;
     return failure(

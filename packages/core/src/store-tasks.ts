@@ -96,6 +96,7 @@ export class StoreTasks {
     this.#quota = new Quota(options, deps.store());
     this.sweeper = new SweepScheduler(options, { ...deps, quotaBytes: () => this.quotaBytes });
     this.#version = new ClusterVersion(options, deps);
+
     this.admission = new WriteAdmission(options, {
       ...deps,
       quota: this.#quota,
@@ -103,6 +104,7 @@ export class StoreTasks {
       isCurrent: (data) => this.#isCurrent(data),
       raiseNoSpaceAlarm: () => this.#changeAlarm(deps.store(), 'activate', options.memberId),
     });
+
     this.#lessor = new Lessor(options, {
       clock: deps.clock,
       time: deps.time,
@@ -115,6 +117,7 @@ export class StoreTasks {
         return this.#propose({ kind: 'lease-expire', leases, timeMs }, onSettled);
       },
     });
+
     this.outages = new OutageTracker({
       ...deps,
       self: options.memberId,
@@ -131,6 +134,7 @@ export class StoreTasks {
         return isProposed;
       },
     });
+
     this.dateEntries = new DateEntries(deps);
     this.overdue = new OverdueKeys({
       ...deps,
@@ -189,6 +193,7 @@ export class StoreTasks {
     const isNew = term !== undefined && term !== this.#leaderTerm;
     if (isNew) this.#leaderSinceTick = nowTick;
     this.#leaderTerm = term;
+
     const store = this.#deps.store();
     this.#history.sample(store, this.#deps.clock.nowMs());
     this.dateEntries.checkClock();
@@ -196,18 +201,22 @@ export class StoreTasks {
       this.outages.queryClocks();
       this.outages.syncIfDue(term);
     }
+
     this.#lessor.tick();
     this.deleteOverdue();
+
     if (term === undefined) {
       this.#reportNeededRevisions();
       return;
     }
+
     if (this.#version.raise(term)) {
       this.dateEntries.versionProposed();
       this.#deps.requestTurn();
     }
     // A restore and a revision bump leave no record of wall-clock times, so start one.
     if (store.dates.latestMs === undefined) this.dateEntries.propose();
+
     this.#compact(store);
     this.#reviewAlarms(store, isNew);
   }
@@ -307,6 +316,7 @@ export class StoreTasks {
 
   #compact(store: Store): void {
     if (this.#isCompacting) return;
+
     // A compaction keeps the keys that its own revision deleted [B76]. If these keys fill the store, no put can create
     // the later revision that a compaction needs to free them, so the leader skips a revision.
     const mustSkip = store.compactRevision === store.revision && store.isSwept && this.#quota.isFullOfHistory(store);
@@ -320,6 +330,7 @@ export class StoreTasks {
           this.#quota.isReserveLow(store),
         );
     if (revision === undefined) return;
+
     this.#quota.onCompactionProposed();
     const onSettled = (): void => {
       this.#isCompacting = false;
@@ -341,6 +352,7 @@ export class StoreTasks {
       if (action === 'activate') this.#quota.onAlarmRaised(member);
     });
     if (!this.#isAlarmInFlight) return;
+
     const { bytes, heapBytes } = store;
     const { bytesMax, heapBytesMax } = this.#quota;
     this.#deps.trace.event('no-space', {
@@ -356,9 +368,11 @@ export class StoreTasks {
     const author = this.#deps.store().auth.isEnabled ? SYSTEM : undefined;
     const data = encodeCommand(this.#deps.platform, { operation, limits: undefined, author });
     if (this.admission.refusalOf(data) !== undefined) return false;
+
     const mayDelete = operation.kind === 'lease-expire' && operation.leases.length > 0;
     const result = (mayDelete ? this.dateEntries.propose() : undefined) ?? this.#deps.raft.propose(data);
     if (!result.accepted) return false;
+
     const deadlineTick = this.#nowTick + this.#options.requestTimeoutTicks;
     this.#deps.requests.propose(result.index, {
       term: result.term,

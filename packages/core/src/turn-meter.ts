@@ -86,10 +86,12 @@ export class TurnMeter {
     const work = this.#work;
     if (work > 1) this.#quietTurns = 0;
     else this.#quietTurns += work;
+
     const endedMs = this.#clock.nowMs();
     if (work > 0) this.#workedMs = endedMs;
     const milliseconds = endedMs - this.#startedMs;
     this.#observe(milliseconds);
+
     if (milliseconds <= SLOW_TURN_MS) return;
     this.slowTotal += 1;
     const { entriesAppended, entriesApplied, messagesSent, readsServed, snapshotBytes, watchEvents, keysSwept } = this;

@@ -28,6 +28,7 @@ export function wireDriver(
     host.leaderChanged?.(leader);
   };
   const driver = new Driver(options, io, recovered, { ...host, leaderChanged });
+
   const input: Required<NetworkInput> = {
     frame: (from, channel, frame) => {
       const kind = reportFrameKind(frame);

@@ -82,6 +82,7 @@ export function makeLeadershipTransfer(parts: ReplicaComponents): {
 } {
   const { options, io, raft, peers, outbox, state } = parts;
   const differs = (member: MemberId): boolean => state().directory.differs(member);
+
   const priorities: Priorities = new Priorities(options, {
     raft,
     trace: io.trace,
@@ -90,6 +91,7 @@ export function makeLeadershipTransfer(parts: ReplicaComponents): {
     differs,
     send: (to, message) => outbox.sendPeer(to, message),
   });
+
   const departure = new GracefulStop({
     ...options,
     raft,
@@ -140,6 +142,7 @@ export interface RequestPath {
 export function makeRequestPath(parts: ReplicaComponents): RequestPath {
   const { options, io, deps, raft, requests, peers, outbox, state } = parts;
   const requestTurn = (): void => deps.requestTurn();
+
   const storeTasks: StoreTasks = new StoreTasks(options, {
     ...io,
     raft,
@@ -157,6 +160,7 @@ export function makeRequestPath(parts: ReplicaComponents): RequestPath {
     nameOf: (member) => state().directory.get(member)?.name ?? String(member),
     requestTurn,
   });
+
   const adminHandler: AdminHandler = new AdminHandler(
     { ...options, learnersMax: options.learnersMax ?? LEARNERS_MAX },
     {
@@ -172,6 +176,7 @@ export function makeRequestPath(parts: ReplicaComponents): RequestPath {
       requestTurn,
     },
   );
+
   const router: RequestRouter = new RequestRouter({
     raft,
     requests,
@@ -194,5 +199,6 @@ export function makeRequestPath(parts: ReplicaComponents): RequestPath {
     requestTurn,
     faulted: (error) => deps.faulted(error),
   });
+
   return { storeTasks, adminHandler, router };
 }

@@ -48,10 +48,12 @@ export function checkMerges(
   const bytes = merges.reduce((sum, { key, value }) => sum + value.length + pending.valueBytesBound(key), 0);
   if (bytes <= PROPERTIES_MAX * PROPERTY_BYTES_MIN) return undefined;
   if (merges.some(({ key }) => pending.mayGrow(key))) return 'wait';
+
   const values = merges.flatMap(({ key }) => store.get(key)?.value ?? []);
   const isSmall = values.reduce((sum, { length }) => sum + length, 0) <= VALUE_BYTES_MAX;
   const texts = [...values, ...merges.map(({ value }) => value)];
   if (isSmall && texts.reduce((sum, text) => sum + propertiesIn(text), 0) <= PROPERTIES_MAX) return undefined;
+
   const allowed = `${PROPERTIES_MAX} properties outside arrays in all values and patches, and values of ${VALUE_BYTES_MAX} bytes`;
   return failure(
     'configuration-refused',

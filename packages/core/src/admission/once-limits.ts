@@ -67,6 +67,7 @@ export function checkMarkerMemory(
   if (store.auth.users.get(user)?.roles.includes(ROOT) === true) return undefined;
   // Leave a full store to the quota check, which returns the no-space error that applications expect.
   if (store.alarms().some(({ alarm }) => alarm === 'no-space')) return undefined;
+
   for (const kind of ['bytes', 'heapBytes'] as const) {
     const [used, left] = [store.usageOf(user).markers[kind] + pending[kind], Math.max(0, Math.floor(free[kind]))];
     if (used <= left) continue;

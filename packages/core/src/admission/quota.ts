@@ -110,9 +110,11 @@ export class Quota {
       this.#isReserveLow ||= cost.usesReserve === true;
       return 'fits';
     }
+
     if (this.#bytesMax >= 0 && cost.usesReserve !== true && noSpaceAlarms(store).length > 0) return 'refused';
     if (cost.workBytes > 0 && reserved.workBytes > PENDING_WORK_BYTES_MAX) return 'wait';
     if (this.#bytesMax < 0) return 'fits';
+
     const freeBytes = this.#bytesMax - store.bytes - reserved.bytes;
     const excessHeapBytes = store.heapBytes + reserved.heapBytes + cost.heapBytes - this.#heapBytesMax;
     if (cost.usesReserve === true) {
@@ -120,10 +122,12 @@ export class Quota {
       if (excessBytes > QUOTA_RESERVE_BYTES / 2) this.#isReserveLow = true;
       return excessBytes <= QUOTA_RESERVE_BYTES ? 'fits' : reserved.bytes > 0 ? 'wait' : 'refused';
     }
+
     const fitsHeap = excessHeapBytes <= 0;
     if (fitsHeap && cost.bytes <= freeBytes) return 'fits';
     if (reserved.bytes > 0) return 'wait';
     if (fitsHeap && freeBytes >= COMMAND_BYTES_MAX) return 'refused';
+
     // Remember the write's size, capped at the largest request and at half the quota. The no-space alarm is cleared
     // only once that many bytes are free. Without the cap, a huge write could keep the alarm active forever.
     this.#rejectedWriteBytes = Math.min(cost.bytes, COMMAND_BYTES_MAX, this.#bytesMax / 2);
@@ -161,11 +165,13 @@ export class Quota {
       this.#computeLimits(store);
       this.#rejectedWriteBytes = 0;
     }
+
     const active = noSpaceAlarms(store);
     if (active.length === 0) {
       this.#clearableAlarms.clear();
       return undefined;
     }
+
     const hasSpace = this.#hasSpace(store, 0);
     if (isNew || !hasSpace) for (const { member } of active) this.#clearableAlarms.add(member);
     const ended = hasSpace ? active.find(({ member }) => this.#clearableAlarms.has(member)) : undefined;
@@ -199,6 +205,7 @@ export class Quota {
       heapQuotaGrownBytes,
     } = this.#options;
     this.#bytesMax = raisedLimit(store.bytes, quotaBytes, quotaGrownBytes);
+
     // Raise the heap limit only for a store that is more than QUOTA_GROWTH times as large as the limit. Such a store
     // must have been filled under a higher limit.
     //

@@ -97,18 +97,21 @@ export class Reservations {
   syncWithLog(log: PendingLog, term: number): void {
     const isNew = term !== this.#term;
     if (!isNew && log.applied < this.#olderIndex) return;
+
     const isReleased = isNew || log.applied === log.lastIndex;
     if (isReleased && this.#grants.size > 0) this.#grants.clear();
     if (isReleased && this.#markers.size > 0) this.#markers.clear();
     for (const [lease, index] of this.#longGrants) {
       if (isReleased || index <= log.applied) this.#longGrants.delete(lease);
     }
+
     this.#olderBatch = isReleased ? new Cost() : this.#newerBatch;
     this.#newerBatch = new Cost();
     this.#olderChecks = isReleased ? undefined : this.#newerChecks;
     this.#newerChecks = undefined;
     this.#olderIndex = log.lastIndex;
     this.#term = term;
+
     if (!isNew) return;
     for (let index = log.applied + 1; index <= log.lastIndex; index++) {
       const { type, data } = log.entry(index);
@@ -128,10 +131,12 @@ export class Reservations {
 
   #add(batch: Cost, cost: Cost, index: number): void {
     batch.add(cost);
+
     if (cost.rateLimitPuts !== undefined) {
       this.#newerChecks ??= new Map();
       for (const { key, update } of cost.rateLimitPuts) if (update !== undefined) this.#newerChecks.set(key, update);
     }
+
     if (cost.markers !== undefined) {
       const { author, bytes, heapBytes } = cost.markers;
       const pending = this.#markers.get(author.user) ?? { entries: [], bytes: 0, heapBytes: 0 };
@@ -140,9 +145,11 @@ export class Reservations {
       pending.heapBytes += heapBytes;
       this.#markers.set(author.user, pending);
     }
+
     if (cost.grant !== undefined && cost.grant.ttlSeconds > TTL_SECONDS_MAX) {
       this.#longGrants.set(cost.grant.lease, index);
     }
+
     if (cost.leaseUser === undefined) return;
     const indexes = this.#grants.get(cost.leaseUser) ?? [];
     indexes.push(index);

@@ -95,14 +95,17 @@ export class WriteAdmission {
   #checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
     const { raft } = this.#deps;
     const store = this.#deps.store();
+
     const change = authChangeIn(this.#deps.platform, data);
     if (change !== undefined) {
       const { lastIndex, applied } = raft.core.log;
       return this.#authLimits.reserve(store.auth, change, lastIndex + 1, applied) ? undefined : success(NO_SPACE);
     }
+
     const reservations = this.#reservations;
     reservations.syncWithLog(raft.core.log, raft.term);
     const cost = reservations.costOf(data);
+
     const command =
       cost.command &&
       withPeriodKeys(
@@ -110,6 +113,7 @@ export class WriteAdmission {
         cost.command,
       );
     if (command === undefined || command === cost.command) return this.#reserve(store, data, cost);
+
     const rewritten = encodeCommand(this.#deps.platform, command);
     return this.refusalOf(rewritten) ?? this.#reserve(store, rewritten, reservations.costOf(rewritten)) ?? rewritten;
   }
@@ -117,22 +121,27 @@ export class WriteAdmission {
   #reserve(store: Store, data: Uint8Array, cost: Cost): Result<Response> | 'wait' | undefined {
     const { raft } = this.#deps;
     const reservations = this.#reservations;
+
     if (cost.leaseUser !== undefined) {
       const pending = reservations.grantsOf(cost.leaseUser, raft.core.log);
       const refusal = this.#authLimits.checkLease(store, cost.leaseUser, pending);
       if (refusal !== undefined) return refusal;
     }
+
     const reached = cost.command && this.#rateLimitResponse(store, cost.command);
     if (reached !== undefined && this.#deps.isCurrent(data)) return reached;
+
     const refusal =
       (cost.markers && this.#checkOnceMarkers(store, cost.markers)) ??
       (cost.rateLimitPuts && this.#checkRateLimitMemory(store, cost.rateLimitPuts, cost.command?.author)) ??
       (cost.merges && checkMerges(store, cost.merges, reservations));
     if (refusal !== undefined) return refusal;
+
     const verdict = this.#deps.quota.check(store, cost, reservations);
     if (verdict === 'wait') return verdict;
     if (verdict === 'refused') return reached ?? success(NO_SPACE);
     if (verdict === 'full') this.#deps.raiseNoSpaceAlarm();
+
     reservations.reserve(cost, raft.lastIndex + 1);
     return undefined;
   }

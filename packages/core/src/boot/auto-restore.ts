@@ -76,8 +76,10 @@ export class AutoRestore {
       }
       return undefined;
     }
+
     const response = (yield { kind: 'read-backup', isWhole: true }) as ReadBackupResult;
     if (response.kind !== 'rebuilt') return undefined;
+
     const { platform, trace } = this.#io;
     const former = formerClusterOf(response);
     const living = yield* this.#findRunningMember(former, own, 0);
@@ -90,6 +92,7 @@ export class AutoRestore {
       trace.event('waiting-to-restore', { reason });
       return undefined;
     }
+
     if (members.length === 1 && members[0]?.peerAddress !== '' && (yield* this.#waitWhileDialled())) return undefined;
     const state = restoredState(platform, response.state, members, 0);
     const isListed = own.clusterId !== 0;

@@ -1,7 +1,8 @@
 /**
  * A member's boot sequence, written as a generator. It yields steps, and the caller performs the I/O for each step.
  *
- *   does the data directory belong to a member? --(no)--> create a cluster, alone or with others, or restore or join one
+ *   does the data directory belong to a member? --(no)--> create a cluster, alone or with others,
+ *          |                                              or restore or join one
  *          |                                               |
  *          +--(yes)--------------------------> read snapshot and log -> the member may send messages
  *
@@ -98,14 +99,17 @@ export function* boot(options: BootOptions, io: BootIo): BootSequence<BootResult
   const isFresh = present.memberId === 0;
   const membership = isFresh ? yield* findMembership(options, io, present) : undefined;
   if (membership !== undefined) yield* initialise(io, membership, segmentBytes);
+
   const { identity, peers, isListed } = membership ?? { identity: present, peers: [], isListed: false };
   const { clusterId, memberId } = identity;
   const log: WalOptions = { clusterId, memberId, segmentBytes, mustExist: true, clock: io.clock };
   const logOptions = { ...log, onSync, onWrite };
   yield* forceNewClusterOnce(io, logOptions, options, isFresh);
+
   const recovered = yield* recoverInSlices(io, logOptions, membership?.restored?.state);
   const refusal = unsupportedVersionFailure(recovered.state.store.clusterVersion, options.versions ?? VERSIONS);
   if (refusal !== undefined) throw new StartRefused(refusal);
+
   // Send no messages until the recovered log is known to be durable.
   yield writeStep((done) => recovered.wal.whenStarted(done));
   return { identity, peers, isListed, recovered };
@@ -125,10 +129,12 @@ function* initialise(
   const leftovers = disk.list(SNAPSHOT_DIRECTORY);
   for (const file of leftovers) yield writeStep((done) => disk.remove(`${SNAPSHOT_DIRECTORY}/${file}`, done));
   if (leftovers.length > 0) yield writeStep((done) => disk.syncDirectory(SNAPSHOT_DIRECTORY, done));
+
   if (restored === undefined) {
     yield writeStep((done) => initialiseDirectory(io, identity, segmentBytes, batch, done));
     return;
   }
+
   yield writeStep((done) => writeRestoredDirectory(io, identity, restored.state, segmentBytes, done));
   trace.event('restored', restored.report);
 }
@@ -165,6 +171,7 @@ function holdsEtcdData(disk: Disk): boolean {
 function* readOrCreateIdentity(name: string, { disk, platform, random }: BootIo): BootSequence<Identity> {
   const present = readIdentity(disk, platform);
   if ((present?.memberId ?? 0) === 0 && holdsEtcdData(disk)) throw new StartRefused(ETCD_DATA_MESSAGE);
+
   if (present === undefined) {
     if (disk.list(WAL_DIRECTORY).length > 0) {
       throw new StartRefused(
@@ -179,10 +186,12 @@ function* readOrCreateIdentity(name: string, { disk, platform, random }: BootIo)
     if (/\p{Cc}/u.test(name)) {
       throw new StartRefused(`a new member's name must not contain control characters: ${JSON.stringify(name)}`);
     }
+
     const identity: Identity = { clusterId: 0, memberId: 0, name, instance: randomInstanceId(random) };
     yield writeStep((done) => writeIdentity(disk, platform, identity, done));
     return identity;
   }
+
   if (present.name !== name) {
     const advice = present.name === DEFAULT_NAME ? `${RENAME_ADVICE}. ${EMBEDDED_ADVICE}` : RENAME_ADVICE;
     const [deps, given] = [present.name, name].map((one) => JSON.stringify(one));
@@ -212,6 +221,7 @@ function* tryJoinOrBootstrap(
   const context = { times, wasMember: former !== undefined, autoRestore };
   if (beginning.kind === 'listed') return yield* startFromMemberList(io, identity, beginning.list(), context);
   if (beginning.kind === 'found') return yield* bootstrapAlone(options, io, identity, context);
+
   const { instance } = identity;
   const request = { name, peerAddress, clientAddress, instance, ...(former && { formerId: former.memberId }) };
   const response = (yield { kind: 'join', request }) as JoinStepResult;
@@ -220,9 +230,11 @@ function* tryJoinOrBootstrap(
     const peers = members.filter(({ id }) => id !== memberId);
     return { identity: { ...identity, clusterId, memberId }, batch: undefined, peers, isListed: false };
   }
+
   if (response.kind === 'found' && response.list !== undefined) {
     return yield* startFromMemberList(io, identity, response.list, { ...context, isFromJoin: true });
   }
+
   // Check whether an existing cluster has already added this member. That is only possible if the member has a peer
   // address.
   if (response.kind === 'nothing' && peerAddress !== '') yield* refuseIfKnown();
@@ -252,11 +264,13 @@ function* bootstrapAlone(
   // No peers are probed here: either the `join` callback has already queried them, or there are none.
   const verdict = mayBootstrap({ kind: 'alone', findings: [], isLastCall: true }, wasMember);
   if (verdict.kind !== 'go') throw new StartRefused(verdict.reason);
+
   const ids = random.stream('founding');
   const draw = (): number => 1 + ids.integer(Number.MAX_SAFE_INTEGER - 1);
   const initialMember = { ...identity, clusterId: draw(), memberId: draw() };
   const { memberId: id, instance } = initialMember;
   const self = { name, peerAddress, clientAddress };
+
   if (autoRestore !== undefined) {
     const hasBackup = yield* autoRestore.hasBackup();
     if (hasBackup === undefined) return undefined;
@@ -266,6 +280,7 @@ function* bootstrapAlone(
       return yield* autoRestore.restore(initialMember, [record], emptyPeerView(0, id));
     }
   }
+
   yield { kind: 'before-bootstrap', isAlone: true };
   return { identity: initialMember, batch: bootstrapBatch(id, self, instance), peers: [], isListed: false };
 }

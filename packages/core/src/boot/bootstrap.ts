@@ -104,6 +104,7 @@ export function initialiseDirectory(
 ): void {
   const { disk, platform } = io;
   const leftovers = disk.list(WAL_DIRECTORY).map((file) => `${WAL_DIRECTORY}/${file}`);
+
   const saveIdentity = unlessFailed(done, () => writeIdentity(disk, platform, identity, done));
   const makeLog = unlessFailed(done, () => {
     const wal = emptyLog(io, identity, segmentBytes);
@@ -111,6 +112,7 @@ export function initialiseDirectory(
     const fill = batch === undefined ? close : unlessFailed(done, () => wal.append(batch, close));
     wal.whenStarted(fill);
   });
+
   const removeNext: DiskDone = unlessFailed(done, () => {
     const leftover = leftovers.shift();
     if (leftover === undefined) makeLog(undefined);

@@ -55,7 +55,9 @@ export function planSoleMember(initial: InitialState, self: MemberId, start: For
       config = applyConfigChange(config, decodeConfigChange(entry.data));
     }
   }
+
   if (!configMembers(config).includes(self)) return { kind: 'stranger' };
+
   const { clusterVersion, revision, timeMs } = start;
   const lastTerm = (initial.entries.at(-1) ?? initial.compacted).term;
   const forcing = { timeMs, clusterVersion, commitIndex: initial.applied.index, revision, lastTerm };
@@ -65,6 +67,7 @@ export function planSoleMember(initial: InitialState, self: MemberId, start: For
     removalContext({ barred: true, severed: true, forcing }, clusterVersion),
   );
   if (changes.length === 0) return { kind: 'done' };
+
   const { term, vote } = initial.hardState;
   const entries = changes.map(
     (change, position): Entry => ({

@@ -104,11 +104,13 @@ export function* startFromMemberList(
 ): BootSequence<InitialMembership | undefined> {
   const { clusterId, members, state } = list;
   const times = { ...BOOTSTRAP_TIMES, ...context.times };
+
   const self = members.find(({ name }) => name === identity.name);
   if (self === undefined) {
     const reason = `couldn't find local name "${identity.name}" in the initial cluster configuration`;
     throw new StartRefused(failure('invalid-argument', 'invalid', reason));
   }
+
   const others = members.filter(({ id }) => id !== self.id).map(toPeer);
   if (state === 'existing') {
     // Report cluster id 0 to the peers, which means that this member is joining a cluster rather than creating one.
@@ -118,15 +120,18 @@ export function* startFromMemberList(
     );
     return joinedMembership(identity, joining);
   }
+
   const query = { others, about: self.id, own: emptyPeerView(clusterId, self.id) };
   const attempt = { ...context, io, times, identity, list, self, query };
   // A member that will refuse to bootstrap must not respond as empty first, or another member would count it towards a
   // majority.
   const mayRestore = context.autoRestore !== undefined;
   if (others.length > 0 || mayRestore) yield { kind: 'before-bootstrap', isAlone: false, mayRestore };
+
   const outcome = yield* awaitListedMembers(attempt);
   if (outcome === 'outdated') return undefined;
   if (typeof outcome === 'object') return joinedMembership(identity, outcome);
+
   if (outcome === 'all-empty' && context.autoRestore !== undefined) {
     const hasBackup = yield* context.autoRestore.hasBackup();
     if (hasBackup === undefined) return undefined;
@@ -138,6 +143,7 @@ export function* startFromMemberList(
     const restorer = { ...identity, memberId: self.id };
     if (hasBackup) return yield* context.autoRestore.restore(restorer, members.map(initialMemberRecord), query.own);
   }
+
   yield { kind: 'before-bootstrap', isAlone: others.length === 0 };
   const initialMember = { ...identity, clusterId, memberId: self.id };
   return { identity: initialMember, batch: staticBootstrapBatch(members), peers: [], isListed: true };
@@ -150,12 +156,14 @@ function awaitListedMembers(attempt: BootstrapAttempt): BootSequence<PollOutcome
   // A restored cluster has the list's member ids under another cluster id.
   const isRestored = ({ isMember, clusterId, memberId }: PeerView): boolean =>
     isMember && clusterId !== list.clusterId && list.members.some(({ id }) => id === memberId);
+
   return pollPeers(io, times, query, (views, elapsedMs, isRefused): BootstrapVerdict<PollOutcome> => {
     const isLastCall = elapsedMs >= times.waitForAllMs;
     if (autoRestore !== undefined && !wasMember && views.some(isRestored)) {
       const isComplete = isLastCall || views.length === query.others.length;
       return unlessOutdated(attempt, elapsedMs, decideJoin(joiningPlan(self, list), views, isComplete));
     }
+
     const verdict = mayBootstrap({ kind: 'listed', ...plan, views, isLastCall, isRefused }, wasMember);
     if (verdict.kind !== 'go') return unlessOutdated(attempt, elapsedMs, verdict);
     return { kind: 'go', value: views.some(({ isMember }) => isMember) ? 'begun' : 'all-empty' };
@@ -172,10 +180,12 @@ function awaitRestore(attempt: BootstrapAttempt): BootSequence<PollOutcome> {
   const [first] = list.members.map(({ name }) => name).toSorted();
   return pollPeers(io, times, query, (views, elapsedMs): BootstrapVerdict<PollOutcome> => {
     if (views.some(({ isMember }) => isMember)) return { kind: 'go', value: 'begun' };
+
     const isEmpty = (id: number): boolean =>
       id === self.id || views.some((view) => view.memberId === id && view.clusterId === list.clusterId);
     const missing = list.members.filter(({ id }) => !isEmpty(id)).map(({ name }) => name);
     if (missing.length === 0 && self.name === first) return { kind: 'go', value: 'all-empty' };
+
     const reason =
       missing.length === 0
         ? `member ${first} restores the cluster from its backup`
@@ -217,6 +227,7 @@ function* pollPeers<T>(
   const refusing = new Set<number>();
   let lastReason = '';
   let remindedMs = 0;
+
   for (let pauseMs = 0; ; pauseMs = nextPause(pauseMs, times)) {
     const consulted = (yield { kind: 'consult', pauseMs, ...query }) as PeerQueryResult;
     for (const id of consulted.refusing ?? []) refusing.add(id);
@@ -224,14 +235,17 @@ function* pollPeers<T>(
       views.set(id, view);
       refusing.delete(id);
     }
+
     const elapsedMs = clock.nowMs() - startedMs;
     const verdict = decide([...views.values()], elapsedMs, refusing.size > 0);
     if (verdict.kind === 'go') return verdict.value;
     if (verdict.kind === 'refuse') throw new StartRefused(verdict.reason);
+
     const { problems } = consulted;
     if (isJoining && views.size === 0 && elapsedMs >= times.joinTimeoutMs) {
       throw new StartRefused(`cannot fetch cluster info from peer urls: ${problems}`);
     }
+
     const isDue = elapsedMs - remindedMs >= REMINDER_MS;
     if (isDue) remindedMs = elapsedMs;
     const hasProblems =

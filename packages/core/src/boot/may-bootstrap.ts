@@ -130,14 +130,17 @@ function decideTogether(
   // log, so it has never voted.
   const written = members.find(({ founders }) => founders?.some(({ instance }) => instance === self.instance));
   if (written?.founders !== undefined) return { kind: 'go', value: { founders: written.founders } };
+
   const waiting = wait(`waiting for ${size} members to bootstrap a cluster`);
   if (members.length > 0) return waiting;
+
   const listed = findings.map((found) =>
     found.kind === 'self' ? self : found.kind === 'empty' ? found.founder : undefined,
   );
   // A member may leave its own address out of a list that has only the other bootstrap members.
   const founders = listed.length < size && !listed.includes(self) ? [self, ...listed] : listed.slice(0, size);
   const known = founders.filter((initialMember) => initialMember !== undefined);
+
   const clash = findDuplicateSetting(known);
   if (clash !== undefined) return wait(clash);
   return known.length === size && known.includes(self) ? { kind: 'go', value: { founders: known } } : waiting;

@@ -62,10 +62,12 @@ export function* recover(
   const state = written ?? (yield* loadSnapshot(io, options, snapshot, progress));
   progress.snapshotPercent = 100;
   if (snapshot !== undefined) state.restoreOrigin(options.memberId);
+
   const { index, term } = state.position;
   const recent = new RecentEntries({ index, term });
   const reader = recoverWal(io.disk, io.platform, options, { index, term });
   const garbage = new ReplaySweeper(state.store);
+
   let step = reader.next();
   while (step.done !== true) {
     let at = 0;
@@ -78,9 +80,11 @@ export function* recover(
     recent.push(step.value);
     step = reader.next(recent.before.index);
   }
+
   state.store.releasePreallocated();
   const recovered = step.value;
   if (recovered.tornTail !== undefined) io.trace.event('log-torn-tail', { ...recovered.tornTail });
+
   const entries = [...recent.entries(), ...recovered.entries];
   const { hardState } = recovered;
   const initial: InitialState = {
@@ -89,10 +93,12 @@ export function* recover(
     compacted: recent.before,
     entries,
   };
+
   // Before deleting older snapshots, wait until the directory entry of the newest one is durable.
   recovered.wal.whenStarted((error) => {
     if (error === undefined) removeSnapshots(io.disk, snapshot);
   });
+
   const lastIndex = recent.before.index + entries.length;
   io.trace.event('recovered', { snapshotIndex: snapshot?.index ?? 0, appliedIndex: state.appliedIndex, lastIndex });
   return { state, initial, wal: recovered.wal, snapshot };
@@ -105,10 +111,12 @@ function* loadSnapshot(
   progress: RecoveryProgress,
 ): Generator<void, StateMachine> {
   if (snapshot === undefined) return new StateMachine(io.platform);
+
   const loader = StateMachine.loader(io.platform);
   // Preallocate for the log too, while the heap is still small. Snapshots are taken when the log reaches about the size
   // of the state.
   loader.expect(snapshot.bytes, Math.min(logBytes(io.disk), LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.bytes));
+
   const reader = readSnapshot(io.disk, io.platform, options, snapshot);
   for (let bytes = 0; ; ) {
     const step = reader.next();
@@ -116,6 +124,7 @@ function* loadSnapshot(
       while (loader.prepare()) yield;
       return loader.finish(step.value);
     }
+
     loader.push(step.value.bytes, step.value.checksum);
     bytes += step.value.bytes.length;
     progress.snapshotPercent = Math.round((100 * bytes) / snapshot.bytes);

@@ -49,12 +49,14 @@ export function writeRestoredDirectory(
   const frozen = state.freeze();
   const folder = new RestoredDirectory(io, identity, frozen.metadata, segmentBytes);
   const chunks = frozen.chunks();
+
   const next: DiskDone = (error) => {
     const chunk = error === undefined ? chunks.next(SNAPSHOT_SLICE_BYTES) : undefined;
     if (chunk !== undefined) {
       folder.write(chunk, next);
       return;
     }
+
     frozen.release();
     if (error === undefined) folder.finish(done);
     else done(error);

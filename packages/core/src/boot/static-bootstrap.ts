@@ -57,8 +57,10 @@ export function decideBootstrap(
         'All members need the same --bootstrap-expect and --join, or --initial-cluster and its token',
     );
   }
+
   const known = refuseUsedMemberId(memberId, views);
   if (known !== undefined) return known;
+
   // Ignore peers that computed a different cluster id. They were configured differently and will refuse to start.
   const sameCluster = views.filter((view) => view.clusterId === clusterId);
   const responded = new Set([memberId, ...sameCluster.map((view) => view.memberId)]).size;
@@ -89,10 +91,12 @@ export function decideJoin(
   const informed = views.filter((view) => view.isMember && view.members.length > 0);
   const [first] = informed;
   if (first === undefined) return { kind: 'wait', reason: 'no member of the cluster is responding' };
+
   const other = informed.find((view) => view.clusterId !== first.clusterId);
   if (other !== undefined) {
     return refuse(`cluster ID mismatch: ${memberIdText(first.clusterId)} and ${memberIdText(other.clusterId)}`);
   }
+
   const candidates = informed.map((view) => matchMembers(plan, view));
   const found = candidates.find((candidate) => typeof candidate !== 'string');
   if (found === undefined) {
@@ -101,6 +105,7 @@ export function decideJoin(
     // added.
     return isLastCall ? refuse(`error validating peerURLs: ${reason}`) : { kind: 'wait', reason };
   }
+
   const known = refuseUsedMemberId(found.memberId, views);
   if (known !== undefined) return known;
   return isLastCall || informed.length >= plan.listed.length - 1
@@ -117,6 +122,7 @@ function refuseUsedMemberId(
       `the member ${memberIdText(memberId)} has been permanently removed from the cluster; its id can never be used again`,
     );
   }
+
   for (const view of views) {
     if (!view.members.some(({ id, isStarted }) => id === memberId && isStarted)) continue;
     return refuse(

@@ -135,10 +135,12 @@ export class MemberChecks {
   applied({ data, term }: Entry): void {
     const kind = entryKind(data);
     if (kind !== 'check' && kind !== 'check-result') return;
+
     const state = this.#deps.state();
     const former = this.#hash;
     former?.abort();
     this.#localHash = undefined;
+
     if (kind === 'check-result') {
       if (former !== undefined) this.#recordMatch(former);
       this.#logResult();
@@ -226,12 +228,14 @@ export class MemberChecks {
     const { status } = this;
     // Skip results from before this member joined, which it applies while catching up.
     if (status?.members.some(({ id }) => id === this.#options.memberId) !== true) return;
+
     const { result, index, revision, members, witnesses, differing, stopped } = status;
     const names = (isMeant: (member: (typeof members)[number]) => boolean): string =>
       members
         .filter(isMeant)
         .map(({ name }) => name)
         .join(', ');
+
     this.totals[result] += 1;
     this.#deps.trace.event('check', {
       result,
@@ -259,6 +263,7 @@ export class MemberChecks {
     const { electionTicks, requestTimeoutTicks } = this.#options;
     const { refusal, awaitsClusterVersion: isEarly } = this.#deps.versionRefusal(encodeCheck());
     const isPossible = refusal === undefined && raft.leader !== NO_MEMBER;
+
     for (const waiter of this.#waiters.splice(0)) {
       if (isPossible) waiter.lastPossibleTick = this.#nowTick;
       const status = this.#resultAfter(waiter.afterIndex);
@@ -268,6 +273,7 @@ export class MemberChecks {
       else if (mustFail) waiter.done(refusal ?? noLeader);
       else this.#waiters.push(waiter);
     }
+
     const last = this.#waiters.at(-1);
     if (last === undefined || !isPossible || this.#nowTick < this.#nextRequestTick) return;
     // The request is repeated, because a message or a leader may be lost.

@@ -110,14 +110,17 @@ export class Coordinator {
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
     this.#gate.tick(nowTick);
+
     const { raft } = this.#deps;
     const state = this.#deps.state();
     const isLeader = raft.role === 'leader' && state.appliedTerm === raft.term;
     const { check } = state.directory;
     const lastIndex = check?.index ?? -1;
+
     // Followers track the postponed repair too, because the leader may change before all members are back.
     const isWaiting = check !== undefined && check.differing.length > 0 && check.stopped === undefined;
     this.#isRepairPostponed = isWaiting && !state.isAlarmed && (this.#isRepairPostponed || !this.#areAllMembersReady);
+
     if (!isLeader || this.#round?.term !== raft.term || this.#round.index <= lastIndex) this.#round = undefined;
     if (!isLeader || state.store.clusterVersion < SINCE.memberChecks) return;
     if (this.#round !== undefined) this.#continue(this.#round, state);
@@ -153,10 +156,12 @@ export class Coordinator {
   #begin(attempt: number): void {
     const proposed = this.#deps.raft.propose(encodeCheck());
     if (!proposed.accepted) return;
+
     if (this.#areAllMembersReady) {
       this.#hasUnverifiedSnapshot = false;
       this.#isRepairPostponed = false;
     }
+
     this.#round = {
       term: proposed.term,
       index: proposed.index,
@@ -172,15 +177,18 @@ export class Coordinator {
   #continue(round: Round, state: StateMachine): void {
     const { revision } = round;
     if (revision === undefined || round.isConcluded === true) return;
+
     const members = configMembers(state.config);
     const awaited = members.filter((id) => this.#awaitsHash(round, id));
     if (awaited.length > 0) {
       this.#requestHashes(round, awaited);
       return;
     }
+
     // Wait for a pending configuration change, so that the majority is counted among the voters that will apply the
     // result.
     if (state.config.votersOutgoing.length > 0 || this.#deps.raft.core.pendingConfigIndex > state.appliedIndex) return;
+
     const wasMissed = members.some((id) => round.responses.get(id)?.status === 'missed');
     if (wasMissed && round.attempt < ATTEMPTS_MAX) this.#begin(round.attempt + 1);
     else this.#conclude(round, revision, state);
@@ -210,6 +218,7 @@ export class Coordinator {
   #conclude(round: Round, revision: number, { config, directory, store }: StateMachine): void {
     const { raft, peers, platform } = this.#deps;
     const { memberId: self, electionTicks } = this.#options;
+
     const witnesses = directory.list().map(({ id, name }) => {
       const response = round.responses.get(id);
       const hash = response?.status === 'done' ? response.hash : undefined;
@@ -218,6 +227,7 @@ export class Coordinator {
       const origin = response?.origin ?? unknownOrigin(round.index);
       return { id, name, hash, origin, isUp, isVoter: isVoter(config, id) };
     });
+
     const alarms = store.alarms().filter(({ alarm }) => alarm === 'corrupt');
     const previous = directory.check;
     const circumstances: CheckContext = {
@@ -228,12 +238,14 @@ export class Coordinator {
     };
     const { isUndecided, isResolved, ...verdict } = compareHashes(witnesses, circumstances);
     assertVerdict(verdict, witnesses, circumstances);
+
     const isEqual = verdict.result === 'equal';
     if (alarms.some(({ member }) => member === UNKNOWN_MEMBER) ? isResolved : isUndecided) {
       const action = isResolved ? 'deactivate' : 'activate';
       const operation = { kind: 'alarm', action, alarm: 'corrupt', member: UNKNOWN_MEMBER } as const;
       if (!raft.propose(encodeCommand(platform, { operation, limits: undefined, author: SYSTEM })).accepted) return;
     }
+
     const { index, dateMs } = round;
     const equalDateMs = isEqual ? dateMs : previous?.equalDateMs;
     const record = { ...verdict, index, revision, dateMs, equalDateMs, clusterVersion: store.clusterVersion };

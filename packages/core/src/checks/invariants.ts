@@ -13,16 +13,19 @@ export function assertVerdict(
 ): void {
   const voters = witnesses.filter(({ isVoter }) => isVoter);
   const quorum = majorityOf(voters.length);
+
   assert(
     result !== 'equal' || witnesses.every(({ hash }) => hash !== undefined),
     '[V2] an equal check has the hash of every member',
   );
+
   for (const { id, hash } of witnesses) {
     if (!differing.includes(id) || previous?.differing.includes(id) === true) continue;
     const against = voters.filter((voter) => voter.hash !== undefined && voter.hash !== hash);
     assert(against.length >= quorum, '[V2] only a majority finds that a member differs');
     assert(weight >= 2, '[V2] only two independent witnesses find that a member differs');
   }
+
   if (stopped === undefined || stopped === previous?.stopped) return;
   assert(previous?.stopped === undefined, '[V3] at most one member is stopped');
   assert(differing.includes(stopped) && !isAlarmed, '[V3] only a differing member is stopped, and not during an alarm');

@@ -30,12 +30,14 @@ export function isCheckDue(last: CheckRecord | undefined, situation: ScheduleInp
   const wasReplaced =
     last !== undefined && last.result !== 'equal' && last.members.some(({ id }) => !situation.isMember(id));
   if (wasReplaced && situation.areAllMembersReady()) return true;
+
   if (intervalMs === 0) return false;
   // Check soon after an upgrade. Release 0.6.0 did not record which states are copies, so its members count as one
   // witness until their hashes match.
   if (last?.clusterVersion !== clusterVersion || last.witnesses === undefined) {
     return runningMs >= Math.min(intervalMs, SETTLE_MS);
   }
+
   // A timestamp in the future, from a leader with a wrong clock, must not suspend the checks.
   const ageMs = Math.abs(dateMs - last.dateMs);
   return (

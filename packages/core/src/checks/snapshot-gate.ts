@@ -79,6 +79,7 @@ export class SnapshotGate {
       this.#lastProgressTick = nowTick;
     }
     this.#commit = raft.commit;
+
     if (this.#awaitingSnapshot.size === 0) return;
     const { progress, firstIndex } = raft.status();
     for (const id of this.#awaitingSnapshot.keys()) {

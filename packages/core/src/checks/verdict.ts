@@ -40,6 +40,7 @@ export function compareHashes(witnesses: readonly Witness[], circumstances: Chec
   const { leader, previous, isAlarmed, hasCatchingUpLearner: isFilling = false } = circumstances;
   const voters = witnesses.filter(({ isVoter }) => isVoter);
   const quorum = majorityOf(voters.length);
+
   const hashes = witnesses.flatMap(({ hash }) => hash ?? []);
   const count = (among: readonly Witness[], hash: number): number => among.filter((one) => one.hash === hash).length;
   const outweighs = (hash: number): boolean =>
@@ -50,6 +51,7 @@ export function compareHashes(witnesses: readonly Witness[], circumstances: Chec
     (hash) => count(voters, hash) >= quorum && count(witnesses, hash) > 1 && outweighs(hash),
   );
   const isUndecided = majorityHash === undefined && new Set(hashes).size > 1;
+
   // A member keeps its previous status unless a majority agrees on a hash. A member stopped for repair stays divergent,
   // because it returns under a new id.
   const differing = witnesses
@@ -59,6 +61,7 @@ export function compareHashes(witnesses: readonly Witness[], circumstances: Chec
         : hash !== majorityHash,
     )
     .map(({ id }) => id);
+
   const resultOf = ({ id, hash }: Witness): CheckResult => {
     if (differing.includes(id) || (isUndecided && hash !== undefined)) return 'different';
     return hash === undefined || hashes.length < 2 ? 'not-checked' : 'equal';
@@ -68,6 +71,7 @@ export function compareHashes(witnesses: readonly Witness[], circumstances: Chec
     return { id, name, result: resultOf(witness), hash };
   });
   const worst = (['different', 'not-checked'] as const).find((one) => members.some(({ result }) => result === one));
+
   // Stop no member during an alarm: the operator decides, and may still need every member's state.
   const canSpare =
     majorityHash !== undefined &&
@@ -78,6 +82,7 @@ export function compareHashes(witnesses: readonly Witness[], circumstances: Chec
   // Members are repaired one at a time, so the next divergent member keeps voting until the previous repair has ended.
   const candidates = stoppable.filter(({ id }) => !isFilling || previous?.differing.includes(id) !== true);
   const next = candidates.find(({ id }) => id === leader) ?? candidates[0];
+
   const weight = Math.max(0, ...hashes.map((hash) => witnessCountOf(witnesses, hash)));
   const agreedIndex = Math.max(...witnesses.map(({ origin }) => origin.agreedIndex));
   const hasNewCopy = witnesses.some(({ origin }) => origin.copiedIndex >= agreedIndex);

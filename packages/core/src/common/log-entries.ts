@@ -2,14 +2,15 @@
  * The seven kinds of normal log entry, and how to distinguish them. Raft's configuration entries have a type of their
  * own.
  *
- *     kind           bytes            meaning                                               proposed in
- *     empty          none             a new leader's first entry                            packages/raft
- *     publication    FE JSON          updates the member list, for example an address       requests/admin-handler.ts and others
- *     version        version          raises the cluster version                            versions/cluster-version.ts
- *     date           06 D0 seconds    the wall-clock time of the following writes           time/date-entries.ts
- *     check          06 D1 01         every member hashes its state at this index           checks/coordinator.ts
- *     check-result   06 D2 JSON       the result of comparing those hashes                  checks/coordinator.ts
- *     command        version ...      a write to the store (packages/store/src/codec)       requests/request-router.ts, store-tasks.ts
+ *     kind           bytes           meaning                                       proposed in
+ *     empty          none            a new leader's first entry                    packages/raft
+ *     publication    FE JSON         updates the member list, e.g. an address      requests/admin-handler.ts and others
+ *     version        version         raises the cluster version                    versions/cluster-version.ts
+ *     date           06 D0 seconds   the wall-clock time of the following writes   time/date-entries.ts
+ *     check          06 D1 01        every member hashes its state at this index   checks/coordinator.ts
+ *     check-result   06 D2 JSON      the result of comparing those hashes          checks/coordinator.ts
+ *     command        version ...     a write to the store                          requests/request-router.ts,
+ *                                    (packages/store/src/codec)                    store-tasks.ts
  *
  * Except in a publication, the first byte is the minimum cluster version needed to apply the entry.
  */

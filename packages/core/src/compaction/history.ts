@@ -104,6 +104,7 @@ export class CompactionPolicy {
     while (this.#timeSamples[1] !== undefined && this.#timeSamples[1].atMs <= nowMs - historyRetentionMs) {
       this.#timeSamples.shift();
     }
+
     if (this.#sizeSamples.some((sample) => sample.revision <= view.compactRevision)) {
       this.#sizeSamples = this.#sizeSamples.filter((sample) => sample.revision > view.compactRevision);
     }
@@ -128,6 +129,7 @@ export class CompactionPolicy {
     const forced = isUrgent && view.isSwept ? view.revision : this.#revisionForBudget(view, isBeyond);
     const target = forced ?? this.#revisionForRetention(view, nowMs);
     if (target <= view.compactRevision) return undefined;
+
     const { revision: needed = target, pausedRevision: paused = target } = needs();
     const spared = Math.min(target, needed, forced === undefined ? target : paused);
     // Spare an advancing watch once more even above the history's limit, because the watch may just have passed a large
@@ -135,6 +137,7 @@ export class CompactionPolicy {
     const maySpare = !isBeyond || (spared > view.compactRevision && !this.#wasBeyondAllowance);
     const revision = maySpare ? spared : target;
     if (revision <= view.compactRevision) return undefined;
+
     this.#wasBeyondAllowance = isBeyond;
     if (forced !== undefined) this.#forcedAtBytes = view.historyBytes;
     return revision;
@@ -171,12 +174,14 @@ export class CompactionPolicy {
       this.#forcedAtBytes = 0;
       return undefined;
     }
+
     // The history stays over its budget for a while after a compaction, because the memory is freed gradually. A second
     // compaction during that time would remove too much. So force another one only after the history has grown again,
     // which a full store cannot wait for.
     this.#forcedAtBytes = Math.min(this.#forcedAtBytes, view.historyBytes);
     const hasGrown = view.historyBytes >= this.#forcedAtBytes + historyBytesMax / SIZE_SAMPLES;
     if (!hasGrown && !(isBeyondAllowance && view.isSwept)) return undefined;
+
     const share = 1 - historyBytesMax / 2 / view.historyBytes;
     const sample = this.#sizeSamples[Math.floor(this.#sizeSamples.length * share)];
     const revision = sample?.revision ?? view.revision;

@@ -165,6 +165,7 @@ export class DirectoryIdTracker implements HistoryChecker {
       ...unapplied.map(({ id, instance }) => ({ id, mark: directoryIdOf(instance) })).toReversed(),
       ...listedDirectoryIds(state),
     ];
+
     const marks = new Map<MemberId, DirectoryId>();
     for (const known of withKnownId(sources)) {
       if (known.id !== this.#self || known.mark === (this.#ownDirectoryId ?? known.mark)) marks.set(known.id, known);

@@ -71,11 +71,14 @@ export class GracefulStop {
       if (raft.term > this.#ledTerm) this.#awaitVoters(nowTick);
       return;
     }
+
     this.#ledUntilTick = nowTick;
     if (!this.#begun || this.#hasNoSuccessor) return;
+
     this.#ledTerm = raft.term;
     const { transferee } = raft;
     if (transferee !== NO_MEMBER && !this.#deps.isUnreachable(transferee)) return;
+
     // A new leader has no successor until a follower has had the time to acknowledge it.
     const isNew = nowTick - this.#followedUntilTick <= 2 * this.#deps.heartbeatTicks;
     this.#hasNoSuccessor = !this.#handOver() && !isNew;

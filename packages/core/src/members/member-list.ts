@@ -330,6 +330,7 @@ export class MemberList {
       severed: isFlag,
       forcing: [isForcedStart],
     });
+
     if (removal?.forcing !== undefined) {
       this.#forcedStarts = withForcedStart(this.#forcedStarts, removal.forcing, index);
     }
@@ -338,10 +339,12 @@ export class MemberList {
       this.#branch = this.branchAt(index - 1);
       this.#timeline = undefined;
     }
+
     const present = new Set(configMembers(config));
     for (const member of added ?? []) {
       if (present.has(member.id)) this.#members.set(member.id, member);
     }
+
     for (const { type, member: id } of change.changes) {
       const member = this.#members.get(id);
       if (type === 'remove' && removal?.barred === true) this.#barred.add(id);
@@ -349,6 +352,7 @@ export class MemberList {
         this.#members.set(id, { ...member, promoteWhenCaughtUp: false });
       }
     }
+
     for (const { id, instance } of this.#members.values()) {
       if (present.has(id)) continue;
       const mark = directoryIdOf(instance);
@@ -356,6 +360,7 @@ export class MemberList {
       this.#members.delete(id);
       this.#removed.add(id);
     }
+
     if (this.#check !== undefined) this.applyCheck(this.#check, config);
   }
 
@@ -371,27 +376,32 @@ export class MemberList {
       this.#beginTimeline(publication.timeline);
       return;
     }
+
     if (publication.place !== undefined) {
       this.#backupDirectories = withBackupDirectory(this.#backupDirectories, publication.place);
       this.#clearCaches();
       return;
     }
+
     if (publication.firstVoters !== undefined) {
       if (this.#firstVoters.length === 0) this.#firstVoters = publication.firstVoters;
       this.#clearCaches();
       return;
     }
+
     const member = this.#members.get(publication.id);
     if (member === undefined) return;
     // Ignore the update if this member id is already bound to a different data directory.
     if (publication.instance !== undefined && member.instance !== '' && publication.instance !== member.instance) {
       return;
     }
+
     const { peerAddress, clientAddress, ...rest } = publication;
     const peerUrls = rest.peerUrls ?? (peerAddress === undefined ? member.peerUrls : urlsOf(peerAddress));
     const clientUrls = rest.clientUrls ?? (clientAddress === undefined ? member.clientUrls : urlsOf(clientAddress));
     const next = { ...member, ...publication, peerUrls, clientUrls };
     const isTaken = rest.peerUrls !== undefined && this.byPeerUrls(peerUrls, member.id) !== undefined;
+
     this.#clearCaches();
     this.#members.set(
       member.id,

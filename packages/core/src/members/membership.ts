@@ -86,16 +86,19 @@ export type TransientCause = false | 'new-leader' | 'silence';
 export function planAdd(view: ClusterView, { formerId = 0, ...request }: AddRequest, newId: MemberId): AddPlan {
   const invalid = validate(request) ?? (view.directory.isBarred(formerId) ? rejoinRefusal(request.name) : undefined);
   if (invalid !== undefined) return { kind: 'refused', failure: invalid, transient: false };
+
   const present = view.directory.byName(request.name);
   if (present !== undefined && isSameDataDirectory(present, request)) return { kind: 'exists', member: present };
   if (present !== undefined && view.isActive(present.id) && !view.isUnreachable(present.id)) {
     return refused('member-exists', `${request.name} is a member already and is running from another data directory`);
   }
+
   const conflicting = view.directory.byPeerAddress(request.peerAddress);
   if (conflicting !== undefined && conflicting.name !== request.name) {
     return refused('member-exists', `${request.peerAddress} is the address of ${conflicting.name}`);
   }
   if (present === undefined && isFull(view)) return MEMBER_LIST_FULL;
+
   const member: ListedMember = {
     id: newId,
     ...request,
@@ -140,6 +143,7 @@ export function planAddByUrls(
   const peerUrls = orderedPeerUrls(request.peerUrls);
   const peerAddress = dialAddress(peerUrls?.[0] ?? '');
   if (peerUrls === undefined || peerAddress === undefined) return invalidUrls(request.peerUrls);
+
   const unsafe = checkQuorumAfterAdd(view, request);
   // Report an unhealthy cluster before a duplicate URL, as etcd does.
   if (unsafe !== undefined && request.isStrict === true) return unsafe;
@@ -148,11 +152,13 @@ export function planAddByUrls(
     return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(conflicting.id)} is there`);
   }
   if (unsafe !== undefined) return unsafe;
+
   const learners = view.config.learners.filter((id) => view.directory.get(id)?.promoteWhenCaughtUp !== true).length;
   if (request.isLearner && learners >= learnersMax) {
     return refused('too-many-learners', `the cluster has ${learners} learners, at most ${learnersMax} are allowed`);
   }
   if (isFull(view)) return MEMBER_LIST_FULL;
+
   const member: ListedMember = {
     id: newId,
     name: '',
@@ -181,15 +187,18 @@ function checkQuorumAfterAdd(
 ): RefusedPlan | undefined {
   const voters = currentAndFutureVoters(view);
   if (voters.length === 1 || (isLearner && !isStrict)) return undefined;
+
   const quorum = majorityOf(voters.length + 1);
   const started = countStarted(view, voters);
   if (!isLearner && started < quorum) {
     return refused('not-enough-started', `${started} voters have been started; with another one ${quorum} are needed`);
   }
+
   const isHealthy = (id: MemberId): boolean =>
     isStrict ? view.isStable(id) : view.isActive(id) && !view.isUnreachable(id);
   const up = voters.filter(isHealthy).length;
   if (up >= quorum) return undefined;
+
   const since = isStrict ? ` and have been connected for ${STABLE_MS / 1000} s` : '';
   const refusal = refused('unhealthy', `${up} voters are up${since}; with another one ${quorum} are needed`);
   return { ...refusal, transient: isStrict ? false : 'new-leader' };
@@ -245,11 +254,13 @@ export function planPromote(
   if (view.directory.get(id) === undefined) {
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   }
+
   if (isVoter(view.config, id) && !learnerOnly) return { kind: 'done' };
   const isToVote = learnerOnly && currentAndFutureVoters(view).includes(id);
   if (isToVote || !isLearner(view.config, id)) {
     return refused('not-a-learner', `member ${memberIdText(id)} is not a learner`);
   }
+
   if (progress === undefined || !view.isActive(id) || view.isUnreachable(id) || !isCaughtUp(progress)) {
     return {
       ...refused('member-not-caught-up', `member ${memberIdText(id)} has not caught up with the leader's log`),
@@ -301,6 +312,7 @@ function checkRemoval(view: ClusterView, removed: MemberId): RefusedPlan | undef
     const message = `${started} of the ${others.length} voters that would remain have been started; ${quorum} are needed`;
     return refused('not-enough-started', message);
   }
+
   // Removing a voter that is down does not weaken the current quorum.
   const isDown = removed !== view.self && (view.isUnreachable(removed) || !view.isActive(removed));
   const stable = currentAndFutureVoters(view).filter((id) => view.isStable(id)).length;
@@ -308,6 +320,7 @@ function checkRemoval(view: ClusterView, removed: MemberId): RefusedPlan | undef
     const message = `${stable} voters have been connected for ${STABLE_MS / 1000} s`;
     return refused('unhealthy', `${message}; without one of them ${quorum} are needed`);
   }
+
   const unsafe = checkQuorum(view, removed);
   return unsafe && { ...unsafe, failure: failure('unhealthy', 'rejected', unsafe.failure.message) };
 }

@@ -267,6 +267,7 @@ export class Peers {
   #members(directory: MemberList, config: ConfigState): PeerAddress[] {
     const addresses = new Map<MemberId, string>();
     for (const peer of this.#initial) addresses.set(peer.id, peer.address);
+
     const members = directory.list();
     for (const { id, peerAddress } of members) {
       addresses.set(id, peerAddress);
@@ -276,9 +277,11 @@ export class Peers {
       state.listedAddress = peerAddress;
       this.#hasSeenMemberList = true;
     }
+
     for (const [id, { reportedAddress }] of this.#peers) {
       if (reportedAddress !== undefined) addresses.set(id, reportedAddress);
     }
+
     const known = new Set(configMembers(config));
     const peers: PeerAddress[] = [];
     for (const [id, address] of addresses) {

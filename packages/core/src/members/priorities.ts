@@ -2,7 +2,8 @@
  * Moves the leadership to the voter with the highest election priority, once that is unlikely to cost availability.
  *
  *     leader --priority-request, each round--> voters with a higher priority
- *     leader <--priority, applied index------- those voters, and now and then each voter whose priority is not the default
+ *     leader <--priority, applied index------- those voters, and now and then each voter
+ *                                              whose priority is not the default
  *
  * A cluster in which all members have the default priority thus sends no messages. Priorities are not in the log,
  * because a restart may change them, and only the leader needs them.
@@ -125,6 +126,7 @@ export class Priorities {
       this.#report(from);
       return;
     }
+
     if (this.#deps.raft.role !== 'leader') return;
     const { priority, isWilling, index } = message;
     const round = this.#round;
@@ -132,6 +134,7 @@ export class Priorities {
     const isGood = isWilling && index >= this.#commits[0];
     const earlier = before !== undefined && before.round >= round - 1 ? before.sinceRound : round;
     this.#voterStatuses.set(from, { priority, round, sinceRound: isGood ? Math.min(earlier, round) : Infinity });
+
     // Writes wait during a transfer. So it begins only just after the target has said that it is running and not about
     // to stop.
     if (priority > this.#options.priority && from === this.#preferredLeader()) this.#handOver(from);

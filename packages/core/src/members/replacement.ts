@@ -29,6 +29,7 @@ export function planReplace(
 ): AddPlan {
   const { directory, config } = view;
   if (!/^[\da-f]{32}$/.test(instance)) return refused('invalid-argument', 'an instance id has 32 hexadecimal digits');
+
   const present = directory.get(id);
   if (present === undefined) {
     const granted = directory.list().find((member) => member.instance === instance);
@@ -38,12 +39,14 @@ export function planReplace(
     if (directory.isRemoved(id)) return refused('removed', 'this member was removed from the cluster');
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   }
+
   if (view.isActive(id) && !view.isUnreachable(id)) {
     return refused('member-exists', `${present.name} is running from another data directory`);
   }
   if (store.alarms().some(({ alarm }) => alarm === 'corrupt')) {
     return refused('unhealthy', 'the alarm CORRUPT is on, so the state of the other members is in doubt too');
   }
+
   // A learner without an instance id has never started, and may never do so.
   const returning = config.learners
     .map((learner) => directory.get(learner))
@@ -51,11 +54,13 @@ export function planReplace(
   if (returning !== undefined) {
     return refused('busy', `members are repaired one at a time, and ${returning.name} has not caught up yet`);
   }
+
   // With two voters the change could not commit. It would stay in the leader's log, and remove the member if it ever
   // returned with its old files.
   if (isVoter(config, id) && config.voters.length === 2) {
     return refused('configuration-refused', 'a cluster of two voters has no majority without this member');
   }
+
   const promoteWhenCaughtUp = isVoter(config, id) || present.promoteWhenCaughtUp;
   return planJoining(view, { ...present, id: newId, instance, promoteWhenCaughtUp }, id);
 }

@@ -56,10 +56,12 @@ export function secondCluster(
   yieldedId?: number,
 ): SecondCluster | undefined {
   if (own.members.length === 0) return undefined;
+
   const hasYieldedTo = (clusterId: number): boolean => yieldedId === clusterId || yieldedId === ANY_CLUSTER;
   const met = others.map((other) =>
     other.clusterId === own.clusterId ? detectFork(own, other) : detectForeignCluster(own, other),
   );
+
   if (diallingId !== undefined) {
     const caller =
       diallingId === own.clusterId
@@ -68,6 +70,7 @@ export function secondCluster(
     const reason = `${describe(own)}, and ${caller} dials its peer address`;
     met.push({ clusterId: diallingId, reason, mustYield: own.members.length === 1 || hasYieldedTo(diallingId) });
   }
+
   met.push(...others.filter(({ clusterId }) => hasYieldedTo(clusterId)).map((other) => detectStillRunning(own, other)));
   return met.find((one) => one?.mustYield === true) ?? met.find((one) => one !== undefined);
 }

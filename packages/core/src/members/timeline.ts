@@ -5,7 +5,8 @@
  * by themselves and must end up with equal states. They only record the branch, and the next leader that has backup
  * settings generates the id:
  *
- *     timeline A --restore or force--> no timeline, branch (A, index) --a leader's entry--> timeline B with parent (A, index)
+ *     timeline A --restore or force--> no timeline, branch (A, index)
+ *                --a leader's entry--> timeline B with parent (A, index)
  *
  * A cluster that has never had a backup has neither, so its state keeps the bytes of version 5.
  */

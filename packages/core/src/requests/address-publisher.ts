@@ -47,10 +47,12 @@ export class AddressPublisher {
 export function publicationOf(publisher: PublisherOptions, directory: MemberList): Publication | undefined {
   const known = directory.get(publisher.memberId);
   if (known === undefined) return undefined;
+
   const { memberId: id, name, peerAddress, clientAddress, directoryOfGivenId: instance } = publisher;
   const clientUrls = publisher.clientUrls ?? urlsOf(clientAddress);
   const isPublished =
     known.name === name && known.clientAddress === clientAddress && clientUrls.join(',') === known.clientUrls.join(',');
+
   if (instance === undefined) {
     if (known.instance === '' && publisher.instance?.startsWith(RESTORED_PREFIX) === true) {
       return { id, instance: publisher.instance };

@@ -80,43 +80,53 @@ export class AdminHandler {
   perform(request: AdminRequest): void {
     const { operation } = request;
     if (!this.#authorize(request)) return;
+
     switch (operation.kind) {
       case 'add':
         this.#add(request, planAdd(this.#view(request), operation.request, this.#newMemberId()));
         break;
+
       case 'admit':
         this.#add(
           request,
           planAddByUrls(this.#view(request), operation.request, this.#newMemberId(), this.#options.learnersMax),
         );
         break;
+
       case 'replace':
         this.#add(request, planReplace(this.#view(request), this.#deps.state().store, operation, this.#newMemberId()));
         break;
+
       case 'update':
         this.#update(request, operation.id, operation.peerUrls);
         break;
+
       case 'promote': {
         const { id, learnerOnly } = operation;
         this.#change(request, planPromote(this.#view(request), id, this.#progress(id), learnerOnly), id);
         break;
       }
+
       case 'remove': {
         const { id, isStrict, mayRejoin = false } = operation;
         const context = removalContext({ barred: !mayRejoin, severed: false }, this.#deps.state().store.clusterVersion);
         this.#change(request, planRemove(this.#view(request), id, isStrict, context), id);
         break;
       }
+
       case 'transfer':
         this.#transfer(request, operation.target);
         break;
+
       case 'publish':
         this.#publish(request, operation.publication);
         break;
+
       case 'hold':
         this.#deps.keepRevisions(operation.member, operation);
         this.#succeed(request, operation.member);
         break;
+
       case 'places':
         // A `places` request asks for the log indexes of the commands that the requester has forwarded. Only the
         // leader's own request gets here, because the router handles those of other members. A leader forwards no
@@ -258,6 +268,7 @@ export class AdminHandler {
       );
       return;
     }
+
     switch (result.reason) {
       case 'config-pending':
         this.#retries.push(request);
@@ -352,6 +363,7 @@ export class AdminHandler {
       this.#deps.requests.wait(request);
       return;
     }
+
     const applied = (): void => {
       const urls = this.#deps.state().directory.get(publication.id)?.peerUrls.join(',');
       // Check that the update took effect. The member list ignores the update if another member has taken one of the
@@ -367,6 +379,7 @@ export class AdminHandler {
     const { raft, state } = this.#deps;
     const { config } = state();
     if (config.learners.length === 0) return;
+
     for (const member of state().directory.list()) {
       if (!member.promoteWhenCaughtUp || !isLearner(config, member.id)) continue;
       const progress = this.#progress(member.id);
@@ -374,6 +387,7 @@ export class AdminHandler {
         continue;
       }
       if (progress.match === 0) continue;
+
       const change: ConfigChange = {
         changes: [{ type: 'add-voter', member: member.id }],
         transition: 'auto',
@@ -413,6 +427,7 @@ export class AdminHandler {
         .progress.filter((p) => p.isActive)
         .map((p) => p.member),
     );
+
     return {
       self,
       directory: state().directory,

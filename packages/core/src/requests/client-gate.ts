@@ -104,6 +104,7 @@ export class ClientGate {
       done(SPLIT_BRAIN);
       return;
     }
+
     // A backup contains all secrets, so even an open gate first catches up, in case the caller's user was deleted. An
     // authenticated status call does not wait for a leader, because an operator asks several members with a short
     // timeout.
@@ -114,6 +115,7 @@ export class ClientGate {
       done(PASSED);
       return;
     }
+
     door.read('linearizable', (result) => {
       if (!result.ok && result.code === 'stopped') done(result);
       else if (purpose === 'data' && this.#isYielding()) done(SPLIT_BRAIN);

@@ -4,7 +4,8 @@
  *
  *     follower                              leader
  *     'command' + bytes             ->      proposes it
- *                                   <-      'placed' index, term          before the entry itself, on the same connection
+ *                                   <-      'placed' index, term          before the entry itself,
+ *                                                                         on the same connection
  *                                   <-      the entry, its commit
  *     applies it, responds to its client
  *
@@ -18,7 +19,8 @@
  *     0 answered   empty       the store's response
  *     1 admin      empty       JSON with `index`, the index of the membership change's entry
  *     2 followed   `placed`    index and term of the entry, both varint
- *                  `applied`   index as a varint, then the store's response; a body too large for one frame is preceded by `part` replies
+ *                  `applied`   index as a varint, then the store's response;
+ *                              a body too large for one frame is preceded by `part` replies
  *
  * For kind 2, the leader normally replies `placed`, on the channel `append`. It replies `applied` instead if the
  * follower might never receive the entry: the follower is being sent a snapshot, or the configuration is about to

@@ -208,13 +208,16 @@ export class RequestRouter {
       this.#refuse(from, requestId, failure('invalid-argument', 'invalid', 'this is not a command'));
       return;
     }
+
     const isFollowed = kind === 'followed' && this.#keepsUp(from);
     let isLogged = false;
+
     const done = (result: Result<Response>): void => {
       if (!result.ok) {
         this.#refuse(from, requestId, result);
         return;
       }
+
       if (!isLogged) this.#received.record(from, requestId, NEVER);
       const response = encodeResponse(this.#deps.platform, result.value);
       const bytesMax = kind === 'answered' ? FORWARD_PART_BYTES_MAX : FORWARD_RESPONSE_BYTES_MAX;
@@ -222,6 +225,7 @@ export class RequestRouter {
       else if (kind === 'answered') this.#reply(from, requestId, 'ok', '', response);
       else this.#replyInParts(from, requestId, this.#bodies.applied(this.#deps.appliedIndex(), response));
     };
+
     const logged = (position: LogPosition): ProposalListener | undefined => {
       isLogged = true;
       this.#received.record(from, requestId, position.index);
@@ -229,6 +233,7 @@ export class RequestRouter {
       this.#reply(from, requestId, 'ok', REPLY_REASONS.placed, this.#bodies.placed(position));
       return this.#followerListener(from, position.term);
     };
+
     this.submitCommand(payload, { done, logged }, true);
   }
 
@@ -258,6 +263,7 @@ export class RequestRouter {
   #followerListener(member: MemberId, term: number): ProposalListener {
     const known = this.#followers.get(member);
     if (known?.term === term) return known;
+
     const notify = (): void => this.#deps.sendCommitNotice(member);
     // No deadline or failure handling is needed here: the forwarding member detects failures itself.
     const deadlineTick = Number.POSITIVE_INFINITY;
@@ -279,6 +285,7 @@ export class RequestRouter {
       this.#refuse(from, requestId, failure('invalid-argument', 'invalid', 'malformed request about the membership'));
       return;
     }
+
     const done = (result: Result<AdminResponse>): void => {
       // If this reply is lost, the sender asks for the request's status. A recorded index, whichever it is, says that
       // the request has ended.
@@ -286,10 +293,12 @@ export class RequestRouter {
       if (result.ok) this.#reply(from, requestId, 'ok', '', encodeJson(result.value));
       else this.#refuse(from, requestId, result);
     };
+
     if (operation.kind !== 'places') {
       this.submit({ kind: 'admin', operation, done, deadlineTick: this.#deps.deadlineTick(), isForwarded: true });
       return;
     }
+
     const { term, requestIds } = operation;
     const about = { clusterId: 0, memberId: from, members: [] };
     const { role, term: ownTerm } = this.#deps.raft;
@@ -326,14 +335,17 @@ export class RequestRouter {
       parts.push(copyBytes(platform, given.body));
       return;
     }
+
     const reply = parts.length === 0 ? given : { ...given, body: concatenate(platform, [...parts, given.body]) };
     const request = requests.takeForwarded(reply.requestId, from);
     if (request === undefined) return;
+
     if (reply.status !== 'ok') {
       if (reply.reason === REPLY_REASONS.notLeader) this.#resubmit(request);
       else requests.end(request, decodeFailure(reply.body) ?? outcomeUnknown);
       return;
     }
+
     const isWellFormed =
       request.kind === 'admin' ? this.#receiveAdminReply(request, reply) : this.#receiveCommandReply(request, reply);
     // The response is malformed, so the outcome is unknown.
@@ -355,6 +367,7 @@ export class RequestRouter {
       if (position !== undefined) this.#awaitEntry(request, position);
       return position !== undefined;
     }
+
     const { platform } = this.#deps;
     const response = tryDecode(() => {
       // A leader that runs an earlier release does not send the entry's index.
@@ -397,9 +410,11 @@ export class RequestRouter {
     const { raft, requests, peers, electionTicks } = this.#deps;
     const { leader, term } = raft;
     if (this.#isQueryingStatus || leader === NO_MEMBER || raft.role === 'leader' || peers.isUnreachable(leader)) return;
+
     const nowTick = this.#deps.nowTick();
     const requestIds = requests.takeLost(leader, term, nowTick, electionTicks);
     if (requestIds.length === 0) return;
+
     this.#isQueryingStatus = true;
     const done = (result: Result<AdminResponse>): void => {
       this.#isQueryingStatus = false;
@@ -407,6 +422,7 @@ export class RequestRouter {
       if (!result.ok) return;
       for (const [at, id] of requestIds.entries()) this.#receiveStatus(leader, id, term, result.value.places?.[at]);
     };
+
     const operation = { kind: 'places', term, requestIds } as const;
     this.#forward({ kind: 'admin', operation, done, deadlineTick: nowTick + electionTicks }, leader);
   }
@@ -431,12 +447,14 @@ export class RequestRouter {
       this.#deps.requestTurn();
       return;
     }
+
     // A lease renewal never waits, because the leader's own proposal to expire the lease would overtake it.
     const renews = isRenewal(request.data);
     if (this.#deps.isBlockingRequests() && !renews) {
       requests.wait(request);
       return;
     }
+
     // Propose the date entry first, because the quota check records the log index that the command will have.
     const dateRefusal = renews ? undefined : this.#deps.proposeDate();
     const verdict = this.#heldBytes > 0 && !renews ? 'wait' : this.#deps.checkQuota(request.data);
@@ -449,6 +467,7 @@ export class RequestRouter {
       else request.done(verdict);
       return;
     }
+
     // Leave `request.data` unchanged, because a retry of a rate-limit check may need other keys.
     const data = verdict ?? request.data;
     if (hasTimestamp(data)) {
@@ -461,6 +480,7 @@ export class RequestRouter {
       // these bytes.
       stampTime(data, timeMs);
     }
+
     const result = dateRefusal ?? raft.propose(data);
     if (result.accepted) {
       requests.propose(result.index, request.logged(result));

@@ -1,7 +1,8 @@
 /**
  * Tracks pending write requests. Each is in one of these states:
  *
- *   waiting     not proposed: no leader is known, the leader is handing leadership over, or pending writes have reserved the quota
+ *   waiting     not proposed: no leader is known, the leader is handing leadership over,
+ *               or pending writes have reserved the quota
  *   forwarded   sent to the leader, which replies with its log position or its outcome
  *   proposed    in the log at an index and a term; the outcome depends on which entry is applied at that index
  *   delayed     has a response, but this member has not yet applied the entry that the response depends on
@@ -365,6 +366,7 @@ export class Requests {
       this.end(request, failure('busy', 'rejected', `more than ${WAITING_REQUESTS_MAX} requests are under way`));
       return undefined;
     }
+
     const id = this.#nextForwardId++;
     const { deadlineTick } = request;
     this.#forwarded.set(id, {
@@ -429,6 +431,7 @@ export class Requests {
   takeLost(leader: MemberId, term: number, nowTick: number, queryTicks: number): readonly number[] {
     if (this.#forwarded.size === 0 || (this.#outcomes?.size ?? 0) > OUTCOMES_MAX) this.#outcomes = undefined;
     if (this.#forwarded.size === 0) return NONE;
+
     const isLost = ({ to, lostTick }: ForwardedRequest): boolean => to === leader && lostTick <= nowTick;
     // Give up on requests forwarded in an earlier term. The leader may have restarted since then and forgotten those
     // requests.
@@ -436,6 +439,7 @@ export class Requests {
     for (const { request } of this.#forwarded.takeIf((one) => isLost(one) && isMoot(one))) {
       this.end(request, outcomeUnknown);
     }
+
     const lost: number[] = [];
     this.#forwarded.forEach((forwarded, id) => {
       if (lost.length >= STATUS_QUERY_IDS_MAX || !isLost(forwarded)) return;

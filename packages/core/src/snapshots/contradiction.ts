@@ -28,6 +28,7 @@ export function* findContradiction(
   while (own.appliedIndex <= offered.appliedIndex) {
     const { revision } = earlier;
     if (revision > later.revision) return `the snapshot ends at revision ${later.revision}`;
+
     const slices = keyContradiction(earlier, later, platform);
     while (earlier.revision === revision) {
       const { done, value } = slices.next();
@@ -47,9 +48,11 @@ function* keyContradiction(earlier: Store, later: Store, platform: Platform): Ge
   const { revision, keyCount } = earlier;
   // A new member has nothing to compare, and should not wait for a walk over all keys.
   if (revision === 1) return undefined;
+
   const hasHistory = later.compactRevision <= revision;
   const walk = later.walkRange(rangeOf('\0', EVERY_KEY_FROM, hasHistory ? { revision } : { maxModRevision: revision }));
   if ('kind' in walk) return undefined;
+
   let valueWork = 0;
   for (let sliceEnd = SLICE_WORK; !walk.isDone; ) {
     if (walk.step()) {
@@ -60,10 +63,12 @@ function* keyContradiction(earlier: Store, later: Store, platform: Platform): Ge
       }
       valueWork += theirs.value.length / VALUE_BYTES_PER_WORK;
     }
+
     if (walk.work + valueWork < sliceEnd) continue;
     sliceEnd = walk.work + valueWork + SLICE_WORK;
     yield;
   }
+
   return hasHistory && walk.count !== keyCount
     ? `the snapshot is missing keys that existed at revision ${revision}`
     : undefined;

@@ -55,13 +55,16 @@ export function saveFormerState(
   const pieces = framedState(platform, ids, state.metadata, state.chunks());
   let offset = 0;
   let syncedBytes = 0;
+
   const whileWanted =
     (step: DiskStep): DiskStep =>
     (next) =>
       isWanted() ? step(next) : state.release();
+
   const writeRest: DiskStep = whileWanted((next) => {
     const { value: piece } = pieces.next();
     if (piece === undefined) return next(undefined);
+
     const at = offset;
     const written: DiskDone = (error) => (error === undefined ? writeRest(next) : next(error));
     offset += piece.length;
@@ -69,6 +72,7 @@ export function saveFormerState(
     syncedBytes = offset;
     disk.writeSynced(TEMPORARY, at, [piece], written);
   });
+
   const steps: readonly DiskStep[] = [
     (next) => disk.create(TEMPORARY, 0, next),
     writeRest,
@@ -76,6 +80,7 @@ export function saveFormerState(
     (next) => disk.rename(TEMPORARY, name, next),
     (next) => disk.syncDirectory('', next),
   ];
+
   inOrder(steps.map(whileWanted), (error) => {
     state.release();
     if (!isWanted()) return;

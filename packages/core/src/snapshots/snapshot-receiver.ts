@@ -131,6 +131,7 @@ export class SnapshotReceiver {
     // Ignore a new transfer while the previous snapshot is still loading. The sender is rejected afterwards, and starts
     // again.
     if (this.#finishing !== undefined) return;
+
     const present = this.#transfer;
     if (present !== undefined) {
       if (present.from === from && present.begin.transferId === begin.transferId) {
@@ -140,6 +141,7 @@ export class SnapshotReceiver {
       if (present.begin.term > begin.term) return;
       this.abort();
     }
+
     const { disk, platform, ids, trace, clock } = this.#options;
     trace.event('snapshot-receive', { from, index: begin.metadata.index, term: begin.metadata.term });
     this.#transfer = {
@@ -164,11 +166,13 @@ export class SnapshotReceiver {
       this.#replyToInactiveTransfer(from, chunk.transferId);
       return;
     }
+
     if (chunk.offset !== transfer.receivedBytes) {
       // Chunks were lost or repeated. Acknowledge the current offset again, so that the sender continues from there.
       this.#acknowledge(transfer);
       return;
     }
+
     const { length } = chunk.bytes;
     const free = transfer.buffers.pop();
     const buffer = free !== undefined && free.length >= length ? free : this.#options.platform.allocate(length);
@@ -176,6 +180,7 @@ export class SnapshotReceiver {
     bytes.set(chunk.bytes);
     transfer.receivedBytes += bytes.length;
     transfer.isComplete = chunk.last;
+
     try {
       const expectedBytes = Math.min(transfer.begin.totalBytesEstimate, PREALLOCATION_FACTOR * transfer.receivedBytes);
       transfer.loader.expect(expectedBytes - transfer.expectedBytes);
@@ -190,15 +195,18 @@ export class SnapshotReceiver {
       this.#refuse(transfer, error);
       return;
     }
+
     transfer.writer.write(bytes, (error) => {
       if (this.#transfer !== transfer) return;
       if (error !== undefined) {
         this.#options.failed(error);
         return;
       }
+
       transfer.writtenBytes += length;
       transfer.buffers.push(buffer);
       if (!chunk.last) return this.#acknowledge(transfer);
+
       this.#transfer = undefined;
       this.#lastCompleteTransfer = { transferId: transfer.begin.transferId, status: 'receiving' };
       this.#finishing = { transfer, steps: this.#finish(transfer) };
@@ -235,6 +243,7 @@ export class SnapshotReceiver {
       if (this.#lastCompleteTransfer?.transferId === begin.transferId) this.#lastCompleteTransfer.status = status;
       this.#reply(from, begin.transferId, status, transfer.writtenBytes);
     };
+
     while (loader.prepare()) yield this.#options.requestTurn();
     let state: StateMachine;
     try {
@@ -245,8 +254,10 @@ export class SnapshotReceiver {
       done('rejected');
       return;
     }
+
     const preparation = this.#options.prepareToReplaceState(state, from);
     while (preparation.next().done !== true) yield;
+
     const writtenMs = clock.nowMs();
     const durable: { file?: SnapshotFile | undefined } = {};
     writer.finish((error, file) => {
@@ -258,6 +269,7 @@ export class SnapshotReceiver {
       durable.file = file;
       this.#options.requestTurn();
     });
+
     while (durable.file === undefined) yield;
     this.#options.arrived({ from, term: begin.term, metadata: begin.metadata, state, file: durable.file, done });
   }

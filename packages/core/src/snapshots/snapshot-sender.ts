@@ -120,10 +120,12 @@ export class SnapshotSender {
    */
   start(to: MemberId, term: number, state: FrozenState): void {
     this.#drop(to);
+
     // The writes that aborted a transfer would abort every later one too, and the follower would never catch up.
     // Sparing one transfer at a time costs at most one copy of the store.
     const isSpared = this.#aborted.has(to) && ![...this.#transfers.values()].some((other) => other.isAbortExempt);
     if (!isSpared) state.allowAbort(() => this.#abort(to));
+
     const source = state.chunks();
     const { window } = this.#options;
     const id = this.#nextId++;
@@ -144,6 +146,7 @@ export class SnapshotSender {
       lastHeardTick: this.#nowTick,
       lastSentTick: this.#nowTick,
     });
+
     this.#options.trace.event('snapshot-send', { to, index: state.metadata.index, term });
     const { metadata, bytesEstimate: totalBytesEstimate } = state;
     this.#options.send(to, { kind: 'snapshot-begin', transferId: id, metadata, term, totalBytesEstimate });
@@ -152,15 +155,18 @@ export class SnapshotSender {
   acknowledge(from: MemberId, ack: SnapshotAck): void {
     const transfer = this.#transfers.get(from);
     if (transfer === undefined) return;
+
     if (transfer.id !== ack.transferId) {
       // A higher id stems from before this member's restart.
       if (ack.transferId < this.#nextId) transfer.returnedProbeId = Math.max(transfer.returnedProbeId, ack.transferId);
       return;
     }
+
     if (ack.status !== 'receiving') {
       this.#end(from, ack.status === 'installed' ? 'finished' : 'failed');
       return;
     }
+
     transfer.lastHeardTick = this.#nowTick;
     while (transfer.unacknowledged.length > 0) {
       const [first] = transfer.unacknowledged;
@@ -209,9 +215,11 @@ export class SnapshotSender {
       if (this.#budgetBytes <= 0 || chunks === SNAPSHOT_CHUNKS_PER_TURN_MAX) break;
       if (!hasChunk(transfer)) continue;
       chunks += 1;
+
       // Round-robin: move this transfer to the end of the map, so that the other transfers are served before it.
       this.#transfers.delete(to);
       this.#transfers.set(to, transfer);
+
       const chunk = transfer.unacknowledged[transfer.sent] ?? this.#produce(transfer);
       if (chunk === undefined) continue;
       transfer.sent += 1;
@@ -219,6 +227,7 @@ export class SnapshotSender {
       transfer.lastSentTick = this.#nowTick;
       this.#budgetBytes -= chunk.bytes.length;
       bytes += chunk.bytes.length;
+
       const { offset, last } = chunk;
       this.#options.send(to, { kind: 'snapshot-chunk', transferId: transfer.id, offset, bytes: chunk.bytes, last });
     }

@@ -104,15 +104,18 @@ export class SnapshotTaker {
   step(persistedIndex: number): number {
     const running = this.#running;
     if (running === undefined || !this.hasSlice) return 0;
+
     if (running.exhausted) {
       if (persistedIndex >= running.state.metadata.index) this.#finish(running);
       return 0;
     }
+
     const { sliceBytes, platform, clock } = this.#options;
     this.#slice ??= platform.allocate(sliceBytes);
     const startedMs = clock.nowMs();
     const slice = running.source.next(sliceBytes, this.#slice);
     running.encodingMs += clock.nowMs() - startedMs;
+
     if (slice === undefined) {
       running.exhausted = true;
       running.state.release();
@@ -122,6 +125,7 @@ export class SnapshotTaker {
       this.#options.requestTurn();
       return 0;
     }
+
     this.#budgetBytes -= slice.length;
     running.writing = true;
     running.writer.write(slice, (error) => {
@@ -143,12 +147,14 @@ export class SnapshotTaker {
     const { index } = running.state.metadata;
     const { clock, took } = this.#options;
     const writtenMs = clock.nowMs();
+
     running.writer.finish((error, file) => {
       if (this.#running !== running) return;
       if (error !== undefined || file === undefined) {
         if (error !== undefined) this.#fail(error);
         return;
       }
+
       this.#running = undefined;
       const nowMs = clock.nowMs();
       took('snapshot-encoded', running.encodingMs);

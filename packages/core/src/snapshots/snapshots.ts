@@ -111,12 +111,14 @@ export class Snapshots {
     this.#newest = newest;
     const { disk, platform, trace, clock, took } = deps;
     this.hasFormerState = recoverFormerStates(disk);
+
     const { electionTicks, tickMs, snapshotBytesPerSecondMax } = options;
     const send = (to: MemberId, message: PeerMessage): void => deps.sendPeer(to, message);
     const requestTurn = (): void => deps.requestTurn();
     const failed = (error: DiskError): void => deps.failed(error);
     const { snapshotChunkBytes: chunkBytes, snapshotSliceBytes: sliceBytes } = { ...REPLICA_LIMITS, ...options.limits };
     const giveUpTicks = GIVE_UP_ELECTIONS * electionTicks;
+
     this.#sender = new SnapshotSender({
       chunkBytes,
       firstTransferId: 1 + deps.random.stream('transfer-ids').integer(TRANSFER_ID_BOUND),
@@ -135,6 +137,7 @@ export class Snapshots {
         requestTurn();
       },
     });
+
     const arrived = (snapshot: ArrivedSnapshot): void => this.#passToRaft(snapshot);
     const ends = { arrived, failed, requestTurn, clock, took };
     const prepareToReplaceState = this.#saveStateIfContradicted.bind(this);
@@ -148,6 +151,7 @@ export class Snapshots {
       prepareToReplaceState,
       ...ends,
     });
+
     const taken = (snapshot: SnapshotFile): void => {
       this.takenTotal += 1;
       this.#uncountedBytes = Math.max(0, snapshot.bytes - this.#estimatedBytes);
@@ -344,11 +348,13 @@ export class Snapshots {
     const { disk, platform, trace } = this.#deps;
     const own = this.#deps.state();
     if (own.directory.differs(this.#options.memberId) || this.#deps.isOtherHistory(later)) return;
+
     const slices = findContradiction(own, later, platform);
     let slice = slices.next();
     for (; slice.done !== true; slice = slices.next()) yield this.#deps.requestTurn();
     const reason = slice.value;
     if (reason === undefined) return;
+
     const { revision } = own.store;
     const saving = { isDone: false };
     const isWanted = (): boolean => !this.#aborted;
@@ -360,6 +366,7 @@ export class Snapshots {
       trace.event('snapshot-contradicts', { from, reason, revision, kept: name });
       this.#deps.requestTurn();
     });
+
     while (!saving.isDone) yield;
   }
 

@@ -47,6 +47,7 @@ export function zeroCounters(): ReplicaCounters {
 /** Counts an applied command, unless the store refused it. `bytes` is the command's encoded length. */
 export function countCommand(counters: ReplicaCounters, { kind, response }: AppliedCommand, bytes = 0): void {
   if (response.kind === 'error') return;
+
   switch (kind) {
     case 'put':
       counters.puts += 1;

@@ -21,6 +21,7 @@ export function* framedState(
 ): Generator<Uint8Array, void> {
   const framer = new SnapshotFramer(platform, ids, metadata);
   yield framer.header;
+
   const slice = platform.allocate(SNAPSHOT_SLICE_BYTES);
   for (let chunk = source.next(slice.length, slice); chunk !== undefined; chunk = source.next(slice.length, slice)) {
     const blocks = framer.blocks(chunk, source.lastChecksum?.());
@@ -32,5 +33,6 @@ export function* framedState(
     }
     yield piece;
   }
+
   yield framer.end();
 }

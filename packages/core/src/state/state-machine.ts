@@ -112,6 +112,7 @@ export class StateMachine {
     mayPostpone = false,
   ): AppliedCommand | undefined {
     this.#advance(index, term, this.#config);
+
     // Fast path for the most common command. Plain puts are timed per batch.
     const put = this.store.applyPlainPut(data, 0, data.length, resultsMax > 0);
     if (put !== undefined) {
@@ -127,6 +128,7 @@ export class StateMachine {
         walks: undefined,
       };
     }
+
     work?.beginCommand();
     const applied = this.#applyDecoded(data, resultsMax, mayPostpone);
     if (applied !== undefined) work?.endCommand(applied.kind, applied.response.kind !== 'error');
@@ -139,12 +141,15 @@ export class StateMachine {
       this.#applyNonCommand(kind, data);
       return undefined;
     }
+
     const command = tryDecodeCommand(this.#platform, data);
     if (command === undefined) return NO_COMMAND;
+
     const { keyspace } = this.store;
     const { workBytes } = keyspace;
     const applied = this.store.apply(command, resultsMax, mayPostpone);
     this.workBytes += keyspace.workBytes - workBytes;
+
     const { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents, walks } = applied;
     return {
       kind: command.operation.kind,
@@ -165,6 +170,7 @@ export class StateMachine {
         if (publication !== undefined) this.directory.applyPublication(publication);
         break;
       }
+
       case 'check-result': {
         const record = decodeCheckResult(data);
         if (record === undefined) break;
@@ -172,13 +178,16 @@ export class StateMachine {
         this.origin = originAfter(this.origin, record);
         break;
       }
+
       case 'version':
         this.store.raiseClusterVersion(decodeVersionEntry(data) as number);
         break;
+
       case 'date':
         this.store.dates.record(decodeDateEntry(data) as number, this.store);
         this.store.deduplicator.expire();
         break;
+
       case 'empty':
       case 'check':
         break;

@@ -38,10 +38,12 @@ export class StateStream {
       this.#store.push(chunk, checksum);
       return;
     }
+
     const head = new Uint8Array(this.#head.length + chunk.length);
     head.set(this.#head);
     head.set(chunk, this.#head.length);
     this.#head = head;
+
     if (head.length < MEMBER_LIST_LENGTH_BYTES) return;
     const length = new DataView(head.buffer).getUint32(0, true);
     if (length > MEMBER_LIST_BYTES_MAX) {
@@ -49,6 +51,7 @@ export class StateStream {
     }
     const end = MEMBER_LIST_LENGTH_BYTES + length;
     if (head.length < end) return;
+
     this.#memberList = MemberList.decode(head.subarray(MEMBER_LIST_LENGTH_BYTES, end));
     this.#head = new Uint8Array(0);
     if (head.length > end) this.#store.push(head.subarray(end));
@@ -56,8 +59,9 @@ export class StateStream {
 
   /** Returns the member list. Call this once the store has received data, or after the whole stream has been pushed. */
   finish(): MemberList {
-    if (this.#memberList === undefined)
+    if (this.#memberList === undefined) {
       throw new RangeError('snapshot: unexpected end of stream while reading the member list');
+    }
     return this.#memberList;
   }
 }

@@ -120,15 +120,18 @@ export class Lessor {
     const { time } = this.#deps;
     const store = this.#deps.store();
     if (store.nextLeaseDeadline() === undefined) return;
+
     const nowMs = time.nowMs;
     const isGrace = clockMs < this.#graceUntilMs;
     const entryMax = this.#deps.isBlockingRequests() ? OVERDUE_AT_ONCE_MAX : EXPIRED_AT_ONCE_MAX;
     // A lease and its key count as two.
     const extra = 2 * Math.min(newLeases, EXTRA_EXPIRIES_MAX);
     const max = entryMax + extra;
+
     const due = isGrace ? store.keyLeasesDue(nowMs, max, this.#noGraceUpToMs) : store.leasesDue(nowMs, max);
     for (const lease of store.abandonedLeases(EXPIRED_AT_ONCE_MAX + extra - due.length)) due.push(lease);
     if (due.length === 0 && (isGrace || nowMs - store.timeMs < TIME_CHECKPOINT_MS)) return;
+
     const { grants } = store.keyspace.leases;
     for (let from = 0; from === 0 || from < due.length; from += entryMax) {
       if (!this.#deps.propose(due.slice(from, from + entryMax), () => this.#onProposalSettled(due[0], grants))) return;

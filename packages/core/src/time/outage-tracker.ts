@@ -128,14 +128,17 @@ export class OutageTracker {
     const { clock, wallClock, time } = this.#deps;
     const store = this.#deps.store();
     if (store.clusterVersion < SINCE.dateMarks) return true;
+
     const lastSync = this.#lastSync?.term === term ? this.#lastSync : undefined;
     const beforeMs = clock.nowMs();
     const dateMs = wallClock.dateMs();
     const jumpMs = lastSync === undefined ? 0 : dateMs - beforeMs - lastSync.dateOffsetMs;
     const hasJumped = Math.abs(jumpMs) > JUMP_MS;
     if (lastSync !== undefined && !hasJumped && !this.#hasNewOffsets) return true;
+
     if (hasJumped) this.forgetClocks();
     this.queryClocks();
+
     const timeMs = time.nowMs;
     const uptimeMs = wallClock.uptimeMs();
     const afterMs = clock.nowMs();
@@ -143,12 +146,14 @@ export class OutageTracker {
     const majority = this.#majorityOffset(own);
     const epochMs = majority === undefined ? 0 : Math.ceil(majority.mostMs + afterMs - timeMs) + ROUNDING_MS;
     const uptimeOffsetMs = uptimeMs - afterMs;
+
     let outageMs = 0;
     if (lastSync !== undefined) {
       outageMs = Math.min(jumpMs, uptimeOffsetMs - lastSync.uptimeOffsetMs - UPTIME_ROUNDING_MS);
     } else if (majority !== undefined && store.epochMs !== 0) {
       outageMs = majority.leastMs + beforeMs - timeMs - store.epochMs;
     }
+
     const isDue = lastSync === undefined || hasJumped || Math.abs(epochMs - lastSync.epochMs) > JUMP_MS;
     if (isDue) {
       if (!this.#deps.propose({ epochMs, skippedMs: Math.max(0, Math.floor(outageMs) - ROUNDING_MS) })) return false;

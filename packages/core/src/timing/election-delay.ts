@@ -42,6 +42,7 @@ export function electionDelays(
 ): (electionTicks: number) => number {
   return (electionTicks) => {
     if (!hasLeader()) return random.integer(Math.ceil(Math.max(electionTicks * SPREAD, DISTINCT_DELAYS_MIN)));
+
     const { config, appliedTerm } = applied();
     const count = Math.max(1, config.voters.length);
     const slot =

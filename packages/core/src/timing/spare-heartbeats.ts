@@ -76,8 +76,10 @@ export class SpareHeartbeats {
       this.#followers.set(to, { tick, commit, spare: undefined, oldRound: 0 });
       return false;
     }
+
     const isNeeded = asksAll || this.#quorum.length === 0 || this.#quorum.includes(to);
     const isSpare = !isNeeded && readContext > 0 && follower.tick === tick && follower.commit === commit;
+
     // The first read after each tick sends heartbeats to all members, to find out which ones currently respond fastest.
     if (readContext > 0) follower.tick = tick;
     follower.commit = commit;

@@ -6,7 +6,8 @@
  * support, and refusalOf() rejects newer commands. The leader raises the cluster version once all members, including
  * learners, support the next version:
  *
- *     last old member upgraded -> its handshake reports the version -> the leader proposes it -> applied: newer commands are allowed
+ *     last old member upgraded -> its handshake reports the version -> the leader proposes it
+ *                              -> applied: newer commands are allowed
  *
  * A new cluster does not wait for a member that has never started, because that member has no data to downgrade.
  *
