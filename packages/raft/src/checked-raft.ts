@@ -144,6 +144,7 @@ function checkMessage(message: Message): void {
   checkRecord('message', message);
   const { type } = message;
   checkOneOf('message.type', type, Object.keys(FIELDS));
+
   const { integers, flags } = FIELDS[type];
   const fields = message as unknown as Readonly<Record<string, unknown>>;
   checkInteger('message.to', message.to, 1);
@@ -153,6 +154,7 @@ function checkMessage(message: Message): void {
   for (const name of flags) {
     if (typeof fields[name] !== 'boolean') throwInvalidArgument(name, fields[name], 'true or false');
   }
+
   if (type === 'install-snapshot') checkPosition('snapshot', message.snapshot);
   else if (type === 'append') checkEntries('entries', message.entries, message.previousIndex, message.previousTerm);
 }

@@ -180,6 +180,7 @@ export class Core {
     const { hardState, applied, compacted, entries } = initial;
     this.options = options;
     this.id = options.id;
+
     this.log = new RaftLog(compacted, entries, applied.index, hardState.commit, options.entryBytesMin);
     assert(
       this.log.lastTerm <= hardState.term,
@@ -189,6 +190,7 @@ export class Core {
       this.log.matches(applied.index, applied.term),
       () => `applied ${applied.index}@${applied.term} is not in the log`,
     );
+
     this.term = hardState.term;
     this.vote = hardState.vote;
     this.config = applied.config;
@@ -196,6 +198,7 @@ export class Core {
     // This member may have granted a lease to a leader just before the restart. Refuse votes until any such lease has
     // expired.
     if (options.reads === 'lease' && hardState.term > 0) this.grantLease();
+
     // Recovering the log may have raised the commit index above the value stored on disk. In that case, treat the
     // stored value as the last one reported, so that the next ready() call reports the increase.
     this.hardStateReported = { term: this.term, vote: this.vote, commit: Math.min(hardState.commit, this.log.commit) };

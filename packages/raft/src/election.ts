@@ -66,14 +66,17 @@ function enterRole(core: Core, role: Role, term: number, leader: MemberId): void
     core.vote = NO_MEMBER;
     core.leaderlessTerms += 1;
   }
+
   core.role = role;
   core.leader = leader;
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
   drawElectionTimeout(core);
+
   core.votes.clear();
   core.isCampaignDeferred = false;
   core.suspicion = undefined;
+
   core.progress.clear();
   core.peers = [];
   core.forceAppendTo.clear();
@@ -82,6 +85,7 @@ function enterRole(core: Core, role: Role, term: number, leader: MemberId): void
   core.uncommittedBytes = 0;
   // Drop pending reads without a response. The application retries them when the leader changes.
   core.reads.reset();
+
   core.transferee = NO_MEMBER;
   core.transferElapsed = 0;
   core.leaseBroken = false;
@@ -97,6 +101,7 @@ function becomeLeader(core: Core): void {
   const { log, options } = core;
   assert(core.hardStatePersisted.term === core.term, () => `became leader before term ${core.term} was durable`);
   enterRole(core, 'leader', core.term, core.id);
+
   for (const id of configMembers(core.config)) {
     const own = id === core.id;
     const progress = new Progress({
@@ -112,11 +117,13 @@ function becomeLeader(core: Core): void {
     core.progress.set(id, progress);
     if (!own) core.peers.push(id);
   }
+
   core.uncommittedBytes = log.bytesBetween(log.commit, log.lastIndex);
   // Any uncommitted entry may be a configuration change, so allow no new change until all are applied.
   core.pendingConfigIndex = log.lastIndex;
   const inherited = log.configEntryBetween(log.applied, log.lastIndex);
   if (inherited > 0) recordOwnRemoval(core, decodeConfigChange(log.entry(inherited).data));
+
   // Append an entry of the new term. Committing it also commits all earlier entries (Raft paper 5.4.2, 8).
   appendAsLeader(core, 'normal', core.firstEntry?.() ?? NO_DATA);
 }
@@ -161,6 +168,7 @@ export function requestVotes(core: Core, kind: CampaignKind): void {
   const preVote = kind === 'pre-vote';
   const { voters, votersOutgoing } = core.config;
   const asked = [...new Set([...voters, ...votersOutgoing])].toSorted((a, b) => a - b);
+
   for (const to of asked) {
     if (to === core.id) continue;
     const message: VoteMessage = {
@@ -255,6 +263,7 @@ export function handleVoteRequest(core: Core, message: VoteMessage): void {
     core.vote === from || (core.vote === NO_MEMBER && core.leader === NO_MEMBER) || (preVote && term > core.term);
   const granted = canVote && core.log.isUpToDate(message.lastIndex, message.lastTerm);
   if (granted && preVote && !reservePreVote(core, from)) return;
+
   // A granted pre-vote echoes the future term; a refusal carries the current term, or members of different terms would
   // refuse each other for ever [B45].
   const response: VoteResponseMessage = {
@@ -264,6 +273,7 @@ export function handleVoteRequest(core: Core, message: VoteMessage): void {
     term: granted ? term : core.term,
     granted,
   };
+
   if (granted && !preVote) {
     core.electionElapsed = 0;
     core.vote = from;

@@ -35,18 +35,21 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     () => `append after ${previousIndex} does not hold the entries up to ${lastNewIndex}`,
   );
   checkCommittedEntriesMatch(core, message);
+
   // The append starts below the commit index, where this member may have compacted its log and cannot compare entries.
   // Just acknowledge the commit index, which is safe because committed entries always match the leader's log [B20].
   if (previousIndex < log.commit) {
     acknowledgeAppend(core, from, log.commit);
     return;
   }
+
   if (log.tryAppend(previousIndex, previousTerm, entries)) {
     // Commit only up to the last entry of this message, because later local entries may come from another leader [B43].
     raiseCommit(core, Math.min(message.commit, lastNewIndex));
     acknowledgeAppend(core, from, lastNewIndex);
     return;
   }
+
   // Reject the append, with a hint that tells the leader where the logs may match. The hint skips back over local
   // entries with a term above `previousTerm`. Those entries cannot match, because the leader's entries up to
   // `previousIndex` have no such term.
@@ -82,6 +85,7 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
   raiseCommit(core, message.commit);
   // A heartbeat without a round number proves that this leader does not use lease reads (read-index.ts).
   if (message.readContext === 0) core.termWithoutLease = core.term;
+
   const response = {
     type: 'heartbeat-response',
     from: core.id,
@@ -89,6 +93,7 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
     term: core.term,
     readContext: message.readContext,
   } as const;
+
   const { hardStatePersisted, options } = core;
   // If a configuration change was just committed, persist the commit index before responding. The change may have
   // removed the leader. A removed leader takes the response as proof that this follower will remember the removal after
@@ -98,6 +103,7 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
   // member refuse votes for a while (see inLease). The leader relies on that refusal, because this response renews the
   // leader's lease.
   const mustPersistTerm = options.reads === 'lease' && hardStatePersisted.term === 0;
+
   const waits = confirmsConfig || mustPersistTerm;
   if (waits) core.sendAfterPersist(response);
   else core.send(response);
@@ -123,13 +129,16 @@ function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   // Do not compare terms here. Only a snapshot from another cluster could disagree with the term of a committed entry
   // [B23].
   if (snapshot.index <= log.commit) return false;
+
   if (log.matches(snapshot.index, snapshot.term)) {
     // The log already contains the snapshot's last entry, so keep the log and just commit up to that entry [B5] [B64].
     raiseCommit(core, snapshot.index);
     return false;
   }
+
   // Ignore a snapshot taken before this member joined: installing it would drop this member from the configuration.
   if (!configMembers(snapshot.config).includes(core.id)) return false;
+
   log.reset(snapshot);
   // The log's configuration entries were just discarded, so adopt the snapshot's configuration [B24].
   core.config = snapshot.config;
@@ -181,6 +190,7 @@ function acknowledgeAppend(core: Core, to: MemberId, index: number): void {
     hintIndex: 0,
     hintTerm: 0,
   };
+
   const last = core.messagesAfterPersist.at(-1);
   const supersedes =
     last?.type === 'append-response' &&

@@ -4,8 +4,13 @@
  * Tests and the simulator call these after every step. The checks are written independently of the code that maintains
  * the state, so a mistake must be made twice to stay hidden. Tests and documents cite these ids:
  *
- *     S1 index order   S2 log    S3 role                S4 leader's progress   S5 configuration         S6 byte count   S7 no stale state
- *     T1 term          T2 vote   T3 indexes only grow   T4 commits are final   T5 leader only appends   T6 role changes
+ *     S1 index order         T1 term
+ *     S2 log                 T2 vote
+ *     S3 role                T3 indexes only grow
+ *     S4 leader's progress   T4 commits are final
+ *     S5 configuration       T5 leader only appends
+ *     S6 byte count          T6 role changes
+ *     S7 no stale state
  */
 import { assert, assertionFailed } from '@quorate/common/assert';
 import { type ConfigState, type MemberId, NO_MEMBER, type Role } from './common/types.js';
@@ -86,6 +91,7 @@ function checkLog(core: Core): void {
   let index = log.compactedIndex;
   let term = log.compactedTerm;
   if (checked !== undefined && checked.index > index) ({ index, term } = checked);
+
   while (index < log.lastIndex) {
     index++;
     const termBefore = term;
@@ -93,11 +99,13 @@ function checkLog(core: Core): void {
     if (term < termBefore) assertionFailed(`S2 n${core.id}: term ${term} at ${index} after ${termBefore}`);
     if (index === log.applied) checkedLogs.set(log, { index, term });
   }
+
   // Check only unapplied entries, because applied entries are packed and do not store their index.
   for (let index = log.applied + 1; index <= log.lastIndex; index++) {
     const entry = log.entry(index);
     if (entry.index !== index) assertionFailed(`S2 n${core.id}: entry ${entry.index} is stored at index ${index}`);
   }
+
   assert(log.lastTerm === term, () => `S2 n${core.id}: last term ${log.lastTerm}, entries say ${term}`);
   assert(term <= core.term, () => `S2 n${core.id}: an entry of term ${term} in term ${core.term}`);
 }
@@ -123,6 +131,7 @@ function checkLeader(core: Core, members: readonly MemberId[]): void {
     core.hardStatePersisted.term === core.term && core.hardStatePersisted.vote === id,
     () => `S3 n${id}: leads term ${core.term}, durable is ${core.hardStatePersisted.term}`,
   );
+
   assert(members.length === progress.size && members.every((member) => progress.has(member)), () => {
     return `S4 n${id}: members ${members.join()}, progress of ${[...progress.keys()].join()}`;
   });
@@ -138,12 +147,14 @@ function checkLeader(core: Core, members: readonly MemberId[]): void {
   }
   const own = progress.get(id);
   assert(own === undefined || own.match <= log.persistedIndex, () => `S4 n${id}: counts itself before it has written`);
+
   let changes = 0;
   for (let index = log.applied + 1; index <= log.lastIndex; index++) {
     const entry = log.entry(index);
     if (entry.type === 'config' && entry.term === core.term) changes += 1;
   }
   assert(changes <= 1, () => `S5 n${id}: ${changes} configuration changes of its own term are unapplied`);
+
   const bytes = log.bytesBetween(log.commit, log.lastIndex);
   assert(
     core.uncommittedBytes === bytes,
@@ -169,14 +180,17 @@ function violatedInvariant(before: RaftSnapshot, after: RaftSnapshot, raft: Raft
   if (sameTerm && before.vote !== NO_MEMBER && after.vote !== before.vote) return 'T2';
   if (after.commit < before.commit || after.applied < before.applied) return 'T3';
   if (after.compactedIndex < before.compactedIndex) return 'T3';
+
   const term = raft.entryTerm(before.commit);
   if (term === undefined ? before.commit >= after.compactedIndex : term !== before.commitTerm) return 'T4';
+
   if (sameTerm && before.role === 'leader') {
     const last = raft.entryTerm(before.lastIndex);
     if (last !== undefined && last !== before.lastTerm) return 'T5';
     if (after.lastIndex < before.lastIndex) return 'T5';
     if (after.role !== 'leader' && after.role !== 'follower') return 'T6';
   }
+
   const isElected = after.role === 'leader' && before.role !== 'leader';
   return isElected && !(sameTerm && before.role === 'candidate') ? 'T6' : undefined;
 }

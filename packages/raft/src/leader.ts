@@ -50,6 +50,7 @@ function handleAppendAccepted(core: Core, progress: Progress, message: AppendRes
   if (index > core.log.lastIndex) return;
   const hasAdvanced = progress.maybeUpdate(index);
   if (!hasAdvanced && !(progress.match === index && progress.state === 'probe')) return;
+
   switch (progress.state) {
     case 'probe':
       progress.becomeReplicate();
@@ -68,6 +69,7 @@ function handleAppendAccepted(core: Core, progress: Progress, message: AppendRes
     default:
       progress.state satisfies never;
   }
+
   core.appendsDue = true;
   advanceCommit(core);
   continueTransfer(core, from);
@@ -112,6 +114,7 @@ export function tickLeader(core: Core): void {
     resign(core);
     return;
   }
+
   core.electionElapsed += 1;
   if (core.electionElapsed >= electionTicks) {
     core.electionElapsed = 0;
@@ -120,10 +123,12 @@ export function tickLeader(core: Core): void {
       progress.recentlyActive = false;
     }
   }
+
   if (core.transferee !== NO_MEMBER) {
     core.transferElapsed += 1;
     if (core.transferElapsed >= electionTicks) abortTransfer(core);
   }
+
   core.heartbeatElapsed += 1;
   if (core.heartbeatElapsed >= heartbeatTicks) {
     core.heartbeatElapsed = 0;
@@ -133,6 +138,7 @@ export function tickLeader(core: Core): void {
     }
     heartbeat(core);
   }
+
   leaveJointIfDue(core);
   retire(core);
 }

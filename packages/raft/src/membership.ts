@@ -106,12 +106,14 @@ function reconfigureLeader(core: Core): void {
   for (const id of progress.keys()) {
     if (!members.includes(id)) removePeer(core, id);
   }
+
   for (const id of members) {
     const known = progress.get(id);
     if (known !== undefined) {
       known.learner = isLearner(config, id);
       continue;
     }
+
     // Start by sending a new member the leader's last entry, as a probe. If the member rejects the probe, the rejection
     // says where the member's log ends.
     progress.set(
@@ -127,10 +129,12 @@ function reconfigureLeader(core: Core): void {
     );
     core.forceAppendTo.add(id);
   }
+
   core.peers = members.filter((id) => id !== core.id);
   core.appendsDue = true;
   core.removalRounds.clear();
   core.removalAcks.clear();
+
   // Removing voters can shrink the quorum, which may allow more entries to commit.
   advanceCommit(core);
   if (core.transferee !== NO_MEMBER && !config.voters.includes(core.transferee)) abortTransfer(core);

@@ -23,6 +23,7 @@ export function checkRaftConfig(config: RaftConfig): void {
       `${name} is ${formatValue(value)}, must be a positive integer`,
     );
   }
+
   const {
     electionTicks,
     heartbeatTicks,

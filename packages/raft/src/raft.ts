@@ -107,6 +107,7 @@ export class Raft {
       Number.isSafeInteger(message.term) && message.term > 0,
       () => `${message.type} message has invalid term ${message.term}`,
     );
+
     if (message.term > core.term) {
       if (!this.#acceptHigherTerm(message)) return;
     } else if (message.term < core.term) {
@@ -370,20 +371,24 @@ export class Raft {
       case 'pre-vote':
         // Ignore the pre-vote request while a leader is active, except during a leadership transfer.
         return message.transfer || !inLease(core);
+
       case 'vote':
         if (!message.transfer && inLease(core)) return false;
         becomeFollower(core, message.term, NO_MEMBER);
         return true;
+
       case 'pre-vote-response':
         // Step down only if the pre-vote was rejected. A rejection carries the sender's real term, whereas a granted
         // pre-vote just echoes the term that this member proposed.
         if (!message.granted) becomeFollower(core, message.term, NO_MEMBER);
         return true;
+
       case 'append':
       case 'heartbeat':
       case 'install-snapshot':
         becomeFollower(core, message.term, message.from);
         return true;
+
       case 'append-response':
       case 'heartbeat-response':
       case 'vote-response':
@@ -393,6 +398,7 @@ export class Raft {
       case 'read-index-response':
         becomeFollower(core, message.term, NO_MEMBER);
         return true;
+
       default:
         return unreachable(message);
     }
@@ -431,6 +437,7 @@ export class Raft {
       case 'vote':
         handleVoteRequest(core, message);
         return;
+
       case 'pre-vote':
         if (
           core.suspicion === undefined ||
@@ -440,33 +447,41 @@ export class Raft {
           handleVoteRequest(core, message);
         }
         return;
+
       case 'vote-response':
       case 'pre-vote-response':
         if (core.suspicion === undefined) handleVoteResponse(core, message);
         else countPreVote(core, core.suspicion, message);
         return;
+
       case 'append':
       case 'heartbeat':
       case 'install-snapshot':
       case 'timeout-now':
         this.#followerStep(message);
         return;
+
       case 'append-response':
         if (core.role === 'leader') handleAppendResponse(core, message);
         return;
+
       case 'heartbeat-response':
         if (core.role === 'leader') handleHeartbeatResponse(core, message);
         return;
+
       case 'transfer-leader':
         if (core.role === 'leader') startTransfer(core, message.transferee);
         else if (message.from === core.leader && message.transferee === core.id) handleResignation(core);
         return;
+
       case 'read-index':
         if (core.role === 'leader') requestRead(core, message.from, message.context);
         return;
+
       case 'read-index-response':
         core.readStates.push({ context: message.context, index: message.index });
         return;
+
       default:
         unreachable(message);
     }
@@ -481,15 +496,18 @@ export class Raft {
   ): void {
     const { core } = this;
     assert(core.role !== 'leader', () => `${message.type} from ${message.from}: two leaders in term ${core.term}`);
+
     if (core.role !== 'follower') {
       // Ignore TimeoutNow: this member is already campaigning.
       if (message.type === 'timeout-now') return;
       becomeFollower(core, core.term, message.from);
     }
+
     if (message.type === 'timeout-now') {
       handleTimeoutNow(core);
       return;
     }
+
     heardFromLeader(core, message.from);
     if (message.type === 'append') handleAppend(core, message);
     else if (message.type === 'heartbeat') handleHeartbeat(core, message);

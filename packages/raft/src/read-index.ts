@@ -57,6 +57,7 @@ export function canStartReadRound(core: Core): boolean {
  */
 export function startReadRound(core: Core): void {
   if (!canStartReadRound(core)) return;
+
   const { reads, log } = core;
   const batch = reads.waiting;
   reads.waiting = [];
@@ -64,9 +65,11 @@ export function startReadRound(core: Core): void {
     for (const read of batch) respondToRead(core, read, log.commit);
     return;
   }
+
   const round = nextRound(core);
   reads.inflightRounds.push({ round, index: log.commit, reads: batch });
   reads.inflightReadCount += batch.length;
+
   // A single voter is its own quorum.
   confirmRounds(core);
   if (reads.confirmedRound < round) broadcastHeartbeat(core, round);
@@ -114,11 +117,13 @@ function confirmRounds(core: Core): void {
   );
   if (confirmed <= reads.confirmedRound) return;
   reads.confirmedRound = confirmed;
+
   while (reads.inflightRounds[0] !== undefined && reads.inflightRounds[0].round <= confirmed) {
     const { index, reads: batch } = reads.inflightRounds.shift() as (typeof reads.inflightRounds)[number];
     reads.inflightReadCount -= batch.length;
     for (const read of batch) respondToRead(core, read, index);
   }
+
   while (reads.sentAt[0] !== undefined && reads.sentAt[0].round <= confirmed) {
     reads.leaseFrom = (reads.sentAt.shift() as (typeof reads.sentAt)[number]).time;
   }

@@ -48,14 +48,17 @@ export function hasReady(core: Core): boolean {
 export function takeReady(core: Core): Ready {
   startReadRound(core);
   makeAppends(core);
+
   const { log, options, messages, messagesAfterPersist, readStates } = core;
   const id = core.lastReadyId + 1;
   core.lastReadyId = id;
+
   const softState = changedSoftState(core);
   if (softState !== undefined) core.softStateReported = softState;
   const hardState = changedHardState(core);
   const reported = core.hardStateReported;
   if (hardState !== undefined) core.hardStateReported = hardState;
+
   const snapshot = core.unreportedSnapshot;
   core.unreportedSnapshot = undefined;
   const committedEntries =
@@ -64,9 +67,11 @@ export function takeReady(core: Core): Ready {
   if (entries.length > 0 || hardState !== undefined || snapshot !== undefined) {
     log.trackWrite(id, core.ticks, core.hardStateReported);
   }
+
   core.messages = messages.length > 0 ? [] : messages;
   core.messagesAfterPersist = messagesAfterPersist.length > 0 ? [] : messagesAfterPersist;
   core.readStates = readStates.length > 0 ? [] : readStates;
+
   return {
     id,
     softState,

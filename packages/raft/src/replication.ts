@@ -92,11 +92,13 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
     sendSnapshot(core, to, progress);
     return;
   }
+
   // If a large probe or too many appends are in flight, send an empty append. The response then shows whether those
   // were lost.
   const isWindowFull = progress.state === 'replicate' && progress.inflights.full();
   const entries = isWindowFull || progress.hasLargeProbe ? [] : log.slice(progress.next, options.appendBytesMax);
   const bytes = log.weightBetween(previousIndex, previousIndex + entries.length);
+
   core.send({
     type: 'append',
     from: core.id,
@@ -107,6 +109,7 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
     entries,
     commit: log.commit,
   });
+
   progress.sentEntries(entries.length, bytes);
   progress.sentCommit(log.commit);
 }

@@ -3,7 +3,8 @@
  *
  *     transferLeadership(2)   the leader refuses writes but still serves reads
  *     append ...              until member 2 has acknowledged the whole log [B67]
- *     timeout-now -> 2        member 2 campaigns at once, without pre-vote; voters may vote for it despite the leader's lease
+ *     timeout-now -> 2        member 2 campaigns at once, without pre-vote;
+ *                             voters may vote for it despite the leader's lease
  *     electionTicks later     if this member still leads, it gives up the transfer and accepts writes again
  *
  * A removed leader must not leave at once, because the others may not know yet that the removal is committed. In a

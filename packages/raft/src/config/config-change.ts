@@ -160,6 +160,7 @@ export function checkInvariants(config: ConfigState): void {
   checkList(votersOutgoing);
   checkList(learners);
   checkList(learnersNext);
+
   for (const member of learnersNext) {
     // Every member in `learnersNext` must be an old voter that is waiting to become a learner when the joint
     // configuration ends. A member that is not an old voter has no need to wait, and belongs in `learners`.
@@ -167,10 +168,12 @@ export function checkInvariants(config: ConfigState): void {
     refuseIf(voters.includes(member), () => `${member} is in LearnersNext and Voters[0]`);
     refuseIf(learners.includes(member), () => `${member} is in LearnersNext, but is already marked as learner`);
   }
+
   for (const member of learners) {
     refuseIf(votersOutgoing.includes(member), () => `${member} is in Learners and Voters[1]`);
     refuseIf(voters.includes(member), () => `${member} is in Learners and Voters[0]`);
   }
+
   if (isJoint(config)) {
     refuseIf(voters.length === 0, () => 'removed all voters');
   } else {
@@ -217,6 +220,7 @@ function finishDraft(draft: Draft, autoLeave: boolean): ConfigState {
  */
 function applyChanges(draft: Draft, changes: readonly SingleChange[]): void {
   refuseIf(changes.length > CONFIG_CHANGES_MAX, () => `more than ${CONFIG_CHANGES_MAX} changes at once`);
+
   for (const { type, member } of changes) {
     // The application can cancel an individual change by setting its member id to 0.
     if (member === 0) continue;
@@ -238,6 +242,7 @@ function applyChanges(draft: Draft, changes: readonly SingleChange[]): void {
         throw new ConfigChangeError(`unexpected conf type ${String(type satisfies never)}`);
     }
   }
+
   refuseIf(draft.voters.size === 0, () => 'removed all voters');
 }
 

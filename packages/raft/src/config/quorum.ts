@@ -66,6 +66,7 @@ const scratch = new Float64Array(SCRATCH_VOTERS_MAX);
 function majorityIndex(voters: readonly MemberId[], matchOf: (id: MemberId) => number): number {
   const count = voters.length;
   if (count === 0) return Number.POSITIVE_INFINITY;
+
   const sorted = count <= SCRATCH_VOTERS_MAX ? scratch : new Float64Array(count);
   // Insertion sort in ascending numeric order.
   let filled = 0;
@@ -81,6 +82,7 @@ function majorityIndex(voters: readonly MemberId[], matchOf: (id: MemberId) => n
     sorted[position] = match;
     filled++;
   }
+
   return sorted[count - majorityOf(count)] as number;
 }
 

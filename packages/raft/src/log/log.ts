@@ -72,12 +72,14 @@ export class RaftLog {
     this.#packed = new PackedEntries(compacted.index);
     this.lastIndex = compacted.index + entries.length;
     this.lastTerm = entries.at(-1)?.term ?? compacted.term;
+
     // A crash may lose unacknowledged entries, but the recovered log must still reach the state machine's applied
     // index. Stop the member if the applied index lies outside the log [B41] [B65].
     assert(
       compacted.index <= applied && applied <= this.lastIndex,
       () => `applied ${applied} is outside of the log (${compacted.index}, ${this.lastIndex}]`,
     );
+
     let previous = compacted;
     for (const entry of entries) {
       assert(
@@ -88,6 +90,7 @@ export class RaftLog {
       if (entry.index <= applied) this.#packed.push(entry);
     }
     this.#entries = entries.slice(applied - compacted.index);
+
     this.applied = applied;
     this.handedToApply = applied;
     // The commit index read from disk may need correcting:
@@ -326,10 +329,12 @@ export class RaftLog {
       snapshot.index > this.commit && !this.matches(snapshot.index, snapshot.term),
       () => `reset to ${snapshot.index}@${snapshot.term} would drop a matching log`,
     );
+
     // A disk write of the discarded entries may still be in flight. When it completes, that write must not advance
     // persistedIndex past the commit index.
     this.persistedIndex = Math.min(this.persistedIndex, this.commit);
     this.writes.truncated(this.commit);
+
     this.#packed = new PackedEntries(snapshot.index);
     this.#entries = [];
     this.#head = 0;
@@ -337,6 +342,7 @@ export class RaftLog {
     this.compactedTerm = snapshot.term;
     this.lastIndex = snapshot.index;
     this.lastTerm = snapshot.term;
+
     this.commit = snapshot.index;
     this.applied = snapshot.index;
     this.handedToApply = snapshot.index;

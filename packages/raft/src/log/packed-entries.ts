@@ -89,6 +89,7 @@ export class PackedEntries {
       const length = this.dataBytes(index);
       if (length <= COPIED_BYTES_MAX) copiedBytes += length;
     }
+
     const copy = new Uint8Array(copiedBytes);
     let used = 0;
     const entries: Entry[] = [];
@@ -125,6 +126,7 @@ export class PackedEntries {
       index >= this.#droppedIndex && index <= this.#lastIndex,
       () => `dropping up to ${index} from (${this.#droppedIndex}, ${this.#lastIndex}]`,
     );
+
     this.#droppedIndex = index;
     for (; index >= this.#firstChunkIndex + CHUNK_ENTRIES - 1; this.#firstChunkIndex += CHUNK_ENTRIES) {
       const chunk = this.#chunks.shift() as Chunk;
@@ -132,6 +134,7 @@ export class PackedEntries {
       if (this.#freeChunks.length < FREE_CHUNKS_MAX) this.#freeChunks.push(chunk);
     }
     this.#chunks[0]?.large.fill(undefined, 0, index + 1 - this.#firstChunkIndex);
+
     const isEmpty = index === this.#lastIndex;
     const position = isEmpty ? this.#end : (this.#chunk(index + 1).positions[this.#offsetInChunk(index + 1)] as number);
     for (; position >= (this.#droppedSlabs + 1) * SLAB_BYTES; this.#droppedSlabs += 1) {

@@ -6,7 +6,8 @@
  * cluster (Raft paper, figure 3):
  *
  *     C1 election safety        at most one leader in a term
- *     C2 log matching           entries with the same index and term have the same content and predecessor on all members
+ *     C2 log matching           entries with the same index and term have the same content and predecessor
+ *                               on all members
  *     C3 leader completeness    a leader has all entries that were committed in earlier terms
  *     C4 state machine safety   all members apply the same entry at an index
  *     C5 linearizable reads     a read's index covers all entries that any member had committed when it was requested
@@ -257,6 +258,7 @@ export class RaftCluster {
         this.#checkCompleteness(member);
       }
     }
+
     for (; this.#commitMax < raft.commit; this.#commitMax++) {
       const { log } = raft.core;
       const index = this.#commitMax + 1;
@@ -269,6 +271,7 @@ export class RaftCluster {
       const entry = log.entry(index);
       this.#committed.set(index, { text: describeEntry(entry), term: entry.term, seenIn: raft.term });
     }
+
     const { history, appliedIndex } = member;
     const newest = history.at(-1);
     const committed = this.#committed.get(appliedIndex);

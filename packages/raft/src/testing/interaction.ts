@@ -76,6 +76,7 @@ export class Interaction {
       if (key === 'learners') learners = parseIds(value);
       else settings[key] = /^\d+$/.test(value) ? Number(value) : value;
     }
+
     const config: ConfigState = {
       voters: parseIds(voters),
       learners,
@@ -232,6 +233,7 @@ function takeMatching(cluster: RaftCluster, args: readonly string[]): Envelope[]
     (filter.get('from') ?? `${message.from}`) === `${message.from}` &&
     (filter.get('to') ?? `${message.to}`) === `${message.to}` &&
     (filter.get('type') ?? message.type) === message.type;
+
   const taken: Envelope[] = [];
   cluster.network = cluster.network.filter((envelope) => {
     if (left === 0 || !matches(envelope.message)) return true;

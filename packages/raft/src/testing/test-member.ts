@@ -117,6 +117,7 @@ export class TestMember {
     const promised = this.raft.hasReady();
     const ready = this.run((raft) => raft.ready());
     assert(promised === !isEmpty(ready), () => `hasReady() said ${promised} before ${JSON.stringify(ready)}`);
+
     let state: MachineState | undefined;
     if (ready.snapshot !== undefined) {
       state = this.#received.get(ready.snapshot.index);
@@ -126,6 +127,7 @@ export class TestMember {
       this.appliedIndex = state.metadata.index;
       this.applying.length = 0;
     }
+
     this.writing.push({ ready, state });
     this.applying.push(...ready.committedEntries);
     return ready;
@@ -138,12 +140,14 @@ export class TestMember {
   write(): Ready {
     const oldest = this.writing.shift();
     assert(oldest !== undefined, () => `member ${this.id} has no write in progress`);
+
     const { ready, state } = oldest;
     const { disk } = this;
     if (state !== undefined) {
       disk.snapshot = state;
       disk.entries = [];
     }
+
     const first = ready.entries[0];
     if (first !== undefined) {
       const kept = disk.entries.filter(({ index }) => index < first.index);
@@ -151,6 +155,7 @@ export class TestMember {
       assert(last === first.index - 1, () => `n${this.id} writes ${first.index} after ${last}`);
       disk.entries = [...kept, ...ready.entries];
     }
+
     if (ready.hardState !== undefined) disk.hardState = ready.hardState;
     return ready;
   }

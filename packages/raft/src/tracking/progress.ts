@@ -189,6 +189,7 @@ export class Progress {
       // A snapshot is in flight. The rejection concerns an append sent before that snapshot, so ignore it.
       return false;
     }
+
     // A follower ignores the commit index in an append that it rejects, so the commit index must be sent again.
     this.#commitSent = Math.min(this.#commitSent, this.next - 1);
     this.#check();
@@ -211,6 +212,7 @@ export class Progress {
       this.hasLargeProbe ||= bytes > SMALL_PROBE_BYTES;
       return;
     }
+
     if (count > 0) {
       this.next += count;
       this.inflights.add(this.next - 1, bytes);
