@@ -41,6 +41,7 @@ export class BatchValidator {
     let last = this.#acceptedLast;
     let recordBytes = 2 * HARD_STATE_BYTES;
     const { hardState, entries, reset } = batch;
+
     if (reset !== undefined) {
       // Reject a reset to an older snapshot, which would drop acknowledged entries [B5] [B64].
       assert(reset.index >= before.commit, `reset to ${reset.index} behind commit ${before.commit}`);
@@ -48,6 +49,7 @@ export class BatchValidator {
       last = reset;
       recordBytes += RESET_BYTES + HARD_STATE_BYTES;
     }
+
     let { index: lastIndex, term: lastTerm } = last;
     for (const entry of entries) {
       const { index, term, data } = entry;
@@ -64,10 +66,13 @@ export class BatchValidator {
       recordBytes += ENTRY_OVERHEAD_BYTES + data.length;
     }
     last = entries.length === 0 ? last : { index: lastIndex, term: lastTerm };
+
     if (hardState !== undefined) this.#acceptHardState(hardState, before, last.index);
     const voted = hardState !== undefined && (hardState.term !== before.term || hardState.vote !== before.vote);
+
     this.#acceptedLast = last;
     this.#acceptedHardState = hardState ?? before;
+
     // Sync votes, entries and resets even if the caller did not ask: losing them would break Raft's durability
     // guarantees [B54].
     const mustSync = batch.mustSync || voted || entries.length > 0 || reset !== undefined;
@@ -76,8 +81,9 @@ export class BatchValidator {
 
   #acceptHardState(state: HardState, before: HardState, lastIndex: number): void {
     if (!(state.term >= before.term)) assertionFailed(`term went backwards from ${before.term} to ${state.term}`);
-    if (!(state.commit >= before.commit))
+    if (!(state.commit >= before.commit)) {
       assertionFailed(`commit index went backwards from ${before.commit} to ${state.commit}`);
+    }
     if (!(state.commit <= lastIndex)) assertionFailed(`commit ${state.commit} beyond the log's end ${lastIndex}`);
     const sameVote = state.term !== before.term || before.vote === 0 || state.vote === before.vote;
     if (!sameVote) assertionFailed(`vote changed from ${before.vote} to ${state.vote} in term ${state.term}`);

@@ -71,6 +71,7 @@ export function readIdentity(disk: Disk, platform: Platform, file: string = IDEN
 
 export function decodeIdentity(platform: Platform, bytes: Uint8Array, file: string): Identity {
   const damaged = (detail: string): WalError => new WalError('corrupt', file, 0, detail);
+
   let parsed: unknown;
   try {
     parsed = JSON.parse(platform.latin1(bytes, 0, bytes.length));
@@ -78,15 +79,18 @@ export function decodeIdentity(platform: Platform, bytes: Uint8Array, file: stri
     throw damaged('not JSON');
   }
   if (typeof parsed !== 'object' || parsed === null) throw damaged('not a JSON object');
+
   const found = parsed as Readonly<Record<string, unknown>>;
   const { formatVersion, clusterId, memberId, name, instance } = found;
   if (typeof formatVersion === 'number' && formatVersion !== FORMAT_VERSION) {
     const detail = `format version ${formatVersion}, this program reads ${FORMAT_VERSION}`;
     throw new WalError('version', file, 0, detail);
   }
+
   const valid = isId(clusterId) && isId(memberId) && typeof name === 'string' && typeof instance === 'string';
   if (!valid) throw damaged('a field is missing or of the wrong type');
   const identity: Identity = { clusterId, memberId, name, instance };
+
   // Compare the whole text, not only the parsed values: any difference is damage.
   const expected = asciiJson({ ...fields(identity), checksum: checksum(platform, identity) });
   if (platform.latin1(bytes, 0, bytes.length) !== expected) throw damaged('checksum does not match');
@@ -102,6 +106,7 @@ export function writeIdentity(disk: Disk, platform: Platform, identity: Identity
   assert(isId(identity.clusterId) && isId(identity.memberId), 'ids must be safe integers');
   const text = asciiJson({ ...fields(identity), checksum: checksum(platform, identity) });
   assert(text.length <= IDENTITY_BYTES_MAX, 'name or instance too long');
+
   const bytes = encode(platform, text);
   inOrder(
     [

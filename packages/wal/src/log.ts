@@ -156,6 +156,7 @@ export class Wal {
       segmentBytes >= SEGMENT_BYTES_MIN && segmentBytes <= SEGMENT_BYTES_MAX,
       `invalid segment size: ${segmentBytes} bytes`,
     );
+
     this.#disk = disk;
     this.#platform = platform;
     this.#options = options;
@@ -163,6 +164,7 @@ export class Wal {
     this.#preparer = new SegmentPreparer(disk, (error) => {
       this.#failure ??= error;
     });
+
     this.#sizeEstimator = state.sizeEstimator;
     this.#segments = state.segments;
     this.#recoveredState = state;
@@ -173,6 +175,7 @@ export class Wal {
     this.#prepareAtBytes = state.capacityBytes / 4;
     this.#last = state.last;
     this.#hardState = state.hardState;
+
     this.#validator = new BatchValidator(state.reset ?? state.last, state.hardState);
     this.#remover = new SegmentRemover(disk, state.segments, {
       isLastDurable: () => this.#startWaiters === undefined && this.#hasDurableFrame(),
@@ -258,6 +261,7 @@ export class Wal {
     const state = this.#recoveredState;
     assert(state !== undefined, 'a log can only be started once');
     this.#recoveredState = undefined;
+
     const logSteps = state.segments.length === 0 ? this.#firstSegmentSteps(state) : this.#repairSteps(state);
     const steps = state.hasSnapshot ? [this.#syncSnapshots, ...logSteps] : logSteps;
     if (state.reset !== undefined) {
@@ -267,6 +271,7 @@ export class Wal {
       this.#pendingBytes += recordBytes;
       this.#queue.push({ batch, recordBytes, mustSync: true, done });
     }
+
     inOrder(steps, (error) => {
       this.#busy = false;
       if (error !== undefined) this.#failure = error;
@@ -327,6 +332,7 @@ export class Wal {
       if (this.#onClosed !== undefined) this.#finishClose(this.#onClosed);
       return;
     }
+
     this.#busy = true;
     const batches = this.#queue;
     let count = 0;
@@ -336,6 +342,7 @@ export class Wal {
       count += 1;
     }
     this.#queue = batches.splice(count);
+
     const fits = this.#offset + fileBytesMax(recordBytes + FRAME_HEADER_BYTES) <= this.#capacityBytes;
     if ((fits && !this.#mustRotate) || this.#preparer.state !== 'ready' || this.#offset <= SEGMENT_HEADER_BYTES) {
       this.#write(batches, recordBytes);
@@ -353,10 +360,12 @@ export class Wal {
         this.#fail(batches, error);
         return;
       }
+
       this.#isRotating = false;
       this.#capacityBytes = this.#preparer.take();
       this.#prepareAtBytes = this.#capacityBytes / 4;
       this.#mustRotate = false;
+
       this.#segment().end = { endBytes: this.#offset, chain: this.#chain };
       this.#segments.push(segmentInfo(this.#segment().sequence + 1, this.#last.index));
       this.#offset = 0;
@@ -381,6 +390,7 @@ export class Wal {
     const at = { sequence, offset, syncedBytes: this.#syncedBytes, chain: this.#chain };
     this.#writer.begin(at, recordBytes);
     if (offset === 0) this.#writer.segmentHeader(this.#segmentHeader());
+
     // Start each segment with a copy of the hard state, because earlier segments will be deleted. Do this also if a
     // crash left the segment with only its header.
     //
@@ -390,10 +400,12 @@ export class Wal {
     if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset) this.#writer.hardState(this.#hardState);
     for (const { batch } of batches) this.#encode(batch);
     const { bytes, end, chain } = this.#writer.finish();
+
     // Always sync a segment's first write, which contains the segment header. If a crash lost the header after the next
     // segment file had been created, recovery would refuse the log.
     const unsyncedBytes = end - this.#syncedBytes;
     const mustSync = offset === 0 || unsyncedBytes > UNSYNCED_BYTES_MAX || batches.some((one) => one.mustSync);
+
     const { clock, onSync, onWrite } = this.#options;
     const startedMs = clock?.nowMs() ?? 0;
     const written: DiskDone = (error) => {
@@ -402,10 +414,12 @@ export class Wal {
         onWrite?.(durationMs);
         if (mustSync) onSync?.(durationMs);
       }
+
       if (error !== undefined) {
         this.#fail(batches, error);
         return;
       }
+
       this.#offset = end;
       if (mustSync) this.#syncedBytes = end;
       this.#chain = chain;
@@ -413,6 +427,7 @@ export class Wal {
       this.#sizeEstimator.add(this.#last.index, bytes.length);
       this.#succeed(batches);
     };
+
     if (mustSync) this.#disk.writeSynced(path, offset, [bytes], written);
     else this.#disk.write(path, offset, [bytes], written);
   }
@@ -422,6 +437,7 @@ export class Wal {
     const before = this.#hardState;
     const { term, vote } = hardState ?? before;
     if (term !== before.term || vote !== before.vote) this.#writer.hardState({ term, vote, commit: before.commit });
+
     const segment = this.#segment();
     if (reset !== undefined) {
       this.#writer.reset(reset.index, reset.term, RESET_BYTES);
@@ -432,12 +448,14 @@ export class Wal {
       this.#hardState = { term, vote, commit: reset.index };
       this.#writer.hardState(this.#hardState);
     }
+
     for (const entry of entries) this.#writer.entry(entry, ENTRY_OVERHEAD_BYTES + entry.data.length);
     const last = entries.at(-1);
     if (last !== undefined) {
       this.#last = { index: last.index, term: last.term };
       if (last.index > segment.maxIndex) segment.maxIndex = last.index;
     }
+
     if (hardState === undefined) return;
     if (hardState.commit !== this.#hardState.commit) this.#writer.hardState(hardState);
     this.#hardState = hardState;
@@ -530,6 +548,7 @@ export class Wal {
     this.#prepareAtBytes = this.#capacityBytes / 4;
     this.#offset = SEGMENT_HEADER_BYTES;
     this.#syncedBytes = SEGMENT_HEADER_BYTES;
+
     const { unusedSegment } = state;
     return [
       (next) => this.#disk.makeDirectory(WAL_DIRECTORY, next),

@@ -37,6 +37,7 @@ export class SegmentPreparer {
     const path = segmentPath(sequence);
     this.#state = 'preparing';
     this.#file = { path, sizeBytes };
+
     inOrder(
       [
         (next) => this.#disk.create(path, sizeBytes, next),

@@ -142,6 +142,7 @@ class Recovery {
         'term and vote are missing: no segment that is left has them',
       );
     }
+
     const { hardState, reset } = this.#replay.finish();
     const fresh = headers.length === 0;
     const state: WalState = {
@@ -157,6 +158,7 @@ class Recovery {
       reset: fresh ? undefined : reset,
       hasSnapshot: this.#snapshot.index > 0,
     };
+
     const wal = new Wal(this.#disk, this.#platform, this.#options, state);
     wal.start();
     const { entries, last } = this.#replay;
@@ -173,6 +175,7 @@ class Recovery {
       if (before !== undefined && sequence !== before + 1) {
         throw new WalError('missing', segmentPath(before + 1), 0, 'this segment is missing');
       }
+
       const header = this.#readHeader(path, sequence);
       if (header !== undefined) headers.push(header);
       else if (position === sequences.length - 1) {
@@ -180,6 +183,7 @@ class Recovery {
         this.#unusedSegment = path;
       } else throw new WalError('corrupt', path, 0, 'segment header lost: there is a later segment');
     }
+
     this.#checkLogExists(headers);
     return headers;
   }
@@ -256,6 +260,7 @@ class Recovery {
     } else if (header.beginIndex !== this.#replay.last.index || header.beginTerm !== this.#replay.last.term) {
       throw new WalError('corrupt', path, 40, `begins after index ${header.beginIndex}, the log before ends elsewhere`);
     }
+
     this.#segments.push(segmentInfo(header.sequence, header.beginIndex));
     const reader = new SegmentReader(this.#disk, this.#platform, path, header.sequence, this.#memory);
     if (reader.sizeBytes < header.capacityBytes) {
@@ -266,10 +271,12 @@ class Recovery {
         `the file is truncated, it had ${header.capacityBytes} bytes`,
       );
     }
+
     this.#capacityBytes = reader.sizeBytes;
     this.#offset = SEGMENT_HEADER_BYTES;
     this.#syncedBytes = 0;
     yield* this.#readFrames(reader);
+
     if (next === undefined) yield* this.#finishLast(reader);
     else if (next.chain === this.#chain) {
       (this.#segments.at(-1) as SegmentInfo).end = { endBytes: this.#offset, chain: this.#chain };
@@ -284,17 +291,20 @@ class Recovery {
       const reading = reader.readFrame(this.#offset, this.#chain);
       if (reading.kind === 'unwritten') return;
       if (reading.kind === 'damaged') throw new WalError('corrupt', reader.path, this.#offset, reading.detail);
+
       this.#replayRecords(reader.path, reading.payload);
       this.#syncedBytes = Math.max(this.#syncedBytes, this.#offset - reading.header.unsyncedBytes);
       this.#sizeEstimator.add(this.#replay.lastIndex, reading.end - this.#offset);
       this.#offset = reading.end;
       this.#chain = reading.header.chain;
+
       for (;;) {
         const entries = this.#replay.takeCommitted(READ_WINDOW_BYTES);
         if (entries.length === 0) break;
         lastYieldOffset = this.#offset;
         this.#release(yield entries);
       }
+
       if (this.#offset - lastYieldOffset >= READ_WINDOW_BYTES) {
         lastYieldOffset = this.#offset;
         this.#release(yield NO_ENTRIES);

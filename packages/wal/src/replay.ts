@@ -124,14 +124,16 @@ export class Replay {
     if (!this.#isHardStateKnown && state.term < this.#lastTerm) {
       return corrupt(`term ${state.term} is lower than the last entry's term ${this.#lastTerm}`);
     }
-    if (state.commit < before.commit)
+    if (state.commit < before.commit) {
       return corrupt(`commit index went backwards from ${before.commit} to ${state.commit}`);
+    }
     if (state.commit > this.#lastIndex) {
       return corrupt(`commit index ${state.commit} is beyond the last log index ${this.#lastIndex}`);
     }
     if (state.term === before.term && before.vote !== 0 && state.vote !== before.vote) {
       return corrupt(`two votes in term ${state.term}: for ${before.vote} and ${state.vote}`);
     }
+
     this.#hardState = state;
     this.#isHardStateKnown = true;
     return this.#checkSnapshot();
@@ -156,6 +158,7 @@ export class Replay {
     if (term > this.#hardState.term && this.#isHardStateKnown) {
       return corrupt(`entry ${index} has term ${term}, higher than the current term ${this.#hardState.term}`);
     }
+
     this.#moveTo(index, term);
     if (index <= this.#snapshot.index) return undefined;
     // The truncation below cannot remove an entry that takeCommitted() has already returned. Returned entries are

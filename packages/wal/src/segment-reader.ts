@@ -74,11 +74,13 @@ export class SegmentReader {
   readFrame(position: number, chainBefore: number): FrameReadResult {
     const payloadStart = advance(position, FRAME_HEADER_BYTES);
     if (this.#isHeaderUnwritten(position, payloadStart)) return { kind: 'unwritten' };
+
     const header = this.#headerAt(position);
     if (header === undefined) return { kind: 'damaged', detail: 'frame header damaged' };
     if (header.payloadBytes === 0 || header.payloadBytes > PAYLOAD_BYTES_MAX) {
       return { kind: 'damaged', detail: `invalid frame length: ${header.payloadBytes} bytes` };
     }
+
     const end = advance(payloadStart, header.payloadBytes);
     const extent = this.bytes(position, end - position);
     if (this.#platform.crc32(extent.subarray(payloadStart - position), chainBefore) !== header.chain) {
@@ -118,6 +120,7 @@ export class SegmentReader {
         const window = this.bytes(offset, length);
         at = firstNonZero(window, at, length);
         if (at === length) break;
+
         dirtyEnd = offset + at + 1;
         if (mayBeginFrame(window[at]) && (offset + at) % SECTOR_BYTES < SECTOR_DATA_BYTES) {
           const header = this.#headerAt(offset + at);

@@ -65,6 +65,7 @@ export class SegmentRemover {
       done(undefined);
       return;
     }
+
     inOrder(
       [
         // Ignore 'not-found': an earlier attempt may have removed the file and then failed to sync the directory.

@@ -98,9 +98,11 @@ export class SnapshotWriter {
     this.#framer = new SnapshotFramer(platform, ids, metadata);
     this.#metadata = metadata;
     this.#name = snapshotName(metadata.index, metadata.term);
+
     const temporary = temporaryName(disk, this.#name);
     activeTemporaryFilesOf(disk).add(temporary);
     this.#temporaryPath = `${SNAPSHOT_DIRECTORY}/${temporary}`;
+
     const { header } = this.#framer;
     this.#offset = header.length;
     const steps: readonly DiskStep[] = [
@@ -140,9 +142,11 @@ export class SnapshotWriter {
   finish(done: (error: DiskError | undefined, file: SnapshotFile | undefined) => void): void {
     assert(this.#state === 'writing', 'a snapshot can only be finished once');
     this.#state = 'finishing';
+
     const end = this.#framer.end();
     const offset = this.#offset;
     this.#offset += end.length;
+
     const path = `${SNAPSHOT_DIRECTORY}/${this.#name}`;
     const steps: readonly DiskStep[] = [
       (next) => this.#disk.write(this.#temporaryPath, offset, [end], next),
@@ -152,6 +156,7 @@ export class SnapshotWriter {
       (next) => this.#disk.rename(this.#temporaryPath, path, next),
       (next) => this.#disk.syncDirectory(SNAPSHOT_DIRECTORY, next),
     ];
+
     this.#whenOpen(
       (next) => inOrder(steps, next),
       (error) => {
@@ -160,6 +165,7 @@ export class SnapshotWriter {
           done(error, undefined);
           return;
         }
+
         this.#markEnded();
         const { index, term } = this.#metadata;
         done(undefined, { file: path, index, term, bytes: this.#offset });
@@ -173,6 +179,7 @@ export class SnapshotWriter {
       done(undefined);
       return;
     }
+
     this.#state = 'over';
     const remove = (): void => {
       this.#disk.remove(this.#temporaryPath, (error) => {
@@ -180,6 +187,7 @@ export class SnapshotWriter {
         done(error?.code === 'not-found' ? undefined : error);
       });
     };
+
     if (this.#queuedSteps === undefined) remove();
     else {
       this.#queuedSteps.push((next) => {
@@ -250,30 +258,36 @@ export function* readSnapshot(
       `contains index ${metadata.index} of term ${metadata.term}, which does not match the file name`,
     );
   }
+
   let offset = headerBytes;
   let chain = platform.crc32(header, 0);
   let totalBytes = 0;
   for (;;) {
     const length = blockLength(readExactly(window, file, offset, BLOCK_HEADER_BYTES));
     if (length > BLOCK_BYTES_MAX) throw new WalError('corrupt', file, offset, `a block of ${length} bytes`);
+
     const block = readExactly(window, file, offset, length === 0 ? BLOCK_END_BYTES : BLOCK_HEADER_BYTES + length);
     const blockStart = block.subarray(0, BLOCK_HEADER_BYTES);
     const body = block.subarray(BLOCK_HEADER_BYTES);
     if (!blockMatches(platform, blockStart, body, chain)) {
       throw new WalError('corrupt', file, offset, 'block checksum does not match');
     }
+
     offset += block.length;
     if (length === 0) {
       if (blockTotal(body) !== totalBytes) throw new WalError('corrupt', file, offset, 'blocks are missing');
       break;
     }
+
     const checksum = dataChecksum(platform, blockStart, chain);
     chain = blockChain(blockStart);
     totalBytes += length;
     yield { bytes: body, checksum };
   }
-  if (disk.size(file) !== offset)
+
+  if (disk.size(file) !== offset) {
     throw new WalError('corrupt', file, offset, 'unexpected data after the end of the snapshot');
+  }
   return metadata;
 }
 
@@ -317,6 +331,7 @@ export function removeSnapshots(disk: Disk, keep: SnapshotFile | undefined, done
     const old = match !== null && keep !== undefined && path !== keep.file && index <= keep.index;
     if (leftOver || old) steps.push((next) => disk.remove(path, next));
   }
+
   if (steps.length === 0) {
     done(undefined);
     return;

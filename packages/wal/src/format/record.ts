@@ -69,9 +69,11 @@ export function decodeRecords(payload: Uint8Array, end: number, visitor: RecordV
   while (offset < end) {
     const next = offset + bytesNeeded(payload, offset, end);
     if (next > end) return false;
+
     const first = readU64(payload, offset + 1);
     const second = readU64(payload, offset + 9);
     if (!Number.isSafeInteger(first) || !Number.isSafeInteger(second)) return false;
+
     const kind = payload[offset];
     if (kind === HARD_STATE) {
       const commit = readU64(payload, offset + 17);
@@ -83,6 +85,7 @@ export function decodeRecords(payload: Uint8Array, end: number, visitor: RecordV
       const type = kind === ENTRY_NORMAL ? 'normal' : 'config';
       visitor.entry(first, second, type, payload, offset + ENTRY_OVERHEAD_BYTES, next);
     }
+
     offset = next;
   }
   return true;

@@ -51,6 +51,7 @@ export function copyStream(
   let from = position - base;
   let to = offset;
   let left = count;
+
   while (left > 0) {
     const free = SECTOR_DATA_BYTES - ((base + from) % SECTOR_BYTES);
     const take = left < free ? left : free;
@@ -128,6 +129,7 @@ export class SectorWriter {
     let from = this.#from;
     let to = this.position - this.base;
     let free = SECTOR_DATA_BYTES - (this.position % SECTOR_BYTES);
+
     while (this.#to - from >= free) {
       bytes.copyWithin(to, from, from + free);
       from += free;
@@ -138,6 +140,7 @@ export class SectorWriter {
       to += 1;
       free = SECTOR_DATA_BYTES;
     }
+
     bytes.copyWithin(to, from, this.#to);
     this.position = this.base + to + this.#to - from;
     this.#from = this.#to;

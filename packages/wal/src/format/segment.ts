@@ -89,6 +89,7 @@ export function decodeSegmentHeader(
   if (version !== FORMAT_VERSION) {
     throw new WalError('version', path, 8, `format version ${version}, this program reads ${FORMAT_VERSION}`);
   }
+
   const header: SegmentHeader = {
     capacityBytes: readU32(bytes, 12),
     clusterId: readU64(bytes, 16),
@@ -98,6 +99,7 @@ export function decodeSegmentHeader(
     beginTerm: readU64(bytes, 48),
     chain: readU32(bytes, 56),
   };
+
   if (header.clusterId !== expected.clusterId || header.memberId !== expected.memberId) {
     throw new WalError(
       'foreign',

@@ -37,6 +37,7 @@ export function encodeSnapshotHeader(
   const members = LISTS.reduce((sum, list) => sum + config[list].length, 0);
   const length = FIXED_BYTES + 1 + 4 * LISTS.length + 8 * members + CHECKSUM_BYTES;
   assert(length <= SNAPSHOT_HEADER_BYTES_MAX, `too many members in the configuration: ${members}`);
+
   const bytes = new Uint8Array(length);
   bytes.set(MAGIC);
   writeU32(bytes, 8, FORMAT_VERSION);
@@ -45,6 +46,7 @@ export function encodeSnapshotHeader(
   writeU64(bytes, 24, ids.memberId);
   writeU64(bytes, 32, metadata.index);
   writeU64(bytes, 40, metadata.term);
+
   bytes[FIXED_BYTES] = config.autoLeave ? 1 : 0;
   let offset = FIXED_BYTES + 1;
   for (const list of LISTS) {
@@ -55,6 +57,7 @@ export function encodeSnapshotHeader(
       offset += 8;
     }
   }
+
   writeU32(bytes, offset, platform.crc32(bytes.subarray(0, offset), 0));
   return bytes;
 }
@@ -119,10 +122,12 @@ function decodeConfig(bytes: Uint8Array, end: number): ConfigState | undefined {
     const count = readU32(bytes, offset);
     offset += 4;
     if (offset + 8 * count > end) return undefined;
+
     const list: number[] = [];
     for (let i = 0; i < count; i += 1, offset += 8) list.push(readU64(bytes, offset));
     lists.push(list);
   }
+
   if (offset !== end) return undefined;
   const [voters = [], learners = [], votersOutgoing = [], learnersNext = []] = lists;
   return { voters, learners, votersOutgoing, learnersNext, autoLeave: bytes[FIXED_BYTES] === 1 };

@@ -62,6 +62,7 @@ export class SnapshotFramer {
       this.#chain = blockChain(header);
       framed.push(header, block);
     }
+
     this.#totalBytes += chunk.length;
     return framed;
   }
@@ -110,6 +111,7 @@ export class SnapshotUnframer {
     while (!this.#hasEnded) {
       const missing = this.#wantedBytes - this.#bufferedBytes;
       if (chunk.length - at < missing) break;
+
       const end = at + missing;
       let part = chunk.subarray(at, end);
       if (this.#bufferedBytes > 0) {
@@ -117,10 +119,12 @@ export class SnapshotUnframer {
         part = this.#buffer.subarray(0, this.#bufferedBytes);
         this.#bufferedBytes = 0;
       }
+
       at = end;
       this.#read(part);
       this.#offset += part.length;
     }
+
     if (this.#hasEnded && this.#bufferedBytes + chunk.length - at > TRAILER_BYTES_MAX) {
       throw this.#corrupt('unexpected data after the end of the snapshot');
     }
