@@ -49,10 +49,12 @@ export class DialBack {
     const ip = peerSourceIp();
     if (ip === undefined || ip === this.wrongIp) return;
     if (ip === this.#ip && this.#socket?.destroyed === false) return;
+
     this.#socket?.destroy();
     this.#ip = ip;
     const socket = dial(ip);
     this.#socket = socket;
+
     const timer = realSetTimeout(() => socket.destroy(), timeoutMs).unref();
     // Ignore errors. The link reports the failure of its dial by host name, which is the one that an operator can fix.
     socket.on('error', () => {});

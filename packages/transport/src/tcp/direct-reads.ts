@@ -54,6 +54,7 @@ export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'smal
     this.emit('data', chunk);
     return true;
   };
+
   const internals = socket as Internals;
   const handle = internals._handle;
   fields ??= ['kBuffer', 'kBufferCb'].map((name) =>
@@ -64,6 +65,7 @@ export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'smal
   // Do not use the shared read buffer for TLS sockets. A TLS socket can deliver incoming data during a write call, and
   // so overwrite a chunk that another socket's listener is still reading.
   if (internals.encrypted === true) return;
+
   const target = sharedBuffer.subarray(0, CHUNK_BYTES_MAX[chunks]);
   internals[buffer] = target;
   internals[callback] = onRead;

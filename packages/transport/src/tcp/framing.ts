@@ -44,18 +44,21 @@ export function frameBatch(platform: Platform, frames: readonly QueuedFrame[]): 
     copiedBytes += FRAME_HEADER_BYTES;
     for (const chunk of chunks) if (chunk.length < COPY_BYTES_MAX) copiedBytes += chunk.length;
   }
+
   // It is fine to allocate from Node's shared Buffer pool here, because the buffer lives only until the socket has
   // written it.
   const copied = Buffer.allocUnsafe(copiedBytes);
   const buffers: Uint8Array[] = [];
   let start = 0;
   let offset = 0;
+
   for (const { chunks, bytes } of frames) {
     let checksum = 0;
     for (const chunk of chunks) checksum = platform.crc32(chunk, checksum);
     writeU32(copied, offset, bytes);
     writeU32(copied, offset + 4, checksum);
     offset += FRAME_HEADER_BYTES;
+
     for (const chunk of chunks) {
       if (chunk.length < COPY_BYTES_MAX) {
         copied.set(chunk, offset);
@@ -66,6 +69,7 @@ export function frameBatch(platform: Platform, frames: readonly QueuedFrame[]): 
       start = offset;
     }
   }
+
   if (start === 0) buffers.push(copied);
   else if (offset > start) buffers.push(copied.subarray(start, offset));
   return buffers;
@@ -113,6 +117,7 @@ export class FrameParser {
   #resumeFrame(chunk: Uint8Array, deliver: (frame: Uint8Array) => boolean): number {
     let offset = 0;
     if (this.#headerBytes === 0) return offset;
+
     if (this.#headerBytes < FRAME_HEADER_BYTES) {
       offset = Math.min(FRAME_HEADER_BYTES - this.#headerBytes, chunk.length);
       this.#header.set(chunk.subarray(0, offset), this.#headerBytes);
@@ -121,11 +126,13 @@ export class FrameParser {
       this.#payload = this.#payloadBuffer(this.#length(this.#header, 0));
       this.#payloadBytes = 0;
     }
+
     const payload = this.#payload as Uint8Array;
     const taken = Math.min(payload.length - this.#payloadBytes, chunk.length - offset);
     payload.set(chunk.subarray(offset, offset + taken), this.#payloadBytes);
     this.#payloadBytes += taken;
     if (this.#payloadBytes < payload.length) return -1;
+
     this.#payload = undefined;
     this.#headerBytes = 0;
     return this.#deliver(payload, readU32(this.#header, 4), deliver) ? offset + taken : -1;

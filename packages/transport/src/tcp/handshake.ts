@@ -157,6 +157,7 @@ export function decodeHello(
   const reader = frameReader(body);
   const speaks = readVersions(reader);
   if (commonVersion(own, speaks) === undefined) return { speaks };
+
   const clusterId = reader.varint();
   const from = reader.varint();
   const to = reader.varint();
@@ -165,6 +166,7 @@ export function decodeHello(
   if (channel === undefined) throw new WireError('unknown channel');
   const address = readShortString(reader, platform, ADDRESS_CHARS_MAX, 'address');
   const marks = speaks.highest >= SINCE.directoryMarks ? readDirectoryIds(reader, speaks.highest) : [];
+
   checkTrailingBytes(reader, speaks);
   return { speaks, clusterId, from, to, channel, address, ...(marks.length > 0 && { marks }) };
 }
@@ -333,6 +335,7 @@ export class HandshakeReader {
       this.#buffer = grown;
     }
     this.#buffer.set(wanted, before);
+
     const bytes = this.#buffer.subarray(0, this.#bufferedBytes);
     this.#candidateTypes = this.#candidateTypes.filter((type) =>
       FORMATS[type].magic.every((byte, position) => position >= bytes.length || bytes[position] === byte),
@@ -344,11 +347,13 @@ export class HandshakeReader {
       );
     }
     if (type === undefined) throw new WireError('not a member: wrong magic number');
+
     if (bytes.length < ENVELOPE_BYTES) return undefined;
     const length = readU32(bytes, 4);
     if (length > FORMATS[type].bytesMax) throw new WireError(`handshake too large: ${length} bytes`);
     const end = ENVELOPE_BYTES + length;
     if (bytes.length < end) return undefined;
+
     const body = bytes.subarray(ENVELOPE_BYTES, end);
     if (this.#platform.crc32(body, 0) !== readU32(bytes, 8)) throw new WireError('handshake checksum mismatch');
     return { type, body, rest: chunk.subarray(end - before) };

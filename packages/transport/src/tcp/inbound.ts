@@ -91,6 +91,7 @@ export class TcpInbound {
     this.remoteIp = remoteIp(socket);
     this.#parser = new FrameParser(platform, limits.frameBytesMax);
     this.#timer = realSetTimeout(() => this.#abort('handshake timed out', true), limits.handshakeTimeoutMs).unref();
+
     const handshake = new AcceptingHandshake(options, options.versions);
     readDirectly(socket, 'large');
     socket.on('data', (chunk: Uint8Array) => this.#onData(handshake, chunk));
@@ -118,12 +119,14 @@ export class TcpInbound {
       this.#abort('the peer has not authenticated with the join token', false);
       return;
     }
+
     if (this.#hasUnackedData) {
       this.#hasUnackedData = false;
       this.#silentTicks = 0;
       this.#socket.write(ACK);
       return;
     }
+
     const { keepaliveMs, silenceMs } = this.#options.limits;
     this.#silentTicks += 1;
     if (this.#silentTicks * keepaliveMs > silenceMs) this.#abort(`silent for ${silenceMs} ms`, false);
@@ -150,20 +153,24 @@ export class TcpInbound {
     const complete = handshake.push(chunk);
     if (complete === undefined) return;
     clearTimer(this.#timer);
+
     if (complete.type === 'query') {
       this.#handleQuery(complete);
       return;
     }
+
     const hello = decodeHello(platform, complete.body, versions);
     const refusal = 'from' in hello ? checkHello(hello) : 'version';
     // Reply in protocol version 1 if that is all the peer supports.
     const speaks = commonVersion(versions, hello.speaks) === FIRST_VERSION.highest ? FIRST_VERSION : versions;
     this.#socket.write(encodeHandshakeResponse(platform, { speaks, from: memberId, refusal }));
+
     if (refusal !== undefined || !('from' in hello)) {
       this.#isBadConnection = true;
       this.#finish(`refused: ${refusal ?? 'version'}`);
       return;
     }
+
     this.#hello = hello;
     this.directoryIds = hello.marks ?? [];
     this.#isTokenExempt = complete.isTokenExempt;
@@ -173,6 +180,7 @@ export class TcpInbound {
 
   #handleQuery({ body, isTokenExempt }: AcceptedMessage): void {
     const { platform, view, replace } = this.#options;
+
     const respond = (json: Uint8Array): void => {
       if (this.#socket.destroyed) return;
       if (json.length >= MEMBER_LIST_BYTES_MAX) {
@@ -182,6 +190,7 @@ export class TcpInbound {
       this.#socket.write(encodeView(platform, json));
       this.#finish('answered a query');
     };
+
     // A caller that has not proved the join token may read the membership, but not change it.
     const replacement = isTokenExempt ? undefined : decodeReplacement(platform, body);
     if (replacement !== undefined && replace !== undefined) {
@@ -189,6 +198,7 @@ export class TcpInbound {
       replace(replacement, respond);
       return;
     }
+
     // If the query's version is unsupported, send a response without content. That response still tells the sender
     // which query version this member uses.
     const senderId = decodeQuery(body);

@@ -220,6 +220,7 @@ export class TcpLink {
     this.#state = 'dialling';
     this.#offeredVersions = offer;
     this.#ip = ip;
+
     let socket: Socket;
     try {
       socket = connected ?? this.#options.dial(ip);
@@ -229,6 +230,7 @@ export class TcpLink {
       return;
     }
     this.#socket = socket;
+
     let reason = 'closed by the peer';
     let hasNoListener = ip === undefined;
     this.#timer = realSetTimeout(() => {
@@ -236,6 +238,7 @@ export class TcpLink {
       hasNoListener = false;
       socket.destroy();
     }, this.#options.limits.handshakeTimeoutMs).unref();
+
     socket.on('error', (error: NodeJS.ErrnoException) => {
       reason = error.message;
       hasNoListener &&= NO_LISTENER_CODES.has(error.code);
@@ -245,10 +248,12 @@ export class TcpLink {
       this.#onSocketClosed(reason);
       if (hasNoListener) this.#options.onNoListener();
     });
+
     const { platform, token, hello } = this.#options;
     const directoryIds = this.#options.directoryIds();
     this.#sentDirectoryIds = directoryIds.length > HELLO_DIRECTORY_IDS_MAX ? undefined : directoryIds;
     const handshake = new DiallingHandshake({ platform, socket, token }, hello(offer, directoryIds), 'answer');
+
     socket.on('data', (chunk: Uint8Array) => {
       if (socket !== this.#socket) return;
       hasNoListener = false;
@@ -295,12 +300,14 @@ export class TcpLink {
     const { limits, channel } = this.#options;
     this.#hasProbed = false;
     if (this.#duplicateTicks !== undefined) this.#duplicateTicks += 1;
+
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
     if (this.#isTokenExempt && this.#options.token?.mayHaveOldPeers !== true) {
       socket.destroy(new Error('the peer has not authenticated with the join token'));
       return;
     }
+
     // Reset the backoff only after the peer acknowledges data, not when it merely accepts the connection.
     if (this.#silentTicks === 0) this.#failures = 0;
     this.#silentTicks += 1;
@@ -310,6 +317,7 @@ export class TcpLink {
       socket.destroy(new Error(`silent for ${silenceMs} ms`));
       return;
     }
+
     this.#sendDirectoryIds(socket);
     const idle = this.#queue.length === 0 && socket.writableLength === 0;
     if (!idle) return;
@@ -327,11 +335,13 @@ export class TcpLink {
   close(graceful: boolean): void {
     if (this.#state === 'closed') return;
     if (graceful) this.flush();
+
     const open = this.#state === 'open';
     this.#state = 'closed';
     this.#dialBack.cancel();
     this.#options.counters.droppedFrames += this.#queue.clear();
     clearTimer(this.#timer);
+
     const socket = this.#socket;
     this.#socket = undefined;
     if (socket === undefined) return;
@@ -339,6 +349,7 @@ export class TcpLink {
       socket.destroy();
       return;
     }
+
     const timer = realSetTimeout(() => socket.destroy(), this.#options.limits.closeGraceMs);
     socket.on('close', () => clearTimer(timer));
     socket.destroySoon();
@@ -411,19 +422,23 @@ export class TcpLink {
     this.#duplicateTicks = undefined;
     this.#socket = undefined;
     clearTimer(this.#timer);
+
     if (this.#state === 'closed' || this.#state === 'idle') return;
     if (this.#state === 'dialling') {
       this.#fail(reason);
       return;
     }
+
     // Queued entries and snapshot chunks are useless after a gap. On a slow link, megabytes of them would delay the
     // retransmission.
     if (this.#options.channel !== 'control') this.#options.counters.droppedFrames += this.#queue.clear();
+
     // Reconnect soon: a lost connection usually means that the peer is restarting.
     this.#ip = undefined;
     this.#options.counters.disconnects += 1;
     const { trace, peer, channel } = this.#options;
     trace.event('network.disconnected', { peer: peer.id, channel, reason });
+
     this.#scheduleReconnect();
     this.#options.onUnreachable();
     this.#options.onLost();
@@ -477,14 +492,17 @@ export class TcpLink {
       frames.push(frame);
       bytes += frame.bytes + FRAME_HEADER_BYTES;
     }
+
     counters.sentFrames += frames.length;
     counters.sentBytes += bytes;
+
     const buffers = frameBatch(platform, frames);
     // Pass no callback to write(), because each callback would cost a process.nextTick().
     if (buffers.length === 1) {
       socket.write(buffers[0] as Uint8Array);
       return;
     }
+
     socket.cork();
     for (const buffer of buffers) socket.write(buffer);
     socket.uncork();

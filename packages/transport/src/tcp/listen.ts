@@ -44,6 +44,7 @@ export async function listenAtHost<AnyListener extends Listener>(
 ): Promise<BoundServers<AnyListener>> {
   const isName = host !== '' && isIP(host) === 0 && !host.includes('%');
   const addresses = isName ? await search(host) : [host];
+
   for (let tried = 1; ; tried += 1) {
     const servers: AnyListener[] = [];
     try {
@@ -88,6 +89,7 @@ async function listenAtAll<AnyListener extends Listener>(
 ): Promise<BoundServers<AnyListener>> {
   let boundPort = port;
   let missing: unknown;
+
   for (const address of addresses) {
     const server = create();
     server.listen(address === '' ? { port: boundPort } : { host: address, port: boundPort });
@@ -98,10 +100,12 @@ async function listenAtAll<AnyListener extends Listener>(
       missing = error;
       continue;
     }
+
     servers.push(server);
     const bound = (server as unknown as Server).address();
     if (typeof bound === 'object' && bound !== null) boundPort = bound.port;
   }
+
   if (servers.length === 0) throw missing;
   return { port: boundPort, servers };
 }

@@ -175,11 +175,13 @@ export class TcpNetwork implements Network {
     if (this.#state !== 'new') throw new Error('the network can only be started once');
     this.#state = 'started';
     this.#input = input;
+
     const { listenHost, listenPort } = this.#options;
     const addresses = [{ host: listenHost, port: listenPort }, ...(this.#options.alsoListen ?? [])];
     const outcomes = await Promise.allSettled(addresses.map((at) => listenAt(() => this.#createServer(), at)));
     const listening = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
     this.#servers = listening.flatMap(({ servers }) => servers);
+
     const failed = outcomes.find((outcome) => outcome.status === 'rejected');
     // close() may have changed the state during the await. The cast is needed because TypeScript assumes that the state
     // is unchanged.
@@ -187,9 +189,11 @@ export class TcpNetwork implements Network {
       for (const server of this.#servers) server.close();
       throw failed === undefined ? new Error('closed while starting') : (failed.reason as Error);
     }
+
     const [{ port } = { port: 0 }] = listening;
     // Advertise the host name rather than its IP address, because the name may resolve differently on other machines.
     if (this.#address === '') this.#address = formatAddress({ host: listenHost, port });
+
     this.#tickTimer = realSetInterval(() => this.#tick(), this.#limits.keepaliveMs).unref();
     for (const peer of this.#peers.values()) for (const link of peer.links.values()) dialUnlessOnDemand(link);
     return { address: this.#address, port };
@@ -200,12 +204,14 @@ export class TcpNetwork implements Network {
     if (this.#state === 'closed') return;
     const wanted = new Map(peers.map((peer) => [peer.id, peer]));
     wanted.delete(this.#options.memberId);
+
     for (const [id, peer] of this.#peers) {
       if (wanted.get(id)?.address === peer.address.address) continue;
       for (const link of peer.links.values()) link.close(false);
       this.#peers.delete(id);
       if (!wanted.has(id)) this.#transport.token?.notePeer(id, false);
     }
+
     for (const [id, address] of wanted) {
       if (this.#peers.has(id)) continue;
       const peer: Peer = { address, links: new Map() };
@@ -215,6 +221,7 @@ export class TcpNetwork implements Network {
         if (this.#tickTimer !== undefined) link.dial();
       }
     }
+
     this.#closeRemoved();
     this.#forgetCounters();
   }
@@ -314,6 +321,7 @@ export class TcpNetwork implements Network {
       },
       trace: this.#trace,
     });
+
     peer.links.set(channel, link);
     return link;
   }
@@ -343,6 +351,7 @@ export class TcpNetwork implements Network {
       socket.destroy();
       return;
     }
+
     const { platform, memberId } = this.#options;
     const inbound = new TcpInbound({
       socket,

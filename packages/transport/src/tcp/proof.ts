@@ -134,11 +134,13 @@ export class AcceptingHandshake {
     const message = this.#reader.push(chunk);
     if (message === undefined) return undefined;
     if (token === undefined || !token.challenges(socket)) return { ...message, isTokenExempt: false };
+
     if (this.#pendingChallenge !== undefined) {
       const { first, nonce } = this.#pendingChallenge;
       this.#check(token, [envelope(platform, first.type, first.body), nonce], message.body);
       return { ...first, rest: message.rest, isTokenExempt: false };
     }
+
     if (message.type === 'hello') {
       if (this.#versions === undefined) return { ...message, isTokenExempt: true };
       if (offeredVersions(message.body).highest < SINCE.joinTokenProof) {
@@ -147,6 +149,7 @@ export class AcceptingHandshake {
     }
     // A query does not show its sender's version, and an old release would not understand a challenge.
     if (message.type === 'query' && token.admitsOldCallers) return { ...message, isTokenExempt: true };
+
     const nonce = randomBytes(NONCE_BYTES);
     this.#pendingChallenge = { first: message, nonce };
     this.#reader = new HandshakeReader(platform, 'proof');

@@ -47,6 +47,7 @@ export function queryPeer(
       encodeQuery(platform, query),
       'view',
     );
+
     let hasReachedServer = false;
     const end = (error: Error | undefined, view?: Uint8Array): void => {
       clearTimer(timer);
@@ -56,19 +57,23 @@ export function queryPeer(
         resolve(view);
         return;
       }
+
       const cause = error ?? new Error('closed without a response');
       const isRefused = hasReachedServer || (transport.isSecure && isTlsFailure(cause));
       reject(isRefused ? new QueryRefused(cause.message, { cause }) : cause);
     };
+
     const timer = realSetTimeout(() => end(new Error('no response in time')), timeoutMs);
     const onAbort = (): void => end(new Error('stopped'));
     signal?.addEventListener('abort', onAbort, { once: true });
+
     socket.on('error', (error) => end(error));
     socket.on('close', () => end(undefined));
     // A server checks this side's certificate after the handshake, and then just closes the connection.
     socket.once('secureConnect', () => {
       hasReachedServer = true;
     });
+
     socket.on('data', (chunk: Uint8Array) => {
       hasReachedServer = true;
       try {
@@ -139,6 +144,7 @@ export class QueryListener {
       clearTimer(timer);
       this.#sockets.delete(socket);
     });
+
     // A hello needs no proof here: it gets no response, and can only keep this process from creating a second cluster.
     const reader = new AcceptingHandshake(
       { platform: this.#platform, socket, token: this.#transport.token },
@@ -148,6 +154,7 @@ export class QueryListener {
       try {
         const complete = socket.writableEnded ? undefined : reader.push(chunk);
         if (complete === undefined) return;
+
         if (complete.type === 'hello') {
           const hello = decodeHello(this.#platform, complete.body, VERSIONS);
           if ('from' in hello) this.#onHello(hello);
@@ -156,6 +163,7 @@ export class QueryListener {
           socket.destroy();
           return;
         }
+
         const isSupported = decodeQuery(complete.body) !== undefined;
         socket.end(encodeView(this.#platform, isSupported ? this.#view() : new Uint8Array(0)));
       } catch {

@@ -76,6 +76,7 @@ export class TlsTransport implements Transport {
       socket.once('close', () => this.#plainFallbacks.delete(route));
       return socket;
     }
+
     const { host, port } = parseAddress(address);
     const socket = connect({
       lookup: lookupOf(ip),
@@ -87,11 +88,13 @@ export class TlsTransport implements Transport {
       rejectUnauthorized: options.verifyServers ?? true,
     });
     socket.setNoDelay(true);
+
     socket.once('secureConnect', () => {
       const verified = verifyServer(socket, { credentials: this.#credentials });
       if (typeof verified === 'string') socket.destroy(new Refusal(verified));
       else this.#outboundConnections.add(socket, verified.revocationIds);
     });
+
     let isConnected = false;
     socket.once('connect', () => {
       isConnected = true;
@@ -106,6 +109,7 @@ export class TlsTransport implements Transport {
       const reason = tlsReason(error);
       if (isTlsError(error) && this.#logLimiter.allows(`${address} ${reason}`)) this.#events.failed(address, reason);
     });
+
     return socket;
   }
 
@@ -118,6 +122,7 @@ export class TlsTransport implements Transport {
       onRefused: (reason, remote) => this.#events.refused(remote, reason),
     });
     this.#acceptors.push(acceptor);
+
     return socketServer((socket) => {
       this.#handshaking.add(socket);
       socket.once('close', () => this.#handshaking.delete(socket));
@@ -162,19 +167,23 @@ function ignore(): void {}
 /** Serves a connection as TLS or plain TCP, depending on its first byte. */
 function servePlainToo(socket: Socket, acceptor: TlsAcceptor, onSocket: (socket: Socket) => void): void {
   const timer = realSetTimeout(() => socket.destroy(), TCP_LIMITS.handshakeTimeoutMs).unref();
+
   const read = (): void => {
     const head = socket.read() as Buffer | null;
     if (head === null) return;
+
     clearTimer(timer);
     socket.off('readable', read);
     socket.off('error', ignore);
     socket.unshift(head);
+
     if (head[0] === TLS_HANDSHAKE) acceptor.accept(socket);
     else {
       onSocket(socket);
       socket.resume();
     }
   };
+
   socket.on('error', ignore);
   socket.on('readable', read);
 }

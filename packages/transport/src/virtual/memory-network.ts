@@ -108,6 +108,7 @@ export class MemoryNetwork {
         this.#droppedFrames += frames;
       },
     });
+
     this.#endpoints.set(id, endpoint);
     return endpoint;
   }
@@ -176,12 +177,14 @@ export class MemoryNetwork {
       from.input?.unreachable(to);
       return undefined;
     }
+
     const refusal = target.refuses(from);
     if (refusal !== undefined) {
       if (refusal === 'other-cluster' && target.isDisputedBy(from)) target.input.refused(from.id, 'other-directory');
       from.input?.refused(to, refusal);
       return undefined;
     }
+
     if (from.introduceTo(target)) {
       const mark = from.marks.find(({ id }) => id === from.id)?.mark;
       target.input.introduced({ peer: from.self, version: from.versions.highest, mark });
@@ -202,10 +205,12 @@ export class MemoryNetwork {
       this.#droppedFrames += 1;
       return;
     }
+
     // Remember the peer's current endpoint, so that the frame is dropped if the peer restarts before delivery.
     const targetAtSend = this.#endpoints.get(to);
     const frame = { chunks, bytes: frameBytes(chunks), copy: join(chunks), targetAtSend };
     this.#droppedFrames += queue.push(frame);
+
     const arrive = (): void => {
       // Deliver the oldest queued frame, so that random latencies do not reorder the channel.
       const head = queue.shift() as typeof frame | undefined;
@@ -214,6 +219,7 @@ export class MemoryNetwork {
     const sent = (): void => this.#options.schedule(this.#latencyMs(), arrive);
     if (this.#options.carry === undefined) sent();
     else this.#options.carry(from.id, to, channel, frame.bytes, sent);
+
     if (!this.#happens(faults.duplicate)) return;
     this.#duplicatedFrames += 1;
     const repeated = { ...frame, copy: frame.copy.slice() };
@@ -237,9 +243,11 @@ export class MemoryNetwork {
       this.#droppedFrames += 1;
       return;
     }
+
     if (!chunksEqual(frame.chunks, frame.copy)) {
       throw new Error(`member ${from.id} modified a frame after sending it to ${to} on ${channel}`);
     }
+
     this.#deliveredFrames += 1;
     try {
       input.frame(from.id, channel, frame.copy);
@@ -332,11 +340,13 @@ export class MemoryEndpoint implements Network {
   setPeers(peers: readonly PeerAddress[]): void {
     const wanted = new Set(peers.map((peer) => peer.id));
     wanted.delete(this.id);
+
     for (const [id, queues] of this.#peers) {
       if (wanted.has(id)) continue;
       for (const queue of queues.values()) this.#deps.lost(queue.clear());
       this.#peers.delete(id);
     }
+
     for (const { id, address } of peers) {
       if (id === this.id || (this.#peers.has(id) && this.#addresses.get(id) === address)) continue;
       this.#addresses.set(id, address);

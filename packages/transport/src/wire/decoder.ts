@@ -71,6 +71,7 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
   switch (code) {
     case PEER_CODES.forward:
       return { kind: 'forward', requestId: reader.varint(), body: reader.rest() };
+
     case PEER_CODES['forward-reply']:
       return {
         kind: 'forward-reply',
@@ -79,6 +80,7 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
         reason: readShortString(reader, platform, REASON_CHARS_MAX, 'reason'),
         body: reader.rest(),
       };
+
     case PEER_CODES['snapshot-begin']:
       return {
         kind: 'snapshot-begin',
@@ -87,6 +89,7 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
         totalBytesEstimate: reader.varint(),
         metadata: readSnapshotMetadata(reader),
       };
+
     case PEER_CODES['snapshot-chunk']:
       return {
         kind: 'snapshot-chunk',
@@ -95,6 +98,7 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
         last: reader.boolean(),
         bytes: reader.rest(),
       };
+
     case PEER_CODES['snapshot-ack']:
       return {
         kind: 'snapshot-ack',
@@ -102,6 +106,7 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
         offset: reader.varint(),
         status: readStatus(reader, ACK_STATUSES),
       };
+
     case PEER_CODES['priority-request']:
       return { kind: 'priority-request' };
     case PEER_CODES.priority:
@@ -150,6 +155,7 @@ function readRaft(
       const entries = readEntries(platform, reader, previousIndex, previousTerm);
       return { type, from, to, term, previousIndex, previousTerm, entries, commit };
     }
+
     case 'append-response':
       return {
         type,
@@ -161,10 +167,12 @@ function readRaft(
         hintIndex: reader.varint(),
         hintTerm: reader.varint(),
       };
+
     case 'heartbeat':
       return { type, from, to, term, commit: reader.varint(), readContext: reader.varint() };
     case 'heartbeat-response':
       return { type, from, to, term, readContext: reader.varint() };
+
     case 'vote':
     case 'pre-vote':
       return {
@@ -176,6 +184,7 @@ function readRaft(
         lastTerm: reader.varint(),
         transfer: reader.boolean(),
       };
+
     case 'vote-response':
     case 'pre-vote-response':
       return { type, from, to, term, granted: reader.boolean() };
@@ -201,6 +210,7 @@ function readEntries(
   const count = reader.count(ENTRY_HEADER_BYTES_MIN, 'entries');
   if (count === 0) return [];
   if (!Number.isSafeInteger(previousIndex + count)) throw new WireError('an index is not a safe integer');
+
   const entries: { index: number; term: number; type: Entry['type']; data: Uint8Array }[] = [];
   const lengths: number[] = [];
   let term = 0;
@@ -208,22 +218,27 @@ function readEntries(
   for (let position = 0; position < count; position += 1) {
     const bits = reader.byte();
     if (bits > (ENTRY_CONFIG_BIT | ENTRY_TERM_BIT)) throw new WireError(`invalid entry flags: ${bits}`);
+
     if ((bits & ENTRY_TERM_BIT) !== 0) {
       const termBefore = term;
       term = reader.varint();
       if (term <= termBefore) throw new WireError(`invalid change of entry term from ${termBefore} to ${term}`);
     }
-    if (position === 0 && term < previousTerm)
+    if (position === 0 && term < previousTerm) {
       throw new WireError(`entry term ${term} is lower than the previous term ${previousTerm}`);
+    }
+
     const length = reader.varint();
     dataBytes += length;
     // Check the total length after each entry, not just at the end. Otherwise corrupt lengths could push the sum beyond
     // 2^53.
     if (dataBytes > reader.remaining) throw new WireError(`entries are longer than their frame`);
+
     const type = (bits & ENTRY_CONFIG_BIT) === 0 ? 'normal' : 'config';
     entries.push({ index: previousIndex + 1 + position, term, type, data: NO_BYTES });
     lengths.push(length);
   }
+
   const block = copyBytes(platform, reader.view(dataBytes));
   const { buffer } = block;
   let offset = block.byteOffset;
@@ -245,8 +260,9 @@ function readMembers(reader: ByteReader): readonly MemberId[] {
   let before = 0;
   for (let position = 0; position < count; position += 1) {
     const member = reader.varint();
-    if (member <= before)
+    if (member <= before) {
       throw new WireError(`member ids in a configuration must be in ascending order: got ${member} after ${before}`);
+    }
     members.push(member);
     before = member;
   }

@@ -56,16 +56,19 @@ export class PeerEncoder {
     switch (message.kind) {
       case 'raft':
         return this.#raft(message.message);
+
       case 'forward':
         writer.u8(PEER_CODES.forward);
         writer.varint(message.requestId);
         return [writer.take(), message.body];
+
       case 'forward-reply':
         writer.u8(PEER_CODES['forward-reply']);
         writer.varint(message.requestId);
         writer.u8(codeOf(FORWARD_STATUSES, message.status));
         writer.shortString(message.reason, REASON_CHARS_MAX);
         return [writer.take(), message.body];
+
       case 'snapshot-begin':
         writer.u8(PEER_CODES['snapshot-begin']);
         writer.varint(message.transferId);
@@ -75,27 +78,32 @@ export class PeerEncoder {
         writer.varint(message.metadata.term);
         writeConfigState(writer, message.metadata.config);
         return [writer.take()];
+
       case 'snapshot-chunk':
         writer.u8(PEER_CODES['snapshot-chunk']);
         writer.varint(message.transferId);
         writer.varint(message.offset);
         writer.flag(message.last);
         return [writer.take(), message.bytes];
+
       case 'snapshot-ack':
         writer.u8(PEER_CODES['snapshot-ack']);
         writer.varint(message.transferId);
         writer.varint(message.offset);
         writer.u8(codeOf(ACK_STATUSES, message.status));
         return [writer.take()];
+
       case 'priority-request':
         writer.u8(PEER_CODES['priority-request']);
         return [writer.take()];
+
       case 'priority':
         writer.u8(PEER_CODES.priority);
         writer.u8(message.priority);
         writer.flag(message.isWilling);
         writer.varint(message.index);
         return [writer.take()];
+
       case 'check-request':
       case 'hash-request':
       case 'hash':
@@ -103,12 +111,14 @@ export class PeerEncoder {
         writer.varint(message.index);
         if (message.kind === 'hash') writeHash(writer, message);
         return [writer.take()];
+
       case 'date-request':
       case 'date':
         writer.u8(PEER_CODES[message.kind]);
         writer.varint(message.requestId);
         if (message.kind === 'date') writer.varint(message.dateMs);
         return [writer.take()];
+
       default:
         throw unknownMessage(message);
     }
@@ -128,16 +138,19 @@ export class PeerEncoder {
     writer.varint(message.previousIndex);
     writer.varint(message.previousTerm);
     writer.varint(message.commit);
+
     const first = message.entries[0];
     if (first === undefined) {
       writer.varint(0);
       return [writer.take()];
     }
+
     if (first.index !== message.previousIndex + 1 || first.term < message.previousTerm) {
       throw new RangeError(
         `entry ${first.index} of term ${first.term} does not follow ${message.previousIndex} of term ${message.previousTerm}`,
       );
     }
+
     const head = writer.take();
     return [head, ...this.#block(message.entries)];
   }
@@ -160,8 +173,9 @@ export function writeConfigState(writer: WireWriter, config: ConfigState): void 
     writer.varint(members.length);
     let before = 0;
     for (const member of members) {
-      if (member <= before)
+      if (member <= before) {
         throw new RangeError(`member ids in a configuration must be in ascending order: got ${member} after ${before}`);
+      }
       writer.varint(member);
       before = member;
     }
@@ -177,35 +191,44 @@ function writeRaftFields(writer: WireWriter, message: Exclude<WireMessage, Appen
       writer.varint(message.hintIndex);
       writer.varint(message.hintTerm);
       return;
+
     case 'heartbeat':
       writer.varint(message.commit);
       writer.varint(message.readContext);
       return;
+
     case 'heartbeat-response':
       writer.varint(message.readContext);
       return;
+
     case 'vote':
     case 'pre-vote':
       writer.varint(message.lastIndex);
       writer.varint(message.lastTerm);
       writer.flag(message.transfer);
       return;
+
     case 'vote-response':
     case 'pre-vote-response':
       writer.flag(message.granted);
       return;
+
     case 'timeout-now':
       return;
+
     case 'transfer-leader':
       writer.varint(message.transferee);
       return;
+
     case 'read-index':
       writer.varint(message.context);
       return;
+
     case 'read-index-response':
       writer.varint(message.context);
       writer.varint(message.index);
       return;
+
     default:
       throw unknownMessage(message);
   }
@@ -214,6 +237,7 @@ function writeRaftFields(writer: WireWriter, message: Exclude<WireMessage, Appen
 /** Encodes log entries in three parts: the number of entries, a table of entry headers, and the entries' data. */
 function encodeEntries(platform: Platform, writer: WireWriter, entries: readonly Entry[]): readonly Uint8Array[] {
   writer.varint(entries.length);
+
   let index = (entries[0] as Entry).index;
   let term = 0;
   let dataBytes = 0;
@@ -223,6 +247,7 @@ function encodeEntries(platform: Platform, writer: WireWriter, entries: readonly
         `unexpected entry ${entry.index} of term ${entry.term}: expected entry ${index} of term ${term} or later`,
       );
     }
+
     writer.u8((entry.type === 'config' ? ENTRY_CONFIG_BIT : 0) | (entry.term === term ? 0 : ENTRY_TERM_BIT));
     if (entry.term !== term) writer.varint(entry.term);
     writer.varint(entry.data.length);
@@ -230,6 +255,7 @@ function encodeEntries(platform: Platform, writer: WireWriter, entries: readonly
     index += 1;
     term = entry.term;
   }
+
   if (dataBytes < VIEW_BYTES_MIN) {
     // The data is small, so append it to the writer's buffer instead of allocating a separate chunk.
     for (const { data } of entries) writer.bytes(data);
@@ -247,6 +273,7 @@ function gather(platform: Platform, table: Uint8Array, entries: readonly Entry[]
   for (const { data } of entries) if (data.length < VIEW_BYTES_MIN) copiedBytes += data.length;
   const copied = platform.allocate(copiedBytes);
   copied.set(table);
+
   const chunks: Uint8Array[] = [];
   let start = 0;
   let offset = table.length;
@@ -260,6 +287,7 @@ function gather(platform: Platform, table: Uint8Array, entries: readonly Entry[]
     chunks.push(data);
     start = offset;
   }
+
   if (offset > start) chunks.push(copied.subarray(start, offset));
   return chunks;
 }
