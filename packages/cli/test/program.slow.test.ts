@@ -42,7 +42,7 @@ async function run(
   return { member, address };
 }
 
-testModes('status shows every member, also those that do not answer', async (t, mode) => {
+testModes('status lists all members, including unreachable ones', async (t, mode) => {
   const member = new FakeMember();
   const { address } = await run(t, mode, member);
   const nobody = await unusedAddress();
@@ -67,7 +67,7 @@ testModes('status shows every member, also those that do not answer', async (t, 
   assert.equal((await mode.quorate(['status', '-e', nobody])).code, 4);
 });
 
-testModes('status tells a member that only the command cannot reach from one that is down', async (t, mode) => {
+testModes('status distinguishes a member that is down from one that only the CLI cannot reach', async (t, mode) => {
   const member = new FakeMember();
   const [{ address }, nobody] = [await run(t, mode, member), await unusedAddress()];
   const members = [address, nobody, nobody].map((at, index) => info(index + 1, `node${index + 1}`, 'p:1', at));
@@ -89,7 +89,7 @@ testModes('status tells a member that only the command cannot reach from one tha
   );
 });
 
-testModes('status --strict fails for a member that runs, but that the leader has not reached', async (t, mode) => {
+testModes('status --strict fails if the leader cannot reach a running member', async (t, mode) => {
   const [leader, deaf] = [new FakeMember(), new FakeMember()];
   const [first, second] = [await run(t, mode, leader), await run(t, mode, deaf)];
   leader.members = [first, second].map(({ address }, index) => info(index + 1, `node${index + 1}`, 'p:1', address));
@@ -102,7 +102,7 @@ testModes('status --strict fails for a member that runs, but that the leader has
   assert.equal(code, 1);
 });
 
-testModes('status says what is wrong with a cluster', async (t, mode) => {
+testModes('status reports alarms and a missing leader', async (t, mode) => {
   const member = new FakeMember();
   const { address } = await run(t, mode, member);
   member.alarms = [{ member: 1, alarm: 'no-space' }];
@@ -119,7 +119,7 @@ testModes('status says what is wrong with a cluster', async (t, mode) => {
   assert.deepEqual(remarks, []);
 });
 
-testModes('status names the member to keep when the majority is missing', async (t, mode) => {
+testModes('status recommends which member to keep when the majority is lost', async (t, mode) => {
   const [deposed, best] = [new FakeMember(), new FakeMember()];
   const addresses = [(await run(t, mode, deposed)).address, (await run(t, mode, best)).address, '', '', ''];
   const members = addresses.map((address, index) => info(index + 1, `node${index + 1}`, 'p:1', address));
@@ -137,7 +137,7 @@ testModes('status names the member to keep when the majority is missing', async 
   assert.doesNotMatch((await mode.quorate(['status', ...endpoint])).out, /keep node/);
 });
 
-testModes('status names no member to keep while another one may be running', async (t, mode) => {
+testModes('status does not recommend a member to keep while another member may be running', async (t, mode) => {
   const member = new FakeMember();
   const other = new FakeMember();
   const [{ address }, { address: refusing }] = [await run(t, mode, member), await run(t, mode, other)];
@@ -155,7 +155,7 @@ testModes('status names no member to keep while another one may be running', asy
   assert.match(await remarksWith(0, refusing), /cannot be named, because node2 runs but does not report its log/);
 });
 
-testModes('status without an endpoint asks the members that this one would join', async (t, mode) => {
+testModes('status falls back to the join addresses if no endpoint is given', async (t, mode) => {
   const member = new FakeMember('node2');
   const { address } = await run(t, mode, member);
   const env = { SERVICE_RAFT_JOIN_ADDR: `"${address}"` };
@@ -172,7 +172,7 @@ testModes('status without an endpoint asks the members that this one would join'
   assert.match(shown, new RegExp(`^${nobody}: connection refused$`, 'm'));
 });
 
-testModes('status tells members of two clusters apart', async (t, mode) => {
+testModes('status reports members that belong to different clusters', async (t, mode) => {
   const [one, other] = [new FakeMember('node1'), new FakeMember('node2')];
   other.clusterId = 78;
   const [{ address }, { address: elsewhere }] = [await run(t, mode, one), await run(t, mode, other)];
@@ -180,7 +180,7 @@ testModes('status tells members of two clusters apart', async (t, mode) => {
   assert.match(out, /^node2 and node1 belong to different clusters$/m);
 });
 
-testModes('ids are hexadecimal, as in the metrics, and taken as they were written before', async (t, mode) => {
+testModes('member IDs are printed in hexadecimal and accepted in hexadecimal or decimal', async (t, mode) => {
   const member = new FakeMember();
   const { address } = await run(t, mode, member);
   member.members = [...member.members, info(1720785456898623, 'node2', 'p:2', ''), info(0xabc, 'node3', 'p:3', '')];
@@ -193,7 +193,7 @@ testModes('ids are hexadecimal, as in the metrics, and taken as they were writte
   assert.equal((await mode.quorate(['member', 'remove', 'abc', '-e', address])).out, 'removed node3 (abc)\n');
 });
 
-testModes('names of members cannot break out of a table or a line', async (t, mode) => {
+testModes('control characters in member names are rejected on input and escaped on output', async (t, mode) => {
   const member = new FakeMember();
   const { address } = await run(t, mode, member);
   for (const name of ['a\nb', '\x1b[31mred', 'a b', '']) {
@@ -208,7 +208,7 @@ testModes('names of members cannot break out of a table or a line', async (t, mo
   }
 });
 
-testModes('members are listed, added, promoted, removed, and lead', async (t, mode) => {
+testModes('commands list, add, promote and remove members and transfer leadership', async (t, mode) => {
   const { address } = await run(t, mode);
   const added = await mode.quorate(['member', 'add', 'node2', 'localhost:21002', '-e', address]);
   assert.deepEqual(added, { code: 0, out: 'added node2 as 2\n', err: '' });
@@ -230,7 +230,7 @@ testModes('members are listed, added, promoted, removed, and lead', async (t, mo
   assert.deepEqual([refused.code, refused.err], [1, 'quorate: the last member cannot be removed\n']);
 });
 
-test('there is help everywhere, with examples; wrong usage says what is right', async () => {
+test('commands print help with examples, and usage errors point to --help', async () => {
   const commands = [[], ['serve'], ['put'], ['get'], ['del'], ['status'], ['transfer-leadership'], ['simulate']];
   const memberCommands = ['list', 'add', 'promote', 'remove'].map((name) => ['member', name]);
   for (const command of [...commands, ...memberCommands]) {
@@ -268,13 +268,13 @@ test('there is help everywhere, with examples; wrong usage says what is right', 
   assert.match((await quorate(['--version'])).out, /^\d+\.\d+\.\d+\n$/);
 });
 
-test('the commands of the continuous backup point to those for a backup file', async () => {
+test('backup commands suggest quorate snapshot when given a file name', async () => {
   for (const words of ['backup backup.db', 'backup restore backup.db']) {
     assert.match((await quorate(words.split(' '))).err, /for a backup file, see quorate snapshot --help/);
   }
 });
 
-test('help prints what --help does, for any command', async () => {
+test('the help command prints the same text as --help', async () => {
   const commands = [[], ['put'], ['member'], ['member', 'add'], ['snapshot', 'restore'], ['simulate'], ['help']];
   for (const command of commands) {
     const { code, out, err } = await quorate(['help', ...command]);
@@ -286,7 +286,7 @@ test('help prints what --help does, for any command', async () => {
   assert.deepEqual(unknown, { code: 2, out: '', err: expected });
 });
 
-test('simulate runs clusters from their seeds, and its exit code says whether all were right', async () => {
+test('simulate runs the given seeds and exits with a non-zero code if a run fails', async () => {
   const { code, out, err } = await quorate(['simulate', '--seed', '5', '--runs', '2']);
   assert.equal(code, 0);
   // Do not require an empty stderr, because on a slow machine the command also reports its progress there.
@@ -330,12 +330,12 @@ function startWithout(unwanted: RegExp, ...argv: readonly string[]): SpawnSyncRe
   return spawnSync(process.execPath, [...flagsToRefuse(unwanted), BIN, ...argv], { encoding: 'utf8' });
 }
 
-test('--help loads no client', () => {
+test('--help does not load the client modules', () => {
   const { status: code, stderr } = startWithout(/packages\/(client|proto)\/|^node:http2?$/, '--help');
   assert.deepEqual([code, stderr], [0, '']);
 });
 
-test('get loads nothing of a member', async () => {
+test('get does not load the server modules', async () => {
   const { status: code, stderr } = startWithout(
     /packages\/(replica\/|core\/|wal\/|backup\/|transport\/src\/wire\/|store\/|raft\/|grpc\/src\/http2\/connection)|^node:v8$/,
     'get',
@@ -357,7 +357,7 @@ test('only simulate loads the simulator', () => {
 
 const SERVE = ['serve', '--env-file', '/dev/null', '--server-address', 'localhost:8888', '--service-debug'];
 
-test('serve --print-config prints and does not serve', async () => {
+test('serve --print-config prints the settings without starting a server', async () => {
   const table = await quorate([...SERVE, '--print-config'], { SERVICE_RAFT_TIMEOUT: '1m' });
   assert.deepEqual([table.code, table.err], [0, '']);
   assert.match(table.out, /^SERVICE_DEBUG +true +flag --service-debug$/m);
@@ -367,7 +367,7 @@ test('serve --print-config prints and does not serve', async () => {
   assert.equal(parsed['SERVER_ADDRESS']?.value, 'localhost:8888');
 });
 
-test('serve reports a wrong configuration with exit code 2, all of it, one line each', async () => {
+test('serve prints each configuration error on its own line and exits with code 2', async () => {
   const { code, out, err } = await quorate([
     'serve',
     '--env-file',
@@ -393,14 +393,14 @@ test('an invalid port is reported with the name of its flag', async () => {
   }
 });
 
-test('without a command it says what Quorate is, and what to type', async () => {
+test('quorate without arguments prints an introduction and suggested commands', async () => {
   const { code, out, err } = await quorate([]);
   assert.deepEqual([code, out], [2, '']);
   assert.match(err, /^Quorate \d.* key-value store/);
   for (const command of ['quorate dev', 'quorate serve', 'quorate --help']) assert.ok(err.includes(command), command);
 });
 
-test('a start without TLS and a backup loads the code of neither', async () => {
+test('serve does not load the TLS or backup modules unless they are configured', async () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-loading-'));
   // The conversion serves etcd's Snapshot call, which needs no backup settings.
   const unwanted = /packages\/(backup\/src\/(?!common\/options|etcd-conversion)|io\/src\/tls\/(?!revocations|der))/;

@@ -23,7 +23,7 @@ function displayOf(step: ProgressStep): { progress: ProgressLine; after: (ms: nu
   return { progress, after };
 }
 
-test('progress shows the amount, the recent rate and the time left, but nothing of a short command', () => {
+test('progress shows the amount, rate and time remaining after a short initial delay', () => {
   const { after } = displayOf({ label: 'saving', unit: 'bytes', total: 1024 * MIB });
   assert.equal(after(100, MIB), '');
   assert.equal(after(900, 9 * MIB), 'saving: 10.0 MiB, 0% of 1.0 GiB, 10.0 MiB/s, 1m 42s left');
@@ -32,7 +32,7 @@ test('progress shows the amount, the recent rate and the time left, but nothing 
   assert.equal(after(5_000, 1024 * MIB), 'saving: 1.5 GiB, 204.8 MiB/s');
 });
 
-test('each step counts from zero, and an ended display stays erased', () => {
+test('progress resets for each step and shows nothing after it ends', () => {
   const { progress, after } = displayOf({ label: 'exporting', unit: 'keys' });
   assert.equal(after(2_000, 500), 'exporting: 500 keys, 250 keys/s');
   progress.begin({ label: 'comparing' });
@@ -41,7 +41,7 @@ test('each step counts from zero, and an ended display stays erased', () => {
   assert.equal(after(3_000, 1), '');
 });
 
-test('the status line fits the terminal, and gives way to output and to a failure', async () => {
+test('the status line is truncated to the terminal width and erased before output and on failure', async () => {
   let screen = '';
   const write = (text: string): void => {
     screen += text;

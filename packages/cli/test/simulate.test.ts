@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { quorate } from '@quorate/testkit/servers/command-line';
 
-test('a history is read in UTF-16, and refused with the cause in a code page', async (t) => {
+test('simulate --check-history reads UTF-16 and rejects Latin-1 with a clear error', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-history-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const file = path.join(dir, 'history.jsonl');

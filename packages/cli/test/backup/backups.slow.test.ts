@@ -38,19 +38,22 @@ async function roundRobin(t: TestContext, addresses: readonly string[]): Promise
 
 const keysOf = (json: string): unknown => (JSON.parse(json) as { readonly keys: number }).keys;
 
-testModes('a backup comes from the next endpoint if a member is cut off, or fails', async (t, { quorate, runEtcd }) => {
-  const [behind, current] = [await runEtcd(t, { door: cutOff }), await runEtcd(t)];
-  await current.member.kv.put('new', 'x');
-  const save = ['snapshot', 'save', backupFile(t), '--json', '-e', behind.address];
-  const failed = await quorate([...save, '-e', await unusedAddress(), '--timeout', '500ms']);
-  assert.equal(failed.code, 4, failed.err);
-  assert.match(failed.err, /no member could confirm that its data is current.* --stale/);
-  assert.equal(existsSync(save[2] ?? ''), false);
-  assert.equal(keysOf((await quorate([...save, '-e', current.address])).out), 1);
-});
+testModes(
+  'snapshot save falls back to the next endpoint if a member is partitioned, and fails if none is left',
+  async (t, { quorate, runEtcd }) => {
+    const [behind, current] = [await runEtcd(t, { door: cutOff }), await runEtcd(t)];
+    await current.member.kv.put('new', 'x');
+    const save = ['snapshot', 'save', backupFile(t), '--json', '-e', behind.address];
+    const failed = await quorate([...save, '-e', await unusedAddress(), '--timeout', '500ms']);
+    assert.equal(failed.code, 4, failed.err);
+    assert.match(failed.err, /no member could confirm that its data is current.* --stale/);
+    assert.equal(existsSync(save[2] ?? ''), false);
+    assert.equal(keysOf((await quorate([...save, '-e', current.address])).out), 1);
+  },
+);
 
 testModes(
-  'a backup may come from a learner, unless it takes a login, which only voters serve',
+  'snapshot save can use a learner unless a password login is required',
   async (t, { login, quorate, runEtcd }) => {
     const { address } = await runEtcd(t, { door: (door) => doorWith(door, { isLearner: () => true }) });
     const voter = await runEtcd(t);
@@ -61,7 +64,7 @@ testModes(
   },
 );
 
-test('a learner that gives way to a second cluster gives a backup only with --stale', async (t) => {
+test('a learner that stopped serving after a split brain provides a backup only with --stale', async (t) => {
   const { address } = await runPlain(t, {
     door: (own) => doorWith(own, { isLearner: () => true }),
     isYielding: () => true,
@@ -72,7 +75,7 @@ test('a learner that gives way to a second cluster gives a backup only with --st
   assert.equal((await plainQuorate([...save, '--stale'])).code, 0);
 });
 
-testModes('a backup that is older than its proof, as a proxy may give it, is not kept', async (t, mode) => {
+testModes('snapshot save discards a backup older than the revision confirmed as current', async (t, mode) => {
   const behind = await mode.runEtcd(t);
   const snapshot: MemberDoor['snapshot'] = () => behind.member.door.snapshot();
   const { address, member } = await mode.runEtcd(t, { door: (door) => doorWith(door, { snapshot }) });
@@ -83,7 +86,7 @@ testModes('a backup that is older than its proof, as a proxy may give it, is not
   assert.match(err, /the backup is at revision 1, but the cluster is at 2/);
 });
 
-test('a learner that lags gives no backup if a load balancer sends the HTTP request to another member', async (t) => {
+test("snapshot save rejects a lagging learner's backup behind a load balancer", async (t) => {
   const learner = await runPlain(t, { door: (own) => doorWith(own, { isLearner: () => true }) });
   const current = await runPlain(t);
   await current.member.kv.put('new', 'x');
@@ -95,7 +98,7 @@ test('a learner that lags gives no backup if a load balancer sends the HTTP requ
 });
 
 for (const role of ['voter', 'learner']) {
-  test(`a backup of another cluster than that of the ${role} that gave the proof is not kept`, async (t) => {
+  test(`snapshot save discards a backup whose cluster ID differs from the one the ${role} reported`, async (t) => {
     const { address } = await runPlain(t, {
       door: (own) =>
         doorWith(own, {
@@ -110,7 +113,7 @@ for (const role of ['voter', 'learner']) {
   });
 }
 
-test('a backup that fails its check stays incomplete in a pipe, so that it cannot be restored', async (t) => {
+test('a piped backup that fails verification is left incomplete so that it cannot be restored', async (t) => {
   const { address } = await runPlain(t);
   const client = new Client({ endpoints: [address] });
   t.after(() => client.close());
@@ -125,7 +128,7 @@ test('a backup that fails its check stays incomplete in a pipe, so that it canno
   assert.equal((await plainQuorate(['snapshot', 'status', file])).code, 1);
 });
 
-test('a stream that is damaged, cut off or interrupted leaves no file', async (t) => {
+test('a corrupt, truncated or interrupted backup stream leaves no file behind', async (t) => {
   const { address } = await runPlain(t);
   const client = new Client({ endpoints: [address] });
   t.after(() => client.close());
@@ -149,7 +152,7 @@ test('a stream that is damaged, cut off or interrupted leaves no file', async (t
   await save(pieces);
 });
 
-test('the survivor to keep has the highest last term, and then the longest log', () => {
+test('the best surviving member is chosen by last log term, then by log length', () => {
   const deposed = { name: 'deposed', lastTerm: 2, lastIndex: 50, appliedIndex: 10 };
   const lagging = { name: 'lagging', lastTerm: 3, lastIndex: 12, appliedIndex: 12 };
   const best = { name: 'best', lastTerm: 3, lastIndex: 16, appliedIndex: 9 };
@@ -158,7 +161,7 @@ test('the survivor to keep has the highest last term, and then the longest log',
   assert.deepEqual([bestSurvivor([old, best]), bestSurvivor([old])], [undefined, old]);
 });
 
-test('a backup gets a warning unless it has the whole log', () => {
+test("a backup that does not cover the member's whole log causes a warning", () => {
   const view = { name: 'node3', lastIndex: 16, appliedIndex: 9 };
   assert.match(backupWarning({ index: 9 }, view) ?? '', /is missing the last 7 entries in node3's log/);
   assert.match(backupWarning({ index: 9 }, undefined) ?? '', /may be missing/);

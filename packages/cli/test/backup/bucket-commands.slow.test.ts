@@ -99,7 +99,7 @@ interface Listing {
   }[];
 }
 
-it('restores a revision as a new cluster, which is compacted above the old one and backs up again', async (t) => {
+it('restoring a revision creates a new cluster with a higher revision and its own backup timeline', async (t) => {
   const site = new Site(t);
   await site.fill();
   const { code, out, err } = await site.run('restore --revision 3');
@@ -137,7 +137,7 @@ it('restores a revision as a new cluster, which is compacted above the old one a
   assert.equal((await site.json<{ keys: number }>('restore --latest --dry-run')).keys, 1);
 });
 
-it('a second restore replaces the first, even with a moment that precedes the first', async (t) => {
+it('a second restore supersedes the first, even if it targets a point before the first restore', async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.json('restore --revision 2');
@@ -155,7 +155,7 @@ it('a second restore replaces the first, even with a moment that precedes the fi
   assert.deepEqual(site.files, files);
 });
 
-it('list fails wherever a restore of the latest moment would, and a second loss goes back to the parent', async (t) => {
+it('backup list fails on the same missing files as backup restore --latest', async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.json('restore --latest');
@@ -182,7 +182,7 @@ it('list fails wherever a restore of the latest moment would, and a second loss 
   assert.ok(again.raisedRevision >= revision + REVISION_GAP);
 });
 
-it('writes nothing in a dry run, over data, or from a backup that it cannot read whole', async (t) => {
+it('backup restore writes nothing on a dry run, a non-empty directory or an unreadable backup', async (t) => {
   const site = new Site(t);
   await site.fill();
   const dry = await site.run('restore --dry-run --at', '0s ago');
@@ -205,7 +205,7 @@ it('writes nothing in a dry run, over data, or from a backup that it cannot read
   assert.equal(existsSync(site.at('new')), false);
 });
 
-it('restores no time from a backup that a wrong clock has dated', async (t) => {
+it('backup restore --at rejects a backup with timestamps in the future', async (t) => {
   const site = new Site(t);
   await site.member('old', async ({ kv }) => {
     t.mock.method(systemWallClock, 'dateMs', () => Date.now() + 3_600_000);
@@ -216,7 +216,7 @@ it('restores no time from a backup that a wrong clock has dated', async (t) => {
   assert.match(err, /clock is or was wrong; use --revision with 1 or later/);
 });
 
-it('says what is missing from a command', async (t) => {
+it('backup commands explain missing or invalid arguments', async (t) => {
   const site = new Site(t);
   const refusals = [
     [await site.run('restore'), 2, /--at, --revision or --latest/],
@@ -235,7 +235,7 @@ it('says what is missing from a command', async (t) => {
   }
 });
 
-it("restores a store that has passed its quota, without the old member's alarm", async (t) => {
+it('backup restore restores a store that exceeded its quota, without the old alarm', async (t) => {
   const site = new Site(t);
   const value = randomBytes(100_000);
   const fillUp = async ({ kv }: MemberStore): Promise<number> => {
@@ -254,7 +254,7 @@ it("restores a store that has passed its quota, without the old member's alarm",
   await site.member('new', ({ kv }) => kv.put('more', value));
 });
 
-it('deletes a key whose TTL has passed since the backup, and lets a granted lease run on', async (t) => {
+it('a restore deletes keys whose TTL has expired since the backup, but keeps granted leases', async (t) => {
   const site = new Site(t);
   const revision = await site.member('old', async ({ kv, leases }) => {
     await kv.put('held', 'x', { lease: (await leases.grant({ ttlMs: 3_600_000 })).id });
@@ -270,7 +270,7 @@ it('deletes a key whose TTL has passed since the backup, and lets a granted leas
 });
 
 for (const isEncrypted of [true, false]) {
-  it(`the bucket shows ${isEncrypted ? 'no secret and no value with a key' : 'them without one, so the search works'}`, async (t) => {
+  it(`secrets and values are ${isEncrypted ? 'hidden in an encrypted backup' : 'readable in an unencrypted backup'}`, async (t) => {
     const site = new Site(t, { isEncrypted });
     const [inFull, inLog] = [randomBytes(50_000), randomBytes(50_000)];
     const auth = { rootPassword: 'the root password' };
@@ -298,7 +298,7 @@ for (const isEncrypted of [true, false]) {
   });
 }
 
-it('notices that the last log file of a stopped cluster is lost', async (t) => {
+it("backup commands detect that a stopped cluster's last log file is missing", async (t) => {
   const site = new Site(t);
   await site.fill();
   rmSync(path.join(site.bucket, site.files.findLast((name) => name.includes('log')) ?? ''));
@@ -308,7 +308,7 @@ it('notices that the last log file of a stopped cluster is lost', async (t) => {
   }
 });
 
-it("prunes by the members' retention, and does not guess it", async (t) => {
+it('backup prune uses the retention period recorded by the members and never guesses it', async (t) => {
   const site = new Site(t);
   const backup = { url: site.url, keyFile: site.keyFile, keepMs: 90 * 86_400_000 };
   await site.member('old', ({ kv }) => kv.put('a', '1'), { backup });
@@ -325,7 +325,7 @@ it("prunes by the members' retention, and does not guess it", async (t) => {
   assert.match((await site.run('prune')).out, /^deleted timeline/);
 });
 
-it('warns of a restore of the latest moment while the cluster writes on', async (t) => {
+it('backup restore --latest warns if the cluster is still accepting writes', async (t) => {
   const site = new Site(t);
   const { code, err } = await site.member('old', async ({ kv }) => {
     const state = { isOver: false };
@@ -338,7 +338,7 @@ it('warns of a restore of the latest moment while the cluster writes on', async 
 
 const LACKS = /lacks entries \d+ to \d+ of timeline .* after the restore/;
 
-it('tells of writes that the old cluster took between a restore of the latest moment and the new start', async (t) => {
+it('a restored cluster warns about writes that the old cluster accepted after the restore', async (t) => {
   const site = new Site(t);
   await site.fill();
   assert.equal((await site.run('restore --latest')).code, 0);
@@ -353,7 +353,7 @@ it('tells of writes that the old cluster took between a restore of the latest mo
   await site.member('third', hasWarned, { restore: 'required' });
 });
 
-it('lets no full choose an earlier timeline, and verifies that timeline with --all', async (t) => {
+it('--full never selects an earlier timeline implicitly, and verify --all checks that timeline', async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.json('restore --latest');
@@ -377,7 +377,7 @@ it('lets no full choose an earlier timeline, and verifies that timeline with --a
   assert.match((await site.run('verify --all')).err, /has no full backup, so none of its moments can be restored/);
 });
 
-it('notes a restore at an empty start too, and tells of no writes if the old cluster has stayed down', async (t) => {
+it('a restore at startup is recorded, and reports no lost writes if the old cluster stayed down', async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.member('new', ({ kv }) => kv.put('b', '1'), { restore: 'required' });
@@ -386,7 +386,7 @@ it('notes a restore at an empty start too, and tells of no writes if the old clu
   assert.doesNotMatch((await site.run('restore --latest --dry-run')).err, LACKS);
 });
 
-it('warns if a restore of the latest moment cannot leave its note', async (t) => {
+it('backup restore --latest warns if it cannot record the restore in the bucket', async (t) => {
   const site = new Site(t);
   await site.fill();
   t.mock.method(DirectoryBucket.prototype, 'put', () => Promise.reject(new Error('read-only')));
@@ -394,7 +394,7 @@ it('warns if a restore of the latest moment cannot leave its note', async (t) =>
   assert.deepEqual([code, /could not be noted.*read-only.*make sure that it is stopped/.test(err)], [0, true]);
 });
 
-it('applies the note of a restore only to the cluster that it made, unless the note is of release 0.7.0', async (t) => {
+it('a restore record applies only to the cluster it created, unless release 0.7.0 wrote it', async (t) => {
   const site = new Site(t);
   const { revision } = await site.member('old', async ({ kv, cluster }) => {
     // The leader logs the directory's generation before it saves it, so the next write is the last entry.
@@ -415,7 +415,7 @@ it('applies the note of a restore only to the cluster that it made, unless the n
   assert.match((await site.run('restore --latest --dry-run')).err, LACKS);
 });
 
-it('prunes a bucket that takes no more files', async (t) => {
+it('backup prune works on a full bucket', async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.json('restore --revision 4');

@@ -221,15 +221,15 @@ async function thereAndBack(t: TestContext, release: Release): Promise<void> {
   assert.deepEqual([again.format, again.revision, again.compactRevision], ['etcd', revision, revision]);
 }
 
-describe('the move from etcd', { skip: skipWithoutEtcd() }, () => {
-  it('goes to Quorate and back with etcd 3.4', (t) => thereAndBack(t, OLD));
+describe('migrating from etcd with snapshots', { skip: skipWithoutEtcd() }, () => {
+  it('round-trips data from etcd 3.4 to Quorate and back', (t) => thereAndBack(t, OLD));
 
-  it('goes to Quorate and back with etcd 3.7', async (t) => {
+  it('round-trips data from etcd 3.7 to Quorate and back', async (t) => {
     const release = newRelease(t);
     if (release !== undefined) await thereAndBack(t, release);
   });
 
-  it('takes a data directory only if its database has all of its log', async (t) => {
+  it('accepts an etcd data directory only if its database has caught up with its log', async (t) => {
     const servers = await start(t, ['etcd'], undefined, { 'backend-batch-interval': '1h' });
     const member = servers.member(0);
     const status = (): ReturnType<typeof quorate> => quorate(['snapshot', 'status', member.dataDirectory, '--json']);
@@ -267,7 +267,7 @@ describe('the move from etcd', { skip: skipWithoutEtcd() }, () => {
   });
 });
 
-it('a change to the empty password locks the user, as at etcd 3.7, and a hash sets none', async (t) => {
+it('an empty password locks the user out as in etcd 3.7, and pre-hashed passwords are rejected', async (t) => {
   const servers = await start(t, QUORATE_ETCD);
   const { UserAdd, UserChangePassword, Authenticate } = SERVICES['etcdserverpb.Auth'];
   await as(servers, '', async (client) => {
@@ -287,7 +287,7 @@ it('a change to the empty password locks the user, as at etcd 3.7, and a hash se
   });
 });
 
-it('a backup of release 0.3.0 is restored and converted', async (t) => {
+it('a backup from release 0.3.0 can be restored and converted', async (t) => {
   const folder = folderOf(t);
   const [file, converted] = [path.join(folder, 'old.db'), path.join(folder, 'converted.db')];
   writeFileSync(

@@ -19,7 +19,7 @@ function plan(name: string, bumpRevision: number, initialCluster = TWO): Restore
   return planRestore(flags, SAVED);
 }
 
-test('members that are restored with different revisions are of different clusters', () => {
+test('members restored with different revision bumps get different cluster IDs', () => {
   const ids = [0, 1_000, 1_001].map((bump) => plan('a', bump).clusterId);
   assert.equal(new Set(ids).size, ids.length);
   assert.equal(plan('b', 1_000).clusterId, ids[1]);
@@ -31,7 +31,7 @@ test('each restore of a single member gets new ids', () => {
   assert.notEqual(first?.members[0]?.id, second?.members[0]?.id);
 });
 
-test('without a bump the ids are those of version 0.1.0', () => {
+test('a restore without a revision bump produces the same IDs as version 0.1.0', () => {
   const { clusterId, members } = plan('a', 0);
   assert.equal(clusterId, 5608814811429453);
   assert.deepEqual(

@@ -58,7 +58,7 @@ function suite(mode: Mode): void {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test('saves a file that ends in its SHA-256, and says what is in it', async () => {
+  test("save appends a SHA-256 checksum, and status reports the file's contents", async () => {
     const bytes = readFileSync(backup);
     assert.deepEqual(bytes.subarray(-32), createHash('sha256').update(bytes.subarray(0, -32)).digest());
     assert.equal((bytes.length - 32) % 512, 0);
@@ -73,7 +73,7 @@ function suite(mode: Mode): void {
     assert.match((await quorate('snapshot', 'status', backup)).out, /^revision +52\n/m);
   });
 
-  test('refuses to overwrite unless told, and leaves no incomplete file', async () => {
+  test('save replaces a file only with --overwrite and leaves no partial file', async () => {
     const endpoint = servers.endpoints[0] as string;
     const again = await quorate('snapshot', 'save', backup, '-e', endpoint);
     assert.equal(again.code, 1);
@@ -85,7 +85,7 @@ function suite(mode: Mode): void {
     );
   });
 
-  test('is saved in a directory that is there, as a file', async () => {
+  test('save requires a file path in an existing directory', async () => {
     const endpoint = servers.endpoints[0] as string;
     const missing = path.join(folder, 'missing');
     for (const [file, expected] of [
@@ -104,7 +104,7 @@ function suite(mode: Mode): void {
     assert.equal(existsSync(missing), false);
   });
 
-  test('reports soon that no member answers, however long the backup may take', {
+  test('save fails fast if no member responds, despite its long timeout', {
     skip: mode.login !== 'none' && 'the wait is the same in every mode',
   }, async () => {
     const { code, err } = await quorate('snapshot', 'save', path.join(folder, 'none.db'), '-e', '127.0.0.1:1');
@@ -113,7 +113,7 @@ function suite(mode: Mode): void {
     assert.ok(!existsSync(path.join(folder, 'none.db')));
   });
 
-  test('refuses files that are truncated, altered or foreign, each in its words', async () => {
+  test('rejects truncated, corrupted and unrelated files with a specific error for each', async () => {
     const bytes = readFileSync(backup);
     const file = path.join(folder, 'bad.db');
     const status = async (content: Uint8Array): Promise<string> => {
@@ -139,7 +139,7 @@ function suite(mode: Mode): void {
     assert.equal(existsSync(path.join(folder, 'never')), false);
   });
 
-  test('takes the file that etcdctl saved', { skip: skipWithout('etcdctl') }, async () => {
+  test('accepts a snapshot saved by etcdctl', { skip: skipWithout('etcdctl') }, async () => {
     const file = path.join(folder, 'etcdctl.db');
     const login =
       mode.login === 'none' ? [] : ['--cacert', mode.env['QUORATE_CACERT'] ?? '', '--user', `root:${PASSWORD}`];
@@ -165,7 +165,7 @@ function suite(mode: Mode): void {
       },
     );
 
-  test('writes to standard output under each of its names, and reports on standard error', async () => {
+  test('save writes to stdout for - and /dev/stdout, and prints the summary to stderr', async () => {
     const names = process.platform === 'win32' ? ['-'] : ['-', '/dev/stdout'];
     for (const name of names) {
       const { stdout, stderr } = await save(name);
@@ -177,7 +177,7 @@ function suite(mode: Mode): void {
     }
   });
 
-  test('writes to a pipe, which stays a pipe', { skip: WITHOUT_SOCKET_FILES }, async () => {
+  test('save writes to a named pipe without replacing it', { skip: WITHOUT_SOCKET_FILES }, async () => {
     const pipe = path.join(folder, 'pipe');
     await promisify(execFile)('mkfifo', [pipe]);
     const [{ stdout }] = await Promise.all([
@@ -191,7 +191,7 @@ function suite(mode: Mode): void {
     assert.match(refused.err, /pipe is not a regular file: save the backup to a file first/);
   });
 
-  test('replaces the file that a link leads to, and keeps the link', {
+  test("save replaces a symlink's target and keeps the symlink", {
     skip: WITHOUT_LINKS,
   }, async () => {
     const link = path.join(folder, 'latest.db');
@@ -204,7 +204,7 @@ function suite(mode: Mode): void {
     assert.equal((await quorate('snapshot', 'status', file)).code, 0);
   });
 
-  test('three members restore the same file, each for itself, into a new cluster with raised revisions', async () => {
+  test('three members restored from the same file form a new cluster with a bumped revision', async () => {
     const before = await client.maintenance.status();
     const restored = await mode.startServers({
       members: 3,
@@ -237,7 +237,7 @@ function suite(mode: Mode): void {
     }
   });
 
-  test('restore refuses directories with data, and membership that contradicts itself', async () => {
+  test('restore rejects non-empty directories and inconsistent flags', async () => {
     const dir = path.join(folder, 'single');
     const one = await quorate('snapshot', 'restore', backup, '--data-dir', dir);
     assert.match(one.out, /member default \([0-9a-f]+\) of 1 in the new cluster/);

@@ -15,7 +15,7 @@ async function write(pieces: Buffer[], file: Partial<Parameters<typeof writeWith
   for await (const buffer of writeWithPeriodicSync(Readable.from(pieces), whole)) assert.ok(buffer.length > 0);
 }
 
-test('no buffer changes while it is written', async () => {
+test('a buffer is not reused while its write is in progress', async () => {
   const pieces = [1, 0, 700_000, 86_431, 300_000].map((length) => randomBytes(length));
   const written: Buffer[] = [];
   const writeFile = async (bytes: unknown): Promise<void> => {
@@ -26,7 +26,7 @@ test('no buffer changes while it is written', async () => {
   assert.ok(Buffer.concat(written).equals(Buffer.concat(pieces)));
 });
 
-test('writing goes on during a slow sync, up to a limit', async () => {
+test('writes continue during a slow sync until the limit on unsynced bytes is reached', async () => {
   let unsyncedBytes = 0;
   const synced: number[] = [];
   const sync = async (): Promise<void> => {

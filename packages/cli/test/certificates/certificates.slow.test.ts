@@ -36,7 +36,7 @@ async function secured(t: TestContext, dir: string): Promise<string> {
   return formatAddress(await server.listen('localhost:0', { tls: true, servesPlainly: () => false }));
 }
 
-test('commands reach a secured member with the directory, or with single files', async (t) => {
+test('commands connect over TLS using a certificate directory or individual files', async (t) => {
   const dir = folder(t);
   const made = await quorate(['certificates', '--dir', dir]);
   assert.deepEqual([made.code, made.err], [0, '']);
@@ -85,7 +85,7 @@ async function memberTls(t: TestContext, dir: string, name: string): Promise<Ser
   return tls;
 }
 
-test('a member gets the status of another over TLS, and none without TLS or with certificates of another cluster', async (t) => {
+test("fetching a member's status over TLS requires valid certificates from the same cluster", async (t) => {
   const [dir, otherDir] = [folder(t), folder(t)];
   for (const one of [dir, otherDir]) await quorate(['certificates', 'a', 'b', '--dir', one]);
   const asked = await memberTls(t, dir, 'a');
@@ -103,7 +103,7 @@ test('a member gets the status of another over TLS, and none without TLS or with
   assert.match((await quorate(['status', '-e', address], { QUORATE_TLS_DIR: dir })).err, /its certificate is revoked/);
 });
 
-test('a second run renews certificates, keeps the CAs, and lets nobody else read the keys', async (t) => {
+test('rerunning quorate certificates renews certificates, keeps the CAs and keeps keys private', async (t) => {
   const dir = folder(t);
   const contents = (): ReadonlyMap<string, string> =>
     new Map(readdirSync(dir).map((name) => [name, readFileSync(path.join(dir, name), 'utf8')]));
@@ -144,7 +144,7 @@ async function written(dir: string, ...words: readonly string[]): Promise<readon
   ];
 }
 
-test('a new client changes no other certificate, and a renewal keeps names, hosts and validity', async (t) => {
+test('adding a client leaves other certificates unchanged, and renewal preserves hosts and validity', async (t) => {
   const dir = folder(t);
   const terms = (): unknown[] => {
     const { subjectAltName, validFrom, validTo } = new X509Certificate(readFileSync(path.join(dir, 'kv1.crt')));
@@ -160,7 +160,7 @@ test('a new client changes no other certificate, and a renewal keeps names, host
   assert.deepEqual(terms(), first);
 });
 
-test('no name overwrites a certificate of another kind', async (t) => {
+test('a name is rejected if it would overwrite a different kind of certificate', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', '--client', 'alice', '--dir', dir]);
   for (const name of ['ca', 'CA', 'members-ca', 'client', 'kv1.member']) {
@@ -175,7 +175,7 @@ function certificateIn(dir: string, name: string): X509Certificate {
   return new X509Certificate(readFileSync(path.join(dir, `${name}.crt`)));
 }
 
-test('a revocation covers every certificate that a name has had, and OpenSSL accepts the lists', async (t) => {
+test('revoking a name revokes every certificate issued to it, in a CRL that OpenSSL accepts', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);
   // A directory of release 0.3.0 has no record.
@@ -204,7 +204,7 @@ test('a revocation covers every certificate that a name has had, and OpenSSL acc
   assert.throws(() => verify('alice.crt'), /certificate revoked/);
 });
 
-test('revocations at the same time all reach the list', async (t) => {
+test('concurrent revocations are all recorded in the CRL', async (t) => {
   const dir = folder(t);
   const names = ['alice', 'bob', 'carol', 'dave'];
   await quorate(['certificates', '--client', names.join(), '--dir', dir]);
@@ -213,7 +213,7 @@ test('revocations at the same time all reach the list', async (t) => {
   assert.equal(readRevocations(readFileSync(path.join(dir, 'ca.crl'))).revoked.size, names.length);
 });
 
-test('a revoked certificate is not renewed, but its name can get a new one', async (t) => {
+test('a revoked certificate is not renewed, but can be reissued explicitly', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);
   assert.deepEqual(await written(dir, '--revoke', 'alice,root', '--revoke', 'kv2'), [0]);
@@ -222,7 +222,7 @@ test('a revoked certificate is not renewed, but its name can get a new one', asy
   assert.deepEqual(await written(dir, '--client', 'alice,root'), [0, 'alice.crt', 'client.crt', 'root.crt']);
 });
 
-test("a renewal also obeys an operator's own lists", async (t) => {
+test('renewal skips certificates revoked in operator-supplied CRLs', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);
   const ca = new TestCa(t);
@@ -235,7 +235,7 @@ test("a renewal also obeys an operator's own lists", async (t) => {
   );
 });
 
-test('a revocation that cannot be done writes nothing, and says why', async (t) => {
+test('a failed revocation reports the cause and writes no CRL', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', '--client', 'alice', '--dir', dir]);
   rmSync(path.join(dir, 'members-ca.key'));
@@ -256,7 +256,7 @@ test('a revocation that cannot be done writes nothing, and says why', async (t) 
   );
 });
 
-test('hosts may be wildcards, addresses in brackets and international names', async (t) => {
+test('--host accepts wildcards, bracketed IPv6 addresses and internationalized names', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'a', '--dir', dir, '--host', '*.kv.test,[::1],[fd00:0::7],*.bücher.test']);
   await quorate(['certificates', '--dir', dir]);
@@ -275,7 +275,7 @@ test('hosts may be wildcards, addresses in brackets and international names', as
   }
 });
 
-test('no certificate outlives its CA, and a later CA restores the requested validity', async (t) => {
+test("certificate validity is capped at the CA's expiry until the CA is replaced", async (t) => {
   const dir = folder(t);
   mkdirSync(dir);
   const giveCa = (days: number): void => {
@@ -292,7 +292,7 @@ test('no certificate outlives its CA, and a later CA restores the requested vali
   assert.match((await quorate(['certificates', '--dir', dir, '--json'])).out, /"days":365,/);
 });
 
-test("an operator's own CA may have an Ed25519 key, and an unusable one is named with its cause", async (t) => {
+test('a custom Ed25519 CA is accepted, and an unusable CA is rejected with the reason', async (t) => {
   const dir = folder(t);
   mkdirSync(dir);
   const withCa = (...words: readonly string[]): ReturnType<typeof quorate> => {
@@ -313,7 +313,7 @@ test("an operator's own CA may have an Ed25519 key, and an unusable one is named
   );
 });
 
-test('a command takes an intermediate as its CA, and names a file that it cannot use', async (t) => {
+test('commands accept an intermediate CA and report unusable TLS files by name', async (t) => {
   const ca = new TestCa(t, 'issuing', new TestCa(t, 'root'));
   ca.issue('node1', 'server');
   const { certFile, keyFile, cert, key } = ca.issue('client', 'client');
@@ -334,7 +334,7 @@ test('a command takes an intermediate as its CA, and names a file that it cannot
   assert.match((await status()).err, /client\.crt cannot be used: it is in DER/);
 });
 
-test('settings that protect less than they seem to cause a warning', () => {
+test('TLS settings that are weaker than they appear cause a warning', () => {
   for (const [config, expected] of [
     [{ tlsAllowedHosts: ['a'] }, /^QUORATE_TLS_ALLOWED_HOSTS .* set QUORATE_TLS_CA_FILE/],
     [{ peerTlsAllowedNames: ['a'] }, /^QUORATE_PEER_TLS_ALLOWED_NAMES /],
@@ -348,7 +348,9 @@ test('settings that protect less than they seem to cause a warning', () => {
   }
 });
 
-test("a renewal by root keeps a key's owner", { skip: process.geteuid?.() !== 0 && 'needs root' }, async (t) => {
+test("renewing as root preserves the key file's owner", {
+  skip: process.geteuid?.() !== 0 && 'needs root',
+}, async (t) => {
   const dir = folder(t);
   const key = path.join(dir, 'node1.key');
   await quorate(['certificates', 'node1', '--dir', dir]);

@@ -38,7 +38,7 @@ async function flip(member: Member, bit: number): Promise<void> {
   value[0] = (value[0] ?? 0) ^ bit;
 }
 
-test('a lone member is not checked', async (t) => {
+test('check reports that a single-member cluster has nothing to compare', async (t) => {
   const { address } = await runEtcd(t);
   const { code, err } = await quorate(['check', '-e', address]);
   assert.deepEqual(
@@ -52,12 +52,12 @@ function noteOf(witnesses: number, ...hashes: number[]): string {
   return copiedStateNote({ result, witnesses, members: hashes.map((hash, id) => ({ id, name: '', result, hash })) });
 }
 
-test('equal hashes come with a note if they are one witness against another hash', () => {
+test('check adds a caveat when matching hashes may come from the same copied state', () => {
   assert.match(noteOf(1, 7, 7, 8), /are not independent evidence/);
   assert.deepEqual([noteOf(2, 7, 7, 8), noteOf(1, 7, 8), noteOf(1, 7, 7, 7)], ['', '', '']);
 });
 
-test('from equal members to an alarm, and to one member that differs', async (t) => {
+test('check raises the CORRUPT alarm when members diverge and identifies the one that differs', async (t) => {
   const [a, b, c] = await openThree(t);
   const { address } = await runEtcd(t, { cluster: a.cluster });
   await a.kv.put('key', 'value');

@@ -17,7 +17,7 @@ function inBerlin(check: () => void): void {
   }
 }
 
-test('a time is read in the local zone unless it names one, and is printed in a form that reads back', () => {
+test('times are parsed in the local zone by default and round-trip through formatting', () => {
   inBerlin(() => {
     for (const [text, expected] of [
       ['0:03', '2026-12-02T00:03:00+01:00'],
@@ -38,7 +38,7 @@ test('a time is read in the local zone unless it names one, and is printed in a 
   });
 });
 
-test('a time that is malformed, impossible, ambiguous or in the future is refused with its cause', () => {
+test('malformed, nonexistent, ambiguous and future times are rejected with the reason', () => {
   inBerlin(() => {
     for (const [text, cause] of [
       ['', /Expected a time such as 14:03/],

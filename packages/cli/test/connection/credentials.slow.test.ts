@@ -15,7 +15,7 @@ import { copyUsers } from '../../src/migrate/users.js';
 
 const { Authenticate } = SERVICES['etcdserverpb.Auth'];
 
-test('a renewal skips foreign certificates, and reports the kept hosts and validity', async (t) => {
+test('renewal skips certificates from other CAs and reports the preserved hosts and validity', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-certificates-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const read = (name: string): string => readFileSync(path.join(dir, name), 'utf8');
@@ -48,7 +48,7 @@ const isRefused = async (stream: WatchCall): Promise<boolean> => {
   return (await stream.next()).canceled;
 };
 
-test('a password change ends the watches of old tokens only', async (t) => {
+test('a password change cancels only watches that use old tokens', async (t) => {
   const server = await runEtcd(t);
   const { reader, root } = await setUpAuth(server);
   const old = new WatchCall(server, { token: reader });
@@ -62,7 +62,7 @@ test('a password change ends the watches of old tokens only', async (t) => {
   assert.deepEqual([(await old.next()).canceled, (await fresh.next()).events.length], [true, 1]);
 });
 
-test('the audit log omits unknown login names, and only permitted backups begin', async (t) => {
+test('the audit log omits unknown login names and records only authorized backups as started', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   const { reader, root } = await setUpAuth(server);
   await assert.rejects(call(server, Authenticate, { name: 'secret' }));

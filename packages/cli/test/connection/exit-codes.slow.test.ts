@@ -15,13 +15,13 @@ async function codesOf(...flags: readonly string[]): Promise<readonly number[]> 
   return runs.map(({ code }) => code);
 }
 
-test('a missing login is a wrong argument only for an administrative command', async (t) => {
+test('missing credentials are a usage error only for administrative commands', async (t) => {
   const server = await runEtcd(t);
   await setUpAuth(server);
   assert.deepEqual(await codesOf('-e', server.address), [1, 1, 2, 1]);
 });
 
-test('a busy member counts as unavailable only for the commands on keys', async (t) => {
+test('only key commands report a busy member with the exit code for unavailability', async (t) => {
   const busy: Failure = { ok: false, code: 'busy', outcome: 'rejected', message: 'busy' };
   const { address } = await runEtcd(t, {
     door: (door) => doorWith(door, { read: (_consistency, done) => done(busy) }),

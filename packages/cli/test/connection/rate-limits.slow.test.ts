@@ -34,13 +34,13 @@ describe('under a rate limit', { concurrency: true }, () => {
     });
   }
 
-  test('a snapshot begins', async (t) => {
+  test('a snapshot stream starts successfully', async (t) => {
     const store = await connect(await limited(t));
     t.after(() => store.close());
     assert.equal((await store.client.maintenance.snapshot().next()).done, false);
   });
 
-  test('a call fails at once if the wait would pass its deadline', async (t) => {
+  test('a call fails immediately if waiting would exceed its deadline', async (t) => {
     const endpoints = [await limited(t, 3_600_000)];
     await assert.rejects(connect({ endpoints, callTimeoutMs: 600_000 }), { code: 'busy', outcome: 'rejected' });
   });

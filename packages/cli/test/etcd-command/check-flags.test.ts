@@ -25,7 +25,7 @@ for (const [line, intervalMs, isAtStart, env] of [
   ['--feature-gates=CompactHashCheck=true --compact-hash-check-time=5m --corrupt-check-time=2m', 120_000, false],
   ['', 0, true, { QUORATE_CHECK_INTERVAL: '0', QUORATE_CHECK_AT_START: 'true' }],
 ] as const) {
-  test(`"${line}" with ${JSON.stringify(env ?? {})} checks every ${intervalMs} ms`, () => {
+  test(`"${line}" with environment ${JSON.stringify(env ?? {})} sets the corruption check interval to ${intervalMs} ms`, () => {
     const made = plan(line, env);
     assert.ok(made.ok, JSON.stringify(made));
     assert.deepEqual(
@@ -35,7 +35,7 @@ for (const [line, intervalMs, isAtStart, env] of [
   });
 }
 
-test('another feature gate is ignored with a warning, and a value that is no boolean is refused', () => {
+test('an unsupported feature gate causes a warning, and a non-boolean gate value is rejected', () => {
   assert.match(plan('--feature-gates=LeaseCheckpoint=true').warnings.join(), /LeaseCheckpoint=true is ignored/);
   const made = plan('--feature-gates=InitialCorruptCheck=maybe');
   assert.match(made.ok ? '' : made.errors.join(), /InitialCorruptCheck=maybe: expected/);

@@ -32,7 +32,7 @@ socket-options:
 watch-progress-notify-interval: 5000000000
 `;
 
-describe('the configuration file of etcd', () => {
+describe('the etcd configuration file reader', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-config-file-'));
   const file = path.join(folder, 'config');
   after(() => rmSync(folder, { recursive: true }));
@@ -48,7 +48,7 @@ describe('the configuration file of etcd', () => {
     return result;
   }
 
-  it('gives the values of the flags, however the file is saved', () => {
+  it('reads the same values regardless of encoding and line endings', () => {
     const { values, warnings } = taken(RKE2);
     const { 'watch-progress-notify-interval': interval = '', ...others } = Object.fromEntries(values);
     assert.deepEqual([parseDurationMs(interval), warnings], [5000, []]);
@@ -74,7 +74,7 @@ describe('the configuration file of etcd', () => {
     }
   });
 
-  it('takes empty values for defaults, and needs no advertised URL', () => {
+  it('uses defaults for empty values and does not require an advertised URL', () => {
     const { values, warnings } = taken(
       "wal-dir:\nproxy: off\ncipher-suites: []\ndiscovery: ''\nlisten-client-urls: http://0.0.0.0:2379\n" +
         'quota-backend-bytes: 8589934592\nauto-compaction-retention: "1"\nclient-transport-security:\n  allowed-cn:\n',
@@ -89,7 +89,7 @@ describe('the configuration file of etcd', () => {
     assert.deepEqual([...warnings, ...plan.warnings], []);
   });
 
-  it('names the keys and flags that have no effect, as at etcd', () => {
+  it('warns about keys and flags that etcd would also ignore', () => {
     const { values, warnings } = taken('cert-file: a.crt\ndata-dri: x\nName: m\n', { 'config-file': file, name: 'n' });
     assert.deepEqual([values.get('name'), values.has('cert-file')], ['m', false]);
     assert.deepEqual(warnings, [
@@ -99,7 +99,7 @@ describe('the configuration file of etcd', () => {
     ]);
   });
 
-  it('takes the forms of YAML that etcd takes', () => {
+  it('accepts the same YAML syntax as etcd', () => {
     for (const [content, flag, value] of [
       ['# a comment\rname: a\r', 'name', 'a'],
       ['# a comment\u2028name: a', 'name', 'a'],
@@ -122,14 +122,14 @@ describe('the configuration file of etcd', () => {
     assert.equal(plan.ok && plan.config.logLevel, 'warn');
   });
 
-  it('warns of lines that etcd passes over', () => {
+  it('warns about duplicate keys and extra YAML documents', () => {
     assert.deepEqual(taken('name: a\nname: b\n---\ndata-dir: c').warnings, [
       `${file} line 1 is ignored: line 2 has the same key`,
       `${file} line 3: the rest of the file is ignored: etcd reads only the first document`,
     ]);
   });
 
-  it('shows the text of no key in a message', () => {
+  it('never includes configured values in errors or warnings', () => {
     for (const { name } of etcdFlags) {
       for (const text of [
         'hush',
@@ -148,7 +148,7 @@ describe('the configuration file of etcd', () => {
     }
   });
 
-  it('is refused with the cause', () => {
+  it('rejects an invalid file with a specific error', () => {
     for (const [content, expected] of [
       ['name: [a\nsecret', /is not valid YAML: .* at line \d+, column \d+$/],
       ['ETCD_NAME=a', /must contain lines of the form `name: value`/],
@@ -172,7 +172,7 @@ describe('the configuration file of etcd', () => {
     }
   });
 
-  it('is read by the command, also from ETCD_CONFIG_FILE', async () => {
+  it('reads the file given by --config-file or ETCD_CONFIG_FILE', async () => {
     writeFileSync(file, 'log-level: loud');
     for (const [argv, env, expected] of [
       [[`--config-file=${file}`], { ETCD_ELECTION_TIMEOUT: 'soon' }, /config line 1: log-level has an invalid value/],

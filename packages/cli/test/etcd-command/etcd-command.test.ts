@@ -39,7 +39,7 @@ function refused(line: string, env: Env = {}, hasData = false): string {
   return made.ok ? 'not refused' : made.errors.join('\n');
 }
 
-describe('arguments', () => {
+describe('quorate-etcd argument parsing', () => {
   for (const [line, expected] of [
     ['--name a', { name: 'a' }],
     ['-name a', { name: 'a' }],
@@ -53,7 +53,7 @@ describe('arguments', () => {
     ['--quota-backend-bytes -1', { 'quota-backend-bytes': '-1' }],
     ['--', {}],
   ] as const) {
-    it(`reads "${line}"`, () => assert.deepEqual(values(line), expected));
+    it(`parses "${line}"`, () => assert.deepEqual(values(line), expected));
   }
 
   for (const [line, expected] of [
@@ -68,10 +68,10 @@ describe('arguments', () => {
     ['--force-new-cluster=maybe', 'invalid value "maybe" for flag -force-new-cluster: parse error'],
     ['--grpc-keepalive-timeout 20', 'invalid value "20" for flag -grpc-keepalive-timeout: parse error'],
   ] as const) {
-    it(`refuses "${line}"`, () => assert.equal(wrong(line), expected));
+    it(`rejects "${line}"`, () => assert.equal(wrong(line), expected));
   }
 
-  it('takes variables, flags before them, and warns of what it does not know', () => {
+  it('prefers flags over environment variables and warns about unknown variables', () => {
     const env = {
       ETCD_NAME: 'a',
       ETCD_DATA_DIR: 'd',
@@ -96,13 +96,13 @@ describe('arguments', () => {
     );
   });
 
-  it('has a variable of its own for each flag', () => {
+  it('maps each flag to a unique environment variable', () => {
     const variables = etcdFlags.map(({ name }) => variableOf(name));
     assert.equal(new Set(variables).size, variables.length);
   });
 });
 
-describe('the server that they make', () => {
+describe('the server configuration built from etcd flags', () => {
   it('has etcd’s defaults', () => {
     const { config, etcdOptions, warnings } = planned('');
     assert.deepEqual(warnings, []);
@@ -132,7 +132,7 @@ describe('the server that they make', () => {
     });
   });
 
-  it('is what a unit file says', () => {
+  it('reflects the flags of a typical systemd unit', () => {
     const line = `--name infra1 --data-dir /var/lib/etcd --listen-peer-urls http://10.0.1.10:2380,http://127.0.0.1:7001
       --listen-client-urls http://10.0.1.10:2379,http://127.0.0.1:2379 --advertise-client-urls http://10.0.1.10:2379
       --initial-advertise-peer-urls http://10.0.1.10:2380 --listen-metrics-urls http://0.0.0.0:2381
@@ -178,7 +178,7 @@ describe('the server that they make', () => {
       { historyMode: 'revision', historyRetentionRevisions: 1000 },
     ],
   ] as const) {
-    it(`keeps the history that "${line}" says, within the quota`, () => {
+    it(`sets history retention from "${line}", limited only by the quota`, () => {
       const { historyMode, historyRetentionMs, historyRetentionRevisions, historyBytesMax } =
         planned(line).etcdOptions.member;
       const made = { historyMode, historyRetentionMs, historyRetentionRevisions, historyBytesMax };
@@ -186,7 +186,7 @@ describe('the server that they make', () => {
     });
   }
 
-  it('takes several URLs of one member, in alphabetical order', () => {
+  it('accepts several peer URLs for one member and sorts them alphabetically', () => {
     const urls = 'http://b:1,http://a:1/';
     const line = `--initial-advertise-peer-urls ${urls} --initial-cluster default=http://b:1,default=http://a:1`;
     const { config, etcdOptions } = planned(line);
@@ -226,25 +226,25 @@ describe('the server that they make', () => {
     ['--auth-token jwt', /invalid --auth-token: expected simple, or jwt,sign-method=/],
     ['--discovery-srv example.com', /--discovery-srv=example.com is refused/],
   ] as const) {
-    it(`refuses "${line}"`, () => assert.match(refused(line), expected));
+    it(`rejects "${line}"`, () => assert.match(refused(line), expected));
   }
 
-  it('takes --strict-reconfig-check and QUORATE_CLUSTER_VERSION_MAX', () => {
+  it('applies --strict-reconfig-check and QUORATE_CLUSTER_VERSION_MAX', () => {
     const { config, etcdOptions } = planned('--strict-reconfig-check=false', { QUORATE_CLUSTER_VERSION_MAX: '5' });
     assert.deepEqual([etcdOptions.settings.isStrict, config.clusterVersionMax], [false, 5]);
     assert.equal(planned('').etcdOptions.settings.isStrict, true);
   });
 
-  it('lets in as many operations of a transaction as the store takes', () => {
+  it("allows --max-txn-ops up to the store's own limit", () => {
     assert.equal(TXN_OPERATIONS_CEILING, TXN_OPERATIONS_MAX);
     assert.equal(planned('--max-txn-ops 16384').etcdOptions.settings.txnOperationsMax, TXN_OPERATIONS_MAX);
   });
 
-  it('does not hold a directory with data to how the cluster was bootstrapped', () => {
+  it('skips the --initial-cluster membership check if the data directory has data', () => {
     assert.equal(refused('--initial-cluster a=http://x:1', {}, true), 'not refused');
   });
 
-  it("warns of ignored flags, unless they have etcd's default", () => {
+  it("warns about ignored flags unless they are set to etcd's default", () => {
     const line = '--enable-v2 --max-wals 9 --pre-vote=true --unsafe-no-fsync=false --cert-file= --snapshot-count 10000';
     assert.deepEqual(planned(line).warnings, [
       '--max-wals=9 is ignored: the log is removed after a snapshot',
@@ -262,8 +262,8 @@ async function run(...argv: string[]): Promise<{ code: number; out: string; err:
   return { code, out, err };
 }
 
-describe('the command', () => {
-  it('tells its versions and its flags', async () => {
+describe('the quorate-etcd command', () => {
+  it('prints versions for --version and lists every flag for -h', async () => {
     const version = await run('--version');
     assert.equal(version.code, 0);
     assert.match(version.out, /^etcd Version: \d+\.\d+\.\d+\nQuorate Version: /);
@@ -272,7 +272,7 @@ describe('the command', () => {
     for (const { name } of etcdFlags) assert.ok(help.out.includes(`  --${name} '`), name);
   });
 
-  it('ends with 2 for a flag that it does not know, and with 1 for what it refuses', async () => {
+  it('exits with 2 for an unknown flag and 1 for an unsupported flag', async () => {
     assert.equal((await run('--nonsense')).code, 2);
     const { code, err } = await run('--unsafe-no-fsync');
     assert.equal(code, 1);
@@ -280,7 +280,7 @@ describe('the command', () => {
   });
 });
 
-describe('peer URLs that are written in two ways', () => {
+describe('peer URLs that are listed and advertised under different host names', () => {
   const hosts: Readonly<Record<string, readonly string[]>> = {
     a: ['10.0.0.1', 'fd00::1'],
     b: ['10.0.0.2'],
@@ -290,7 +290,7 @@ describe('peer URLs that are written in two ways', () => {
   };
   const resolve = (host: string): Promise<readonly string[]> => Promise.resolve(hosts[host] ?? []);
 
-  it('are accepted if their names lead to the same addresses', async () => {
+  it('are accepted if they resolve to the same addresses', async () => {
     for (const [listed, advertised, expected] of [
       ['http://a:1', 'http://10.0.0.1:1', true],
       ['http://a:1', 'http://[fd00::1]:1', true],
@@ -305,33 +305,33 @@ describe('peer URLs that are written in two ways', () => {
     }
   });
 
-  it('are looked up before the start', async () => {
+  it('are marked for DNS resolution before startup', async () => {
     const line = '--initial-advertise-peer-urls http://127.0.0.1:1 --initial-cluster default=http://localhost:1';
     assert.deepEqual(planned(line).urlMismatch?.listed, ['http://localhost:1']);
     assert.equal(planned('--initial-cluster default=http://localhost:2380').urlMismatch, undefined);
   });
 });
 
-it('follows the port that the system gives where 0 is advertised to clients', () => {
+it('advertising port 0 is allowed for client URLs but not for peer URLs', () => {
   const line = '--listen-client-urls http://127.0.0.1:0 --advertise-client-urls http://127.0.0.1:0';
   assert.equal(planned(line).config.advertiseAddress, '');
   assert.match(refused('--initial-advertise-peer-urls http://127.0.0.1:0'), /port 0 cannot be advertised/);
 });
 
-it('lets the pages of other origins call only if --cors says so', () => {
+it('cross-origin requests are allowed only for origins listed in --cors', () => {
   assert.deepEqual(planned('').config.origins, []);
   assert.deepEqual(planned('--cors=*').config.origins, ['*']);
   assert.deepEqual(planned('--cors http://a:1,https://b/').config.origins, ['http://a:1', 'https://b']);
   assert.match(refused('--cors a'), /--cors=a .* allowed: \* for all, or origins/);
 });
 
-it('refuses a name with control characters, except for a member that already has it', () => {
+it('a member name with control characters is rejected unless the member already has data', () => {
   const env = { ETCD_NAME: 'a\x1b[31mb' };
   assert.match(refused('', env), /--name is "a\\u001b\[31mb": a member's name must not contain control characters/);
   assert.ok(plan('', env, true).ok);
 });
 
-it('refuses quotes that docker keeps from an env file, except for a member that already has such a name', () => {
+it('stray quotes from a Docker env file are rejected unless the member already has data', () => {
   const env = { ETCD_DATA_DIR: '"/data"', ETCD_NAME: 'a\r' };
   const errors = refused('', env);
   assert.match(errors, /--data-dir is "\\"\/data\\""; did you mean "\/data"\?/);
@@ -340,21 +340,21 @@ it('refuses quotes that docker keeps from an env file, except for a member that 
 });
 
 describe('QUORATE_USER_LEASES_MAX', () => {
-  it('is read, because etcd has no such limit', () => {
+  it('is read from the environment, since etcd has no equivalent flag', () => {
     assert.equal(planned('', { QUORATE_USER_LEASES_MAX: '7' }).config.userLeasesMax, 7);
     assert.match(refused('', { QUORATE_USER_LEASES_MAX: 'many' }), /QUORATE_USER_LEASES_MAX .* allowed: /);
   });
 });
 
-describe('the settings for a secure start', () => {
-  it('are refused, because ignoring them would leave the member open', () => {
+describe('security settings that only quorate serve supports', () => {
+  it('are rejected if ignoring them would leave the member unprotected', () => {
     for (const name of ['QUORATE_ROOT_PASSWORD', 'QUORATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_CERTIFICATE']) {
       assert.match(refused('', { [name]: 'true' }), new RegExp(`^${name} is refused: .*auth enable`));
     }
     assert.ok(plan('', { QUORATE_ROOT_CERTIFICATE: 'false' }).ok);
   });
 
-  it('get a warning if they would protect only the peer port', () => {
+  it('cause a warning if they protect only the peer port', () => {
     for (const name of ['QUORATE_JOIN_TOKEN', 'QUORATE_JOIN_TOKEN_FILE']) {
       assert.match(planned('', { [name]: 'sixteen-characters' }).warnings.join(), new RegExp(`${name} is ignored: `));
     }
@@ -362,7 +362,7 @@ describe('the settings for a secure start', () => {
 });
 
 describe('QUORATE_AWAIT_DISK', () => {
-  it('is read, because etcd has no flag for the setting', () => {
+  it('is read from the environment, since etcd has no equivalent flag', () => {
     assert.equal(planned('').config.awaitDisk, 'brief');
     assert.equal(planned('', { QUORATE_AWAIT_DISK: 'never' }).config.awaitDisk, 'never');
     assert.match(refused('', { QUORATE_AWAIT_DISK: 'often' }), /QUORATE_AWAIT_DISK .* allowed: .*brief.*never/);

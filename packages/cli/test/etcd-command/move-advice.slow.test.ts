@@ -34,7 +34,7 @@ async function pasteAdvice(dir: string, ...flags: string[]): Promise<readonly st
   return stdout.trimEnd().split('\n');
 }
 
-test("on etcd's directory, the printed commands survive a shell and keep etcd's data", async (t) => {
+test("the migration commands printed for an etcd data directory are shell-safe and keep etcd's data", async (t) => {
   const dir = path.join(folderOf(t), "it's $HOME; `x`");
   mkdirSync(path.join(dir, 'member', 'snap'), { recursive: true });
   mkdirSync(`${dir}.before-quorate`);
@@ -52,7 +52,7 @@ test("on etcd's directory, the printed commands survive a shell and keep etcd's 
   assert.deepEqual([existsSync(dir), existsSync(`${dir}.quorate`)], [true, false]);
 });
 
-test('members that only the database of etcd names are restored too, from one snapshot', async (t) => {
+test("the printed migration commands include members listed only in etcd's database", async (t) => {
   if (!optionalTool(t, 'etcd')) return;
   const servers = await EtcdServers.start({ command: ['etcd'], members: 2 });
   t.after(() => servers.stop());
@@ -65,7 +65,7 @@ test('members that only the database of etcd names are restored too, from one sn
   }
 });
 
-test('etcd refuses the directory of a member, also one that an earlier release made', async (t) => {
+test('etcd refuses to start on a Quorate data directory, even one created by an earlier release', async (t) => {
   if (!optionalTool(t, 'etcd')) return;
   const dir = folderOf(t);
   await (await open({ dir, name: 'a' })).close();

@@ -23,12 +23,12 @@ function planned(flags: Partial<Record<SettingKey, string>>): TlsPlan {
   return tlsPlan(result.config);
 }
 
-test('nothing is encrypted without a setting', () => {
+test('TLS is disabled by default', () => {
   const { clients, members } = planned({});
   assert.deepEqual([clients, members], [undefined, undefined]);
 });
 
-test('one directory secures both ports, and single files have priority', () => {
+test('a TLS directory secures both ports, and individual file settings override it', () => {
   const { clients, members } = planned({ tlsDir: 'tls', tlsCertFile: 'own.crt', tlsKeyFile: 'own.key' });
   assert.deepEqual([clients?.certFile, clients?.keyFile, clients?.caFile], ['own.crt', 'own.key', 'tls/ca.crt']);
   assert.deepEqual(
@@ -37,13 +37,13 @@ test('one directory secures both ports, and single files have priority', () => {
   );
 });
 
-test('allowed names and hosts apply to their own port', () => {
+test('allowed names and hosts are configured separately for the client and peer ports', () => {
   const { clients, members } = planned({ tlsDir: 'tls', tlsAllowedHosts: 'a', peerTlsAllowedHosts: 'b' });
   assert.deepEqual([clients?.allowedHosts, members?.allowedHosts], [['a'], ['b']]);
   assert.deepEqual(planned({ tlsDir: 'tls', peerTlsAllowedNames: 'c,d' }).members?.allowedNames, ['c', 'd']);
 });
 
-test('settings that contradict each other are refused, and weak ones cause a warning', () => {
+test('conflicting TLS settings are rejected, and weak ones cause a warning', () => {
   const rows: readonly (readonly [Partial<Record<SettingKey, string>>, RegExp])[] = [
     [{ tlsCertFile: 'a' }, /QUORATE_TLS_CERT_FILE needs QUORATE_TLS_KEY_FILE too/],
     [{ peerTlsKeyFile: 'a' }, /QUORATE_PEER_TLS_KEY_FILE needs QUORATE_PEER_TLS_CERT_FILE too/],
@@ -63,7 +63,7 @@ test('settings that contradict each other are refused, and weak ones cause a war
   assert.match(warnings.join('\n'), /anybody may pass for a member\nnew members cannot prove themselves/);
 });
 
-test("etcd's flags secure each address as its URLs say", () => {
+test("etcd's flags enable TLS for each listen address according to its URL scheme", () => {
   const line =
     '--listen-client-urls https://127.0.0.1:1,http://127.0.0.1:1,https://127.0.0.1:2 --advertise-client-urls https://a:1 ' +
     '--listen-metrics-urls http://127.0.0.1:3 --cert-file c --key-file k --trusted-ca-file ca --client-cert-auth ' +

@@ -12,14 +12,14 @@ function plan(env: Readonly<Record<string, string>>): EtcdCommandPlan {
   return planServer(read.values, () => false, env);
 }
 
-test('the variables reach the member', () => {
+test('quorate-etcd passes QUORATE_BACKUP_* variables to the member', () => {
   const planned = plan({ QUORATE_BACKUP_URL: 'file:///backups', QUORATE_BACKUP_KEEP: '2d' });
   assert.ok(planned.ok);
   const expected = { url: 'file:///backups', keepMs: 172_800_000, intervalMs: 1_000, s3: {} };
   assert.deepEqual(memberOptions(planned.config).backup, expected);
 });
 
-test('wrong variables are refused, without their values', () => {
+test('invalid environment variables are rejected without revealing their values', () => {
   const planned = plan({
     QUORATE_BACKUP_URL: 's3://user:secret@bucket',
     QUORATE_BACKUP_S3_SESSION_TOKEN: 'token',
@@ -42,12 +42,12 @@ test('each setting is read, refused, ignored, or replaced by a supported flag', 
   }
 });
 
-test('a variable is taken as written, and an empty secret is not set', () => {
+test('environment values are used verbatim, and an empty secret is treated as unset', () => {
   const planned = plan({ QUORATE_UI_NAME: 'zone #2', QUORATE_BACKUP_S3_SESSION_TOKEN: '' });
   assert.equal(planned.ok && planned.config.uiName, 'zone #2');
 });
 
-test('a wrong --host-whitelist causes a warning', () => {
+test('an invalid --host-whitelist causes a warning', () => {
   const planned = plan({ ETCD_HOST_WHITELIST: 'https://store.example' });
   assert.match(planned.ok ? planned.warnings.join() : '', /host-whitelist.* has an invalid value/);
 });

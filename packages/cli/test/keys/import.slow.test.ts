@@ -39,7 +39,7 @@ const ENCODERS: readonly ((text: string) => Buffer)[] = [
   (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
 ];
 
-test('lines are the same in every encoding, however the bytes arrive', async () => {
+test('input lines decode identically regardless of encoding and chunk boundaries', async () => {
   const line = fc
     .string({ unit: fc.constantFrom('a', 'ü', '😀', '\u2028', '\ufffd', '\u0a0a') })
     .map((text) => `{${text}`);
@@ -59,7 +59,7 @@ test('lines are the same in every encoding, however the bytes arrive', async () 
   await fc.assert(property);
 });
 
-testModes('import reads its own export again, also after Windows has saved it', async (t, mode) => {
+testModes('import reads an export that was re-saved with Windows encodings and line endings', async (t, mode) => {
   const { load, run } = await importer(t, mode);
   const value = 'Zürich \u2028 \u2029 \u0085 \r \ufffd "}" \\';
   await run('put', 'city', value);
@@ -71,7 +71,7 @@ testModes('import reads its own export again, also after Windows has saved it', 
   assert.deepEqual((await load(`[${out},{"key":"b","value":"blue"}]`)).stored, { b: 'blue', city: value });
 });
 
-testModes('import decodes the exports of etcdctl and Consul', async (t, mode) => {
+testModes('import reads etcdctl and Consul exports', async (t, mode) => {
   const { load } = await importer(t, mode);
   const revisions = { create_revision: 2, mod_revision: 2, version: 1 };
   const kvs = [
@@ -100,7 +100,7 @@ testModes('import decodes the exports of etcdctl and Consul', async (t, mode) =>
   assert.match((await load('[{"key":"a","flags":4,"value":""}]')).err, /warning: 1 keys .* without their flags/);
 });
 
-testModes('import names the cause of what it does not understand', async (t, mode) => {
+testModes('import rejects invalid input with a specific error', async (t, mode) => {
   const { load, run } = await importer(t, mode);
   const line = '{"key":"city","value":"Zürich"}\n';
   const keyOnly = '{"key":"YQ==","create_revision":2,"mod_revision":2}';

@@ -20,7 +20,7 @@ import { bytesOfArgument, isText, textOfBytes } from '../../src/common/argument-
 
 const execute = promisify(execFile);
 
-testModes('put, get and del work on bytes', async (t, { quorate, runEtcd }) => {
+testModes('put, get and del write, read and delete a key with special characters', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   const key = 'a/b c:d,ä';
   assert.deepEqual(await quorate(['put', key, 'v 1', '-e', address]), { code: 0, out: 'created\n', err: '' });
@@ -46,7 +46,7 @@ testModes('put, get and del work on bytes', async (t, { quorate, runEtcd }) => {
   assert.deepEqual(await quorate(['del', key, '-e', address]), { code: 3, out: '', err: 'quorate: key not found\n' });
 });
 
-testModes('values that begin with a dash are values', async (t, { quorate, runEtcd }) => {
+testModes('put accepts a value that starts with a dash after --', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   assert.equal((await quorate(['put', '-e', address, '--', 'k', '-5'])).code, 0);
   assert.equal((await quorate(['get', '-e', address, 'k'])).out, '-5\n');
@@ -56,23 +56,20 @@ async function* pieces(...bytes: readonly Buffer[]): AsyncGenerator<Buffer> {
   yield* bytes;
 }
 
-testModes(
-  'a value comes from standard input and goes to standard output as it is, also one longer than the key API takes',
-  async (t, { quorate, runEtcd }) => {
-    const { address } = await runEtcd(t);
-    const value = Buffer.alloc(300_000, Buffer.from([0xff, 0, 0x0a, 0xfe, 0x0d]));
-    const input = (): AsyncIterable<Uint8Array> => pieces(value.subarray(0, 7), value.subarray(7));
-    assert.equal((await quorate(['put', 'k', '-e', address], {}, { input })).out, 'created\n');
-    const written: Uint8Array[] = [];
-    const outBytes = (bytes: Uint8Array): Promise<void> => Promise.resolve(void written.push(bytes));
-    await quorate(['get', '--raw', 'k', '-e', address], {}, { outBytes });
-    assert.ok(Buffer.concat(written).equals(value));
-    const json = JSON.parse((await quorate(['get', '--json', 'k', '-e', address])).out) as Record<string, string>;
-    assert.deepEqual(json, { key: 'k', valueBase64: value.toString('base64') });
-  },
-);
+testModes('a large binary value round-trips unchanged through stdin and stdout', async (t, { quorate, runEtcd }) => {
+  const { address } = await runEtcd(t);
+  const value = Buffer.alloc(300_000, Buffer.from([0xff, 0, 0x0a, 0xfe, 0x0d]));
+  const input = (): AsyncIterable<Uint8Array> => pieces(value.subarray(0, 7), value.subarray(7));
+  assert.equal((await quorate(['put', 'k', '-e', address], {}, { input })).out, 'created\n');
+  const written: Uint8Array[] = [];
+  const outBytes = (bytes: Uint8Array): Promise<void> => Promise.resolve(void written.push(bytes));
+  await quorate(['get', '--raw', 'k', '-e', address], {}, { outBytes });
+  assert.ok(Buffer.concat(written).equals(value));
+  const json = JSON.parse((await quorate(['get', '--json', 'k', '-e', address])).out) as Record<string, string>;
+  assert.deepEqual(json, { key: 'k', valueBase64: value.toString('base64') });
+});
 
-testModes('a value that was forgotten is not an empty one', async (t, { quorate, runEtcd }) => {
+testModes('put distinguishes a missing value from an empty one', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   const nothing = await quorate(['put', 'k', '-e', address], {}, { input: () => pieces() });
   assert.equal(nothing.code, 2);
@@ -88,7 +85,7 @@ const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js',
 const LINUX = process.platform === 'linux' ? false : 'only Linux shows a program its arguments as bytes';
 
 testModes(
-  'arguments are the bytes that were typed',
+  'non-UTF-8 key and value arguments are stored byte for byte',
   async (t, { env, quorate, runEtcd }) => {
     const { member, address } = await runEtcd(t);
     // Use a shell to produce the raw bytes, because Node.js can pass only text as arguments.
@@ -104,7 +101,7 @@ testModes(
   { skip: LINUX },
 );
 
-test('any bytes become an argument and bytes again', () => {
+test('arbitrary bytes round-trip through argument encoding', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
       const argument = textOfBytes(Buffer.from(bytes));
@@ -115,7 +112,7 @@ test('any bytes become an argument and bytes again', () => {
   assert.throws(() => bytesOfArgument('k\udfff'), /this system does not support in command-line arguments/);
 });
 
-testModes('a serializable read is asked for as such', async (t, { quorate, runEtcd }) => {
+testModes('get passes the requested consistency level to the server', async (t, { quorate, runEtcd }) => {
   const asked: string[] = [];
   const { address } = await runEtcd(t, {
     door: (door) =>
@@ -133,7 +130,7 @@ testModes('a serializable read is asked for as such', async (t, { quorate, runEt
 });
 
 testModes(
-  'endpoints come from flags or QUORATE_ENDPOINTS; the next one is asked when nobody listens',
+  'commands read endpoints from flags or QUORATE_ENDPOINTS and skip unreachable ones',
   async (t, { login, quorate, runEtcd }) => {
     const { address } = await runEtcd(t);
     const nobody = await unusedAddress();
@@ -176,7 +173,7 @@ const UNKNOWN: Failure = { ok: false, code: 'outcome-unknown', outcome: 'unknown
 const NOT_SAID: Failure = { ok: false, code: 'timeout', outcome: 'rejected', message: 'timed out' };
 
 testModes(
-  'a member without a leader is skipped; if all lack one, the command says what to do',
+  'commands skip a member with no leader, and print advice if no member has one',
   async (t, { quorate, runEtcd }) => {
     const { address } = await runEtcd(t, { door: failing(NO_LEADER) });
     const { address: healthy } = await runEtcd(t);
@@ -204,14 +201,14 @@ async function runSilent(t: TestContext, { runEtcd }: Mode, hangsUp: boolean): P
   return link.endpoint;
 }
 
-testModes('each endpoint has its own time limit', async (t, mode) => {
+testModes('--timeout applies to each endpoint separately', async (t, mode) => {
   const [silent, { address }] = [await runSilent(t, mode, false), await mode.runEtcd(t)];
   const run = (...argv: readonly string[]) => mode.quorate([...argv, '--timeout', '3s', '-e', silent, '-e', address]);
   const [put, get] = await Promise.all([run('put', 'a', 'b'), run('get', 'a')]);
   assert.deepEqual([put.code, get.code], [5, 3], put.err + get.err);
 });
 
-test('a member at its rate limit is skipped', async (t) => {
+test('commands skip a rate-limited member', async (t) => {
   const refusal = {
     'content-type': 'application/grpc',
     'grpc-status': 8,
@@ -234,7 +231,7 @@ async function runFrozen(t: TestContext): Promise<string> {
   return `localhost:${(server.address() as AddressInfo).port}`;
 }
 
-testModes('commands pass a frozen endpoint, and send no write to it', async (t, { quorate, runEtcd }) => {
+testModes('commands skip an unresponsive endpoint without sending writes to it', async (t, { quorate, runEtcd }) => {
   const { member, address } = await runEtcd(t);
   const frozen = await runFrozen(t);
   await Promise.all([member.kv.put('a', '1'), member.kv.put('b', '1')]);
@@ -246,7 +243,7 @@ testModes('commands pass a frozen endpoint, and send no write to it', async (t, 
   assert.deepEqual([alone.code, alone.err], [4, `quorate: ${frozen}: no response in time\n`]);
 });
 
-test('a command behind one address passes a frozen member that gets every other connection', async (t) => {
+test('put succeeds through a load balancer that sends every other connection to a frozen member', async (t) => {
   const targets = [await runFrozen(t), (await runPlainEtcd(t)).address];
   let dials = 0;
   const link = await Link.to(() => targets[dials++ % 2]);
@@ -255,7 +252,7 @@ test('a command behind one address passes a frozen member that gets every other 
   assert.deepEqual(ran, { code: 0, out: 'created\n', err: '' });
 });
 
-testModes('a serializable read needs no leader, not even to log in', async (t, { quorate, runEtcd }) => {
+testModes('a serializable read works without a leader, even with authentication', async (t, { quorate, runEtcd }) => {
   const { member, address } = await runEtcd(t, {
     door: (door) =>
       doorWith(door, {
@@ -267,7 +264,7 @@ testModes('a serializable read needs no leader, not even to log in', async (t, {
   assert.equal((await quorate(['get', 'a', '--timeout', '1s', '-e', address])).code, 4);
 });
 
-test('a change after too many failed logins is refused, and its outcome is known', async (t) => {
+test('a write blocked by login throttling is reported as failed, not as an unknown outcome', async (t) => {
   const server = await runPlainEtcd(t);
   await setUpAuth(server);
   // The date moves only here, so that the wait grows beyond the command's timeout.
@@ -283,7 +280,7 @@ test('a change after too many failed logins is refused, and its outcome is known
   assert.equal(refused.code, 1);
 });
 
-test('a change whose response is lost is repeated, and applied once', async (t) => {
+test('a write whose response is lost is retried and applied exactly once', async (t) => {
   let losses = 0;
   const server = await runPlainEtcd(t, {
     door: (door) =>
@@ -300,7 +297,7 @@ test('a change whose response is lost is repeated, and applied once', async (t) 
   }
 });
 
-test('without sessions, a change whose response is lost is never sent again, a read is', async (t) => {
+test('without sessions, reads are retried after a lost response but writes are not', async (t) => {
   // A server of this mode stays at a cluster version that has no sessions.
   const mode = new Mode('none');
   const { quorate, runEtcd } = mode;
@@ -321,7 +318,7 @@ test('without sessions, a change whose response is lost is never sent again, a r
 });
 
 testModes(
-  'a request beyond a limit of the cluster is refused, and the limit named',
+  'an oversized request is rejected with an error that explains the size limit',
   async (t, { quorate, runEtcd }) => {
     const { address } = await runEtcd(t, { requestBytesMax: 1000 });
     const { code, err } = await quorate(['put', 'k', 'x'.repeat(1000), '-e', address]);
@@ -330,7 +327,7 @@ testModes(
   },
 );
 
-test('another web server is not taken for a member', async (t) => {
+test('an unrelated web server is not mistaken for a member', async (t) => {
   const web = createServer((_request, response) => response.writeHead(404).end('<h1>nothing</h1>\x1b[2J'));
   await new Promise<void>((resolve) => web.listen(0, 'localhost', resolve));
   t.after(() => web.close());
@@ -338,7 +335,7 @@ test('another web server is not taken for a member', async (t) => {
   assert.deepEqual([foreign.code, foreign.err], [1, 'quorate: this is not a Quorate member\n']);
 });
 
-test("a proxy's own error leaves a change's outcome open, and sends a read to the next endpoint", async (t) => {
+test('after a proxy error, a write reports an unknown outcome and a read tries the next endpoint', async (t) => {
   const { address } = await runPlainEtcd(t);
   for (const status of [502, 504]) {
     const proxy = createServer((_request, response) => response.writeHead(status).end('<h1>no response</h1>'));
@@ -383,7 +380,7 @@ test('put, get and del work through a proxy that speaks only HTTP/1.1', async (t
 });
 
 testModes(
-  'a change that is lost over HTTP/1.1 is not sent again either',
+  'a write whose response is lost over HTTP/1.1 is not retried',
   async (t, { quorate, runEtcd, serverPair }) => {
     const [hangingUp, { address }] = [await startHangUpServer(t, serverPair), await runEtcd(t)];
     assert.equal((await quorate(['put', 'a', 'b', '-e', hangingUp, '-e', await unusedAddress()])).code, 5);

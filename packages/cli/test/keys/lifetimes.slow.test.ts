@@ -24,10 +24,10 @@ for (const [command, cause, code] of [
   ['elect', 'SIGTERM', 143],
   ['lock', 'SIGQUIT', 143],
   ['lock', 'a lost lock', 1],
-  ['lock', 'the exit of the shell', 0],
+  ['lock', 'a normal exit', 0],
 ] as const) {
   testModes(
-    `${command} ${code === 0 ? 'leaves' : 'ends'} children and orphans after ${cause}`,
+    `${command} ${code === 0 ? 'does not terminate' : 'terminates'} child and orphaned processes after ${cause}`,
     async (t, { env, quorate, runEtcd }) => {
       const { address } = await runEtcd(t);
       const script =
@@ -49,7 +49,7 @@ for (const [command, cause, code] of [
   );
 }
 
-testModes('export and import keep leases and their remaining time', async (t, mode) => {
+testModes('export and import preserve leases and their remaining TTL', async (t, mode) => {
   const { quorate, runEtcd } = mode;
   const load = (address: string, lines: string) =>
     quorate(['import', '-e', address], {}, { input: () => Readable.from([Buffer.from(lines)]) });

@@ -10,7 +10,7 @@ import { WITHOUT_SHELL } from '@quorate/testkit/common/capabilities';
 import { shortLived } from '@quorate/testkit/processes/programs';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
-test('a command fails if only a part of its output fits into the file', { skip: WITHOUT_SHELL }, async (t) => {
+test('a command fails if its output file can be only partially written', { skip: WITHOUT_SHELL }, async (t) => {
   const { address, member } = await runEtcd(t);
   const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-output-'));
   t.after(() => rmSync(cwd, { recursive: true }));

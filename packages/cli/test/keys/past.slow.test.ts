@@ -9,7 +9,7 @@ import { waitUntil } from '@quorate/testkit/common/waiting';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
-test('the time of a deletion reads the keys from before it, until a compaction', async (t) => {
+test("--at with a deletion's timestamp reads the deleted keys until the history is compacted", async (t) => {
   const { address } = await runEtcd(t);
   const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address]);
   for (const key of ['a/1', 'a/2', 'b']) await run('put', key, 'old');
@@ -45,7 +45,7 @@ test('the time of a deletion reads the keys from before it, until a compaction',
   assert.equal((await fetch(`http://${address}/cluster/revision?at=noon`)).status, 400);
 });
 
-test('--at fails clearly at a server without times', async (t) => {
+test('--at fails with a clear error if the server does not report revision timestamps', async (t) => {
   const server = createServer((_, response) => response.writeHead(404).end('404 page not found'));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.after(() => server.close());
@@ -61,7 +61,7 @@ test('--at fails clearly at a server without times', async (t) => {
   assert.match(err, /--at requires Quorate 0\.6\.0 or later.*; use --revision/);
 });
 
-test('a time has no revision without dates, or if the changes after it are dated in the future', () => {
+test('looking up a revision by time fails if timestamps are missing or in the future', () => {
   const dates = new RevisionDates();
   const errorAt = (dateMs: number): unknown => Reflect.get(revisionAtTime({ dates, revision: 9 }, dateMs), 'error');
   assert.equal(errorAt(5_000), 'no-dates');
@@ -71,7 +71,7 @@ test('a time has no revision without dates, or if the changes after it are dated
   assert.deepEqual([500, 5_000, 20_000].map(errorAt), ['compacted', undefined, 'wrong-clock']);
 });
 
-test('a time has no revision if the next change has the date of a clock that was corrected later', () => {
+test('looking up a revision by time fails for a period in which the clock was wrong', () => {
   const dates = new RevisionDates();
   const at = (second: number): unknown => Object.values(revisionAtTime({ dates, revision: 9 }, 1000 * second))[0];
   // The clock jumps from 20 to 90, and is corrected at 30. The leader at 100 is only a little behind the one before.

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { batchLine } from '../../src/keys/start-command.js';
 
-test('special characters stay inside quotes, and plain words get none', () => {
+test('batch file arguments are quoted only if they are empty or contain special characters', () => {
   assert.equal(batchLine(['run', '', 'a"&b', 'c\\"', 'd e\\']), 'run "" "a""&b" "c\\\\""" "d e\\\\"');
 });
 
-test('a line break, which would end the command, is refused', () => {
+test('a batch file argument with a line break is rejected', () => {
   assert.throws(() => batchLine(['a\nb']), { exitCode: 2, message: /line break/ });
 });

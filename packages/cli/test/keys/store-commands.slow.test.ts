@@ -24,7 +24,7 @@ async function* pieces(...texts: readonly string[]): AsyncGenerator<Buffer> {
   for (const text of texts) yield Buffer.from(text);
 }
 
-testModes('listings, exports and imports keep every byte', async (t, { quorate, runEtcd }) => {
+testModes('ls, export and import preserve keys and values byte for byte', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address]);
   await quorate(['put', 'a/1', '-', '-e', address], {}, { input: () => pieces('from ', 'input') });
@@ -57,7 +57,7 @@ testModes('listings, exports and imports keep every byte', async (t, { quorate, 
   assert.equal((await run('import', path.join(folder, 'nothing'))).code, 2);
 });
 
-testModes('transactions', async (t, { quorate, runEtcd }) => {
+testModes('txn runs the --then or --else operations depending on its conditions', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   const run = (...argv: readonly string[]): Promise<CliResult> => quorate(['txn', ...argv, '-e', address]);
   const first = ['--if', 'absent owner', '--then', 'put owner the first one', '--else', 'get owner'];
@@ -71,7 +71,7 @@ testModes('transactions', async (t, { quorate, runEtcd }) => {
   assert.equal((await run('--if', 'exists a')).code, 2);
 });
 
-testModes('transactions as etcdctl spells them', async (t, { quorate, runEtcd }) => {
+testModes('txn accepts etcdctl syntax', async (t, { quorate, runEtcd }) => {
   const { address, member } = await runEtcd(t);
   const run = (...argv: readonly string[]): Promise<CliResult> => quorate(['txn', ...argv, '-e', address]);
   await run('--if', 'create("a key") = "0"', '--then', String.raw`put "a key" "say \"\303\xbc\u00df\"\n"`);
@@ -96,7 +96,7 @@ testModes('transactions as etcdctl spells them', async (t, { quorate, runEtcd })
   assert.equal((await run('--then', 'put json "text"', '--then', 'get json')).out, 'then\nput\n"text"\n');
 });
 
-testModes('a command runs while the lock is held, and its exit code is passed on', async (t, { quorate, runEtcd }) => {
+testModes('lock runs a command while holding the lock and returns its exit code', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   const file = path.join(mkdtempSync(path.join(folder, 'lock-')), 'order');
   const script = `const { appendFileSync } = require('node:fs');
@@ -115,7 +115,7 @@ testModes('a command runs while the lock is held, and its exit code is passed on
 });
 
 testModes(
-  'without a command the lock is held until a signal, and who leads can be seen',
+  'elect without a command holds leadership until it receives a signal',
   async (t, { env, quorate, runEtcd }) => {
     const { address } = await runEtcd(t);
     const start = (...argv: readonly string[]): ChildProcess =>
@@ -134,7 +134,7 @@ testModes(
   },
 );
 
-test('completion knows every command, and bash accepts the script', async () => {
+test('completion scripts include commands and flags, and work in bash', async () => {
   for (const shell of ['bash', 'zsh', 'fish']) {
     const { out } = await plainQuorate(['completion', shell]);
     for (const word of ['lock', 'member', 'promote', 'consistency']) assert.ok(out.includes(word), `${shell}: ${word}`);

@@ -62,7 +62,7 @@ async function contents(client: Client): Promise<readonly string[]> {
 describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
   after(() => Promise.all((servers ?? []).map((one) => one.stop())));
 
-  test('copies under writes, follows, mirrors leases, and is equal at the cut-over', async () => {
+  test('produces an identical copy of keys and leases while the source is being written to', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       for (let index = 0; index < 400; index += 1) await source.kv.put(`k${(index * 7) % 300}`, `v${index}`);
       const kept = await source.leases.grant(30);
@@ -99,7 +99,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('the first in a queue of keys with leases stays first, each with a revision of its own', async () => {
+  test('preserves the creation order of leased keys and gives each a distinct revision', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       const lease = await source.leases.grant(60);
       for (const key of ['q/3', 'q/1', 'q/2', 'q/0', 'q/1']) await source.kv.put(key, key, { lease: lease.id });
@@ -114,7 +114,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('goes on after an interruption, with what was deleted and compacted meanwhile', async () => {
+  test('resumes after an interruption, even if the source has since deleted keys and compacted', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       for (let index = 0; index < 500; index += 1) await source.kv.put(`k${index}`, 'x'.repeat(100));
       const interrupted = migrate({
@@ -132,7 +132,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('copies values of any size and keys of any bytes', async () => {
+  test('copies maximum-size values and binary keys', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       const { Put } = SERVICES['etcdserverpb.KV'];
       // This is the largest value that etcd accepts. It is a little below etcd's 1.5 MiB limit, which applies to the
@@ -152,7 +152,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('refuses a target that is not empty unless told, and a migration of a cluster into itself', async () => {
+  test('rejects a non-empty target without --replace-target, and a target that is also the source', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       await source.kv.put('a', '1');
       await target.kv.put('b', '2');
@@ -163,7 +163,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('the command copies, compares and says so', async () => {
+  test('copies and verifies the data, then prints a summary', async () => {
     await withBoth(async ({ source, target, endpoints }) => {
       await source.kv.put('a', '1');
       const { runCli } = await import('../../src/program.js');

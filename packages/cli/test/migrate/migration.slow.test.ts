@@ -92,7 +92,7 @@ async function assertNotLowered({ source, target }: Pair, keys: readonly string[
 }
 
 describe('a migration', () => {
-  test('lowers the revision of no key, whether the key is copied or followed', async (t) => {
+  test("never lowers a key's revision, in the initial copy or in later changes", async (t) => {
     const both = await pair(t);
     const { source, member, origin, migrate } = both;
     for (let n = 0; n < 20; n += 1) await source.kv.put('copied', String(n));
@@ -111,7 +111,7 @@ describe('a migration', () => {
     await assertNotLowered(both, ['copied', 'followed']);
   });
 
-  test('writes the keys again that an interrupted run left with a lower revision', async (t) => {
+  test('rewrites keys that an interrupted run left at a lower revision', async (t) => {
     const both = await pair(t);
     for (let n = 0; n < 20; n += 1) await both.source.kv.put('a', String(n));
     await assert.rejects(both.migrate({ onProgress: failAtVerify }), { code: 'ERR_ASSERTION' });
@@ -119,7 +119,7 @@ describe('a migration', () => {
     await assertNotLowered(both, ['a']);
   });
 
-  test('keeps a lock whose lease is shorter than the cut-over', async (t) => {
+  test('preserves a lock even if the cut-over takes longer than its TTL', async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(5);
     await source.kv.put('lock/1', 'holder', { lease: lease.id });
@@ -131,7 +131,7 @@ describe('a migration', () => {
     assert.equal((await target.kv.get('lock/1'))?.lease, lease.id);
   });
 
-  test('repeats a renewal that the source acknowledged just before the cut-over', async (t) => {
+  test('mirrors a lease renewal that the source acknowledged just before the cut-over', async (t) => {
     const { source, target, migrate } = await pair(t);
     const { id } = await source.leases.grant(600, { keepAlive: false });
     const secondsAt = async ({ leases }: Client): Promise<number> => (await leases.timeToLive(id)).remainingSeconds;
@@ -144,7 +144,7 @@ describe('a migration', () => {
     assert.ok(here >= there, `${here} s are left at the target, ${there} s at the source`);
   });
 
-  test('copies a lock again if the target loses its lease after the comparison', async (t) => {
+  test('copies a lock again if the target loses its lease after verification', async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(9);
     await source.kv.put('lock/1', 'holder', { lease: lease.id });
@@ -159,7 +159,7 @@ describe('a migration', () => {
     assert.equal((await target.kv.get('lock/1'))?.lease, lease.id);
   });
 
-  test('keeps who leads an election, also from a source whose lists of keys say nothing of leases', async (t) => {
+  test('preserves the election leader even if the source omits leases from key listings', async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(60);
     const candidates = ['e/3', 'e/1', 'e/2'];
@@ -174,7 +174,7 @@ describe('a migration', () => {
     assert.deepEqual(new Set(copied.map((one) => one.lease)), new Set([lease.id]));
   });
 
-  test('keeps it across an interruption in which the leader went to the end of the queue', async (t) => {
+  test('preserves the order of election candidates if the leader re-enters during an interruption', async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(60);
     for (const key of ['e/1', 'e/2', 'e/3']) await source.kv.put(key, key, { lease: lease.id });
@@ -190,7 +190,7 @@ describe('a migration', () => {
     assert.deepEqual(names(await queue(target, 'e/')), ['e/2', 'e/3', 'e/1']);
   });
 
-  test('from an empty source deletes nothing', async (t) => {
+  test('deletes nothing from the target if the source is empty', async (t) => {
     const { source, target, migrate } = await pair(t);
     for (const key of ['a', 'b', 'c']) await target.kv.put(key, 'production');
     await assert.rejects(migrate({ replaceTarget: true }), /the source is empty, and the target has 3 keys/);
@@ -199,7 +199,7 @@ describe('a migration', () => {
     assert.equal((await source.kv.range({ countOnly: true })).count, 0);
   });
 
-  test('that would delete more keys than the source has needs their number', async (t) => {
+  test('requires an explicit count to delete more keys than the source has', async (t) => {
     const { source, target, migrate } = await pair(t);
     await source.kv.put('b', 'of a trial');
     for (const key of ['a', 'b', 'c', 'd']) await target.kv.put(key, 'production');
@@ -236,8 +236,8 @@ const difference = (
   return [[...deleted], leased.map(({ name }) => name), others.map(({ name }) => name)];
 };
 
-describe('the difference of two clusters', () => {
-  test('is nothing where all was copied', () => {
+describe('reconciling the target with the source', () => {
+  test('finds no differences if everything was copied', () => {
     const keys = [source('a', 5), source('b', 3), source('c', 9, 0n)];
     assert.deepEqual(
       difference(
@@ -253,7 +253,7 @@ describe('the difference of two clusters', () => {
     );
   });
 
-  test('makes keys with leases again from the first one that is missing or out of order', () => {
+  test('recreates leased keys starting at the first one that is missing or out of order', () => {
     const keys = [source('a', 5), source('b', 3), source('c', 7), source('d', 4)];
     assert.deepEqual(
       difference(
@@ -282,7 +282,7 @@ describe('the difference of two clusters', () => {
     );
   });
 
-  test('puts over others that have changed, and deletes those that are gone', () => {
+  test('overwrites changed keys without leases and deletes keys missing from the source', () => {
     const keys = [source('a', 5, 0n, 12), source('b', 3, 0n), source('c', 4, 0n, 10)];
     assert.deepEqual(
       difference(
@@ -298,7 +298,7 @@ describe('the difference of two clusters', () => {
     );
   });
 
-  test('raises the revision above all that clients of the source know, who then hear that they have missed something', async (t) => {
+  test("raises the target's revision so that watches resumed from a source revision fail as compacted", async (t) => {
     const { member, source, target, migrate } = await pair(t);
     for (let n = 0; n < 20; n += 1) await source.kv.put('a', String(n));
     const { revision: known } = await source.kv.range({ countOnly: true });
@@ -315,7 +315,7 @@ describe('the difference of two clusters', () => {
   });
 });
 
-test('a value that the target refuses for its size fails the migration with its key', async (t) => {
+test('a value too large for the target fails the migration with an error that names the key', async (t) => {
   const batch = new CopyBatch(await MigrationTarget.open((await pair(t)).target, 2n, async () => {}));
   const key = Buffer.from('reports/yearly');
   for (const bytes of [1_800_000, 3_000_000]) {
@@ -325,7 +325,7 @@ test('a value that the target refuses for its size fails the migration with its 
   }
 });
 
-test("a queue's group keeps its order, in the copy and in later changes", async (t) => {
+test('a migration preserves job order within a queue group, including jobs added while it runs', async (t) => {
   const { source, target, migrate } = await pair(t);
   const ids = Array.from({ length: 360 }, (_, at) => `q/.queue/groups/g/${999 - at}`);
   // Each producer's clock is behind that of the one before.

@@ -36,13 +36,13 @@ after(() => source.stop());
 
 const TARGETS = {
   'has no HTTP API': undefined,
-  'lacks the route': 404,
-  'denies the raise': 403,
-  'answers 200 to everything': 200,
+  'has no raise-revision endpoint': 404,
+  'refuses to raise its revision': 403,
+  'returns 200 for every request': 200,
 };
 
 for (const [name, status] of Object.entries(TARGETS)) {
-  test(`a target that ${name} stays untouched, unless lower revisions are allowed`, async (t) => {
+  test(`migrate leaves a target that ${name} untouched unless --allow-lower-revisions is set`, async (t) => {
     const to = await runEtcd(t);
     const response =
       status === undefined ? '' : `HTTP/1.1 ${status} No\r\ncontent-length: 0\r\nconnection: close\r\n\r\n`;

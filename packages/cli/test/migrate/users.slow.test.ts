@@ -22,7 +22,7 @@ async function otherCluster(t: TestContext): Promise<{ readonly address: string;
   return { address, target };
 }
 
-test('users and roles are copied, and a second time nothing changes', async (t) => {
+test('copying users and roles is idempotent', async (t) => {
   const [from, to] = [await runEtcd(t), await runEtcd(t)];
   await setUpAuth(from);
   const source = new Client({ endpoints: [from.address], auth: { user: 'root', password: PASSWORD } });
@@ -43,7 +43,7 @@ test('users and roles are copied, and a second time nothing changes', async (t) 
   assert.equal((await root.auth.status()).revision, revision);
 });
 
-test('a range from the empty key, which allows nothing at etcd 3.4, is not copied', async (t) => {
+test('a permission whose range starts at the empty key is not copied, since etcd 3.4 ignores it', async (t) => {
   const [from, to] = [await runEtcd(t), await runEtcd(t)];
   const [source, target] = [new Client({ endpoints: [from.address] }), new Client({ endpoints: [to.address] })];
   t.after(() => Promise.all([source.close(), target.close()]));
@@ -54,7 +54,7 @@ test('a range from the empty key, which allows nothing at etcd 3.4, is not copie
   assert.deepEqual(await target.auth.permissionsOf('app'), []);
 });
 
-test('the cut-over brings the changes of users and roles since the start, and names what only the target has', async (t) => {
+test('the cut-over syncs user and role changes and warns about users that exist only on the target', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-migrate-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const [from, to] = [await runEtcd(t), await otherCluster(t)];
@@ -89,7 +89,7 @@ test('the cut-over brings the changes of users and roles since the start, and na
   ]);
 });
 
-test('a target that is refused gets no users', async (t) => {
+test('no users are copied to a target that fails validation', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-migrate-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const [from, to] = [await runEtcd(t), await otherCluster(t)];
@@ -108,7 +108,7 @@ test('a target that is refused gets no users', async (t) => {
   assert.deepEqual([code, await to.target.auth.users()], [1, []]);
 });
 
-test('the responses of etcd 3.4 to logins tell that it asks for users, and who has no password', async (t) => {
+test('trial logins to etcd 3.4 detect whether authentication is on and which users have no password', async (t) => {
   const [from, to] = [await runEtcd(t), await runEtcd(t)];
   const [source, target] = [new Client({ endpoints: [from.address] }), new Client({ endpoints: [to.address] })];
   t.after(() => Promise.all([source.close(), target.close()]));

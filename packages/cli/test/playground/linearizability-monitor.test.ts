@@ -24,7 +24,7 @@ function setUp() {
   return { judge, write, read, verdict, done, reported };
 }
 
-test('a stale read is a violation, with the operation that proves it, and later reads are still judged', () => {
+test('a stale read is reported as a violation with evidence, and checking continues afterwards', () => {
   const { judge, write, read, verdict, reported } = setUp();
   write(1);
   write(2);
@@ -45,14 +45,14 @@ test('a stale read is a violation, with the operation that proves it, and later 
   assert.deepEqual(verdict(), { kind: 'linearizable', operations: 3, violations: 0 });
 });
 
-test('reads prove the order of concurrent writes', () => {
+test('reads that disagree on the order of concurrent writes are a violation', () => {
   const { judge, read, verdict } = setUp();
   for (const value of ['1', '2']) judge.begin('node1', value);
   for (const found of [1, 2, 1]) read(found);
   assert.equal(verdict().evidence, 'A read from node2 returned 1, although 2 had been read 10 ms earlier.');
 });
 
-test('a write of unknown outcome may appear at any later time, and a refused write never', () => {
+test('a write with an unknown outcome may become visible later, but a rejected write may not', () => {
   const { write, read, verdict } = setUp();
   write(1, 'unknown');
   write(2);
@@ -65,7 +65,7 @@ test('a write of unknown outcome may appear at any later time, and a refused wri
   assert.equal(verdict().evidence, 'A read from node2 returned 3, and no order of the operations explains that.');
 });
 
-test('a long run moves from key to key, and drops a history once its last operation has ended', () => {
+test("the checker rotates keys and drops a key's history once all its operations have finished", () => {
   const { judge, write, verdict, done } = setUp();
   const slow = judge.begin('node3', null);
   for (let value = 1; value < 3 * KEY_OPERATIONS_MAX; value += 1) write(value);
@@ -76,7 +76,7 @@ test('a long run moves from key to key, and drops a history once its last operat
   assert.deepEqual(done, ['key2', 'key1']);
 });
 
-test('an outage of any length keeps the key, so that a write lost in it is noticed', () => {
+test('the checker keeps the same key during a long outage, so a lost write is detected', () => {
   const { write, read, verdict } = setUp();
   write(1);
   for (let value = 2; value < 3 * KEY_OPERATIONS_MAX; value += 1) write(value, 'rejected');

@@ -9,7 +9,7 @@ import { HOST, TcpRelay } from '../../src/playground/relay.js';
 
 const atOnce = () => ({ due: undefined });
 
-test('a member that pauses gets all that was sent before the sender closed', async (t) => {
+test('the relay delivers all buffered data to a paused member after the sender closes', async (t) => {
   const member = createServer();
   await once(member.listen(0, HOST), 'listening');
   const relay = await TcpRelay.open(

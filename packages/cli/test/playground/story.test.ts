@@ -30,7 +30,7 @@ function forked(): LogTerms {
   return terms;
 }
 
-test('the terms of a log follow from its last entry', () => {
+test('the terms of earlier log entries are inferred from the last entry', () => {
   const terms = forked();
   const tailOf = (index: number, term: number): string =>
     terms
@@ -46,7 +46,7 @@ test('the terms of a log follow from its last entry', () => {
   assert.equal(terms.countReplaced({ index: 9, term: 2 }, { index: 20, term: 5 }), 0);
 });
 
-test('an election is told with the votes that reached the winner in its term', () => {
+test('the narrator reports an election with only the votes the winner received in that term', () => {
   const { narrator, role, told } = narrated();
   role('node1', 'leader', 2);
   role('node3', 'pre-candidate', 2);
@@ -70,13 +70,13 @@ test('an election is told with the votes that reached the winner in its term', (
   ]);
 });
 
-test('a follower that finds its leader gone is told', () => {
+test('the narrator reports when a follower loses its connections to the leader', () => {
   const { narrator, told } = narrated();
   narrator.onLogLine('node2', { msg: 'leader-gone', leader: '1', term: 2 });
   assert.deepEqual(told, ['node2 has lost its connections to node1, and a new one is refused.']);
 });
 
-test('a leader without links steps down, and its term stays', () => {
+test('the narrator reports that an isolated leader steps down without changing its term', () => {
   const { narrator, role, told } = narrated(0);
   role('node1', 'leader', 2);
   role('node1', 'follower', 2);
@@ -89,7 +89,7 @@ test('a leader without links steps down, and its term stays', () => {
   ]);
 });
 
-test('changes of the member list are told', () => {
+test('the narrator reports membership changes', () => {
   const { narrator, told } = narrated();
   narrator.membersChanged([listed(1), listed(2), listed(9, 'node3', false)]);
   narrator.membersChanged([listed(1), listed(9, 'node3'), listed(4, 'node4', false)]);
@@ -111,7 +111,7 @@ const viewOf = (statuses: readonly (Partial<MemberStatus> | undefined)[], cut = 
   isCut: (one, other) => one !== other && (one === cut || other === cut),
 });
 
-test('the summary counts only voters that the leader reaches, and says what a wiped majority has cost', () => {
+test('the summary counts only reachable voters and describes data lost when a majority is wiped', () => {
   const led = [{ role: 'leader' } as const, {}, {}];
   assert.match(summaryOf(viewOf(led, 'node3')).why, /2 take part: no other may fail/);
   assert.match(summaryOf(viewOf(led, 'node1')).text, /node1 still takes itself for the leader/);

@@ -24,7 +24,7 @@ async function started(t: TestContext, mode: Mode, count: number) {
   return { store, queue, ids, run, listed, [Symbol.asyncDispose]: () => store.close() };
 }
 
-testModes('import and undo keep the order of a group, whatever the clocks of its producers', async (t, mode) => {
+testModes('import and undo preserve job order within a group despite clock skew between producers', async (t, mode) => {
   await using scene = await started(t, mode, 150);
   const { store, queue, ids, run, listed } = scene;
   const withoutOrder = (await run('export q/')).out.replaceAll(/,"order":\d+/g, '');

@@ -55,7 +55,7 @@ testModes('the queue commands show and change jobs', async (t, mode) => {
   }
 });
 
-testModes('the queue commands show groups, the rate limit and kept results', async (t, mode) => {
+testModes('the queue commands show groups, the rate limit and retained results', async (t, mode) => {
   const { address } = await mode.runEtcd(t);
   const out = async (...argv: readonly string[]): Promise<string> =>
     (await mode.quorate(['queue', ...argv, '-e', address])).out;
@@ -77,7 +77,7 @@ testModes('the queue commands show groups, the rate limit and kept results', asy
   }
 });
 
-testModes('the queue commands refuse mistakes, and print stored text as text', async (t, mode) => {
+testModes('the queue commands reject invalid arguments and escape control characters in output', async (t, mode) => {
   const { address } = await mode.runEtcd(t);
   const run = (...argv: readonly string[]): Promise<CliResult> => mode.quorate(['queue', ...argv, '-e', address]);
   assert.deepEqual(await run('pause', 'mial'), { code: 3, out: '', err: 'quorate: queue mial does not exist\n' });
@@ -107,7 +107,7 @@ testModes('the queue commands refuse mistakes, and print stored text as text', a
   }
 });
 
-test('a number counts as changed only if its value is', () => {
+test('a JSON number is reported as lossy only if parsing changes its value', () => {
   for (const number of ['9007199254740993', '1e400', '1e-400', '0.12345678901234567890']) {
     assert.equal(findLossyNumber(`{"a":[1,${number}]}`), number);
   }

@@ -8,7 +8,7 @@ import { freePorts } from '@quorate/testkit';
 import { withoutAddress } from '@quorate/testkit/common/capabilities';
 import { isFree } from '../../src/serve/dev.js';
 
-test('a port that is taken at the second address of localhost is not free', {
+test('a port is not considered free if it is in use on any localhost address', {
   skip: await withoutAddress('::1'),
 }, async (t) => {
   const [taken = 0, free = 0] = await freePorts(2);

@@ -35,7 +35,7 @@ function workplace(t: TestContext) {
   return { run, start };
 }
 
-test('three flags run a single member, which grows into a cluster', async (t) => {
+test('a single member started with three flags can grow into a cluster', async (t) => {
   const { run, start } = workplace(t);
   const [a, b, peerA, peerB] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
   const alone = `serve --name a --data-dir a --listen ${a}`;
@@ -64,13 +64,13 @@ test('three flags run a single member, which grows into a cluster', async (t) =>
   assert.match(forgotten.stderr, /belongs to a cluster of 2 members: give --peer-listen/);
 });
 
-test('a member that finds only empty members says how to bootstrap', async (t) => {
+test('a member that finds no existing cluster to join explains how to bootstrap one', async (t) => {
   const [a, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const line = `serve --name a --data-dir a --listen ${a} --peer-listen ${peer} --join ${a} --service-raft-timeout 1s`;
   assert.match(workplace(t).run(line).stderr, /to start a new cluster, give every member --bootstrap-expect/);
 });
 
-test("a variable's name is a flag for the same setting as the plain flag", (t) => {
+test("a flag named after an environment variable is an alias for the setting's regular flag", (t) => {
   const { run } = workplace(t);
   const errorsWith = (flagOf: (key: (typeof settingKeys)[number]) => string) =>
     run(`serve ${settingKeys.map((key) => `--${flagOf(key)}=\u0001`).join(' ')}`).stderr;
@@ -83,7 +83,7 @@ test("a variable's name is a flag for the same setting as the plain flag", (t) =
   );
 });
 
-test('a repeated list adds up, and any other repeated flag keeps its last value', (t) => {
+test('repeated list flags accumulate, and other repeated flags use the last value', (t) => {
   const lists =
     '--join a:1,b:1 --service-raft-join-addr b:1,c:1 --http-hosts * --http-hosts a --http-hosts b --http-origins http://a --http-origins http://b';
   const { stdout } = workplace(t).run(
@@ -96,7 +96,7 @@ test('a repeated list adds up, and any other repeated flag keeps its last value'
   assert.match(stdout, /^QUORATE_ADVERTISE_ADDRESS +a:1 +from SERVER_ADDRESS$/m);
 });
 
-test('the help begins with the common flags, and an error names the flag beside the variable', (t) => {
+test('serve --help lists common flags first, and errors mention both the variable and the flag', (t) => {
   const { run } = workplace(t);
   const flags = [...run('serve --help').stdout.matchAll(/^ {2}(--[\w-]+)/gm)].map(([, flag]) => flag);
   assert.deepEqual(flags.slice(0, 5), ['--name', '--data-dir', '--listen', '--peer-listen', '--join']);
@@ -104,7 +104,7 @@ test('the help begins with the common flags, and an error names the flag beside 
   assert.match(stderr, /^quorate: QUORATE_PEER_LISTEN \(--peer-listen\) is required/m);
 });
 
-test('warnings about settings are lines of the JSON log, at every level', async (t) => {
+test('configuration warnings are written to the JSON log regardless of the log level', async (t) => {
   const { start } = workplace(t);
   const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
   const urls = `--listen-client-urls ${client} --advertise-client-urls ${client} --listen-peer-urls ${peer}`;

@@ -86,7 +86,7 @@ const request: JoinRequest = {
   instance: 'i',
 };
 
-test('HTTP listens before the member is open, and serves it afterwards', async (t) => {
+test('the HTTP server answers health checks during startup and serves requests once the member is open', async (t) => {
   const opened = new EventEmitter();
   let clientAddress = '';
   const starting = start(t, {}, (options) => {
@@ -117,7 +117,7 @@ test('HTTP listens before the member is open, and serves it afterwards', async (
 const refuseWithOptions: OpenMember = ({ segmentBytes, awaitDisk, clusterVersionMax, quotaBytes }) =>
   Promise.reject(new Error([segmentBytes, awaitDisk, clusterVersionMax, quotaBytes].join()));
 
-test('a setting whose row names an option of the member reaches it', async () => {
+test('settings that map to member options are passed to the member', async () => {
   const flags = { segmentBytes: '65536', awaitDisk: 'never', clusterVersionMax: '1', quotaBytes: '12345' };
   await assert.rejects(startServer(config(flags), { openMember: refuseWithOptions, openStandalone, log }), {
     message: '65536,never,1,12345',
@@ -126,14 +126,14 @@ test('a setting whose row names an option of the member reaches it', async () =>
 
 const refuseWithPlace: OpenMember = ({ place }) => Promise.reject(new Error(JSON.stringify(place)));
 
-test('`place` changes no option that an openMember of a program has chosen itself', async () => {
+test('`place` omits options that a custom openMember sets itself', async () => {
   const flags = { quotaBytes: '500000000', heartbeatIntervalMs: '50ms' };
   await assert.rejects(startServer(config(flags), { openMember: refuseWithPlace, openStandalone, log }), {
     message: '{"quotaBytes":500000000}',
   });
 });
 
-test('clients get https URLs as soon as all members are reached over TLS', async (t) => {
+test('a member advertises https client URLs once plaintext is no longer allowed', async (t) => {
   const { certFile: tlsCertFile, keyFile: tlsKeyFile } = new TestCa(t).issue('node1', 'server');
   const told = async (tlsPlain: string): Promise<unknown> => {
     let clientUrls: unknown;
@@ -153,7 +153,7 @@ test('SERVICE_DEBUG runs without Raft', async (t) => {
   assert.equal((await ask(server.address, '/key', 'POST', { key: 'a', value: 'b' })).status, 201);
 });
 
-test('a member that cannot be opened stops the server', async () => {
+test('the server shuts down if the member fails to open', async () => {
   let address = '';
   const openMember: OpenMember = (options) => {
     address = options.clientAddress;
@@ -163,7 +163,7 @@ test('a member that cannot be opened stops the server', async () => {
   await assert.rejects(ask(address, '/hello'), { kind: 'refused' });
 });
 
-test('an error about an address names the setting, the address and what to do', async (t) => {
+test('a listen error includes the setting, the address and a suggested fix', async (t) => {
   const taken = createServer();
   await new Promise<void>((resolve) => {
     taken.listen(0, '127.0.0.1', resolve);
@@ -191,7 +191,7 @@ test('an error about an address names the setting, the address and what to do', 
   }
 });
 
-test('a member that stops itself stops the server, and says why', async (t) => {
+test('the server shuts down and reports the reason when its member stops itself', async (t) => {
   const member = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(member));
   member.settleStopped(new QuorateError('removed', 'rejected', 'this member was removed'));
@@ -199,7 +199,7 @@ test('a member that stops itself stops the server, and says why', async (t) => {
   await assert.rejects(ask(server.address, '/hello'), { kind: 'refused' });
 });
 
-test('a stop finishes requests under way before the member stops', async (t) => {
+test('shutdown finishes in-flight requests before closing the member', async (t) => {
   const member = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(member));
   member.failureMode = 'slow';
@@ -216,7 +216,7 @@ test('a stop finishes requests under way before the member stops', async (t) => 
   assert.equal(await server.stopped, undefined);
 });
 
-test('a request that cannot be finished does not hold up the stop', async (t) => {
+test('a stuck request does not block shutdown', async (t) => {
   const member = new FakeMember();
   const server = await start(t, { shutdownTimeoutMs: '40ms' }, () => Promise.resolve(member));
   member.failureMode = 'slow';
@@ -233,7 +233,7 @@ test('a request that cannot be finished does not hold up the stop', async (t) =>
   assert.equal(member.closeCount, 1);
 });
 
-test('joining asks each address in turn until one takes the member in', async (t) => {
+test('joining tries each address in turn until one accepts the member', async (t) => {
   const leader = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(leader));
   const addresses = [await nobodyAt(), server.address];
@@ -242,7 +242,7 @@ test('joining asks each address in turn until one takes the member in', async (t
   assert.deepEqual(leader.joins, [request]);
 });
 
-test('joining goes on until the cluster has a leader', async (t) => {
+test('joining retries until the cluster has a leader', async (t) => {
   const leader = new FakeMember();
   leader.failureMode = 'no-leader';
   const server = await start(t, {}, () => Promise.resolve(leader));
@@ -252,7 +252,7 @@ test('joining goes on until the cluster has a leader', async (t) => {
   assert.equal(((await joining) as JoinResult).memberId, 2);
 });
 
-test('joining ends after its time limit with the reason, and at once when it is cancelled', async () => {
+test('joining fails with the cause on timeout and stops immediately when cancelled', async () => {
   const nobody = await nobodyAt();
   await assert.rejects(joinCluster(request, { addresses: [nobody], found: false, timeoutMs: 30, log }), {
     name: 'JoinError',
@@ -265,7 +265,7 @@ test('joining ends after its time limit with the reason, and at once when it is 
   await assert.rejects(joining, /stopped by SIGTERM/);
 });
 
-test('a refusal that will not change ends the joining', async (t) => {
+test('joining is not retried after a permanent rejection', async (t) => {
   const server = await start(t, {}, () => Promise.resolve(new FakeMember()));
   const senseless = { ...request, peerAddress: 'nowhere' };
   await assert.rejects(
@@ -274,7 +274,7 @@ test('a refusal that will not change ends the joining', async (t) => {
   );
 });
 
-test('a member that the leader has not missed yet asks again until the leader has', async (t) => {
+test('joining retries while the leader still considers a member with the same name alive', async (t) => {
   const leader = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(leader));
   const known = leader.members[0] as (typeof leader.members)[number];
@@ -285,7 +285,7 @@ test('a member that the leader has not missed yet asks again until the leader ha
   assert.ok(await joining);
 });
 
-test('a bootstrap member with addresses joins the cluster that is there instead of bootstrapping a second one', async (t) => {
+test('a bootstrap member joins an existing cluster instead of creating a second one', async (t) => {
   const leader = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(leader));
   const addresses = [await nobodyAt(), server.address];
@@ -298,7 +298,7 @@ const openAsNode3: OpenMember = async (options) => {
   return new FakeMember();
 };
 
-test('a bootstrap member bootstraps as soon as a majority belongs to no cluster', async (t) => {
+test('a bootstrap member creates the cluster as soon as a majority of members report having none', async (t) => {
   const stop = new AbortController();
   const addresses = [await nobodyAt(), await nobodyAt(), await nobodyAt()];
   const [own, second] = addresses;
@@ -325,7 +325,7 @@ test('a bootstrap member that reaches no other member waits before it bootstraps
   assert.ok(performance.now() - begunMs >= 300);
 });
 
-test('a bootstrap member does not bootstrap while a member that is asked is still starting', async () => {
+test('a bootstrap member does not create a cluster while another member is still starting', async () => {
   let address = '';
   const stop = new AbortController();
   const openMember: OpenMember = (options) => {
@@ -342,7 +342,7 @@ test('a bootstrap member does not bootstrap while a member that is asked is stil
   await assert.rejects(other, /stopped/);
 });
 
-test('a signal while the member opens ends the start', async () => {
+test('a signal aborts startup while the member is opening', async () => {
   const stop = new AbortController();
   const flags = { raftLeader: 'false', raftJoinAddresses: await nobodyAt() };
   const modules = { openMember: openByJoining, openStandalone, log, signal: stop.signal };
@@ -351,7 +351,7 @@ test('a signal while the member opens ends the start', async () => {
   await assert.rejects(starting, /stopped by SIGTERM/);
 });
 
-test('the member is opened with a `join` exactly if it must not found a cluster', async () => {
+test('a member gets a `join` callback unless it may bootstrap and has no join addresses', async () => {
   const opened: OpenOptions['join'][] = [];
   const openMember = openWith((options) => {
     opened.push(options.join);
@@ -378,7 +378,7 @@ test('the member is opened with a `join` exactly if it must not found a cluster'
   await assert.rejects(async () => refusing?.(request), /names nobody/);
 });
 
-test('questions for the status of other members carry a token derived from the join token', async (t) => {
+test('status requests to other members carry a token derived from the join token', async (t) => {
   const tokens: unknown[] = [];
   const other = createServer(({ url, headers }, outgoing) => {
     if (url === '/cluster/status') tokens.push(headers['quorate-join-token']);
@@ -406,7 +406,7 @@ test('questions for the status of other members carry a token derived from the j
   assert.deepEqual(new Set(tokens), new Set([statusTokenOf(token)]));
 });
 
-test('the time until a member is ready includes the reading of its data', async (t) => {
+test('the logged startup time includes the time spent loading data', async (t) => {
   const own = createLog({ level: 'silent', format: 'json' });
   const info = t.mock.method(own, 'info');
   const now = performance.now.bind(performance);

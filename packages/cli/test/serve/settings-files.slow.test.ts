@@ -132,9 +132,9 @@ function ofConfigFile(file: string): Outcome {
 
 for (const [name, read, blocks, sign, joints] of [
   ['an env file', ofEnvFile, ENV_LINES, '=', [' ', '', '\t', ';', '\\n']],
-  ['a configuration file of etcd', ofConfigFile, YAML_BLOCKS, ': ', [' ', '', '\t', '\\n']],
+  ['an etcd configuration file', ofConfigFile, YAML_BLOCKS, ': ', [' ', '', '\t', '\\n']],
 ] as const) {
-  test(`${name} that was rewritten gives the same settings or a refusal, and shows no secret`, () => {
+  test(`reformatting ${name} yields the same settings or an error, and never leaks a secret`, () => {
     const original = Buffer.from(blocks.join('\n'));
     const { settings: wanted } = delivered(original, 'file', read);
     assert.notEqual(wanted, undefined);
@@ -149,18 +149,18 @@ for (const [name, read, blocks, sign, joints] of [
   });
 }
 
-test('a comment that has swallowed a protecting setting is warned of', () => {
+test('a security setting accidentally merged into a comment causes a warning', () => {
   const text = ENV_LINES.join('\n').replace('\nQUORATE_ROOT', ' # a note QUORATE_ROOT');
   const { output } = delivered(Buffer.from(text), 'file', ofEnvFile);
   assert.match(output, /^\S+ line 7: QUORATE_ROOT_PASSWORD= is part of a comment/);
 });
 
-test("a value that has swallowed another program's variable is warned of", () => {
+test('a value that appears to contain another variable causes a warning', () => {
   const { output } = delivered(Buffer.from(ENV_LINES.join('\n').replace('=tls', '=tls TZ=UTC')), 'file', ofEnvFile);
   assert.match(output, /^\S+ line 6: the value of QUORATE_TLS_DIR seems to include another variable/);
 });
 
-test('a source that may have lost its settings is refused, and /dev/null is not', () => {
+test('a drained pipe, broken symlink or oversized settings file is rejected, but /dev/null is accepted', () => {
   const { output } = delivered(Buffer.from('A=1'), 'drained pipe', ofEnvFile);
   assert.match(output, /the pipe is empty.* QUORATE_SETTINGS_FILE/);
   symlinkSync('missing', path.join(folder, 'link'));
@@ -176,7 +176,7 @@ function summaryOf(env: Record<string, string>): unknown {
   return result.ok && Object.values(summarizeSecurity(result.config, undefined));
 }
 
-test('the summary for the log tells whether TLS and users are on', () => {
+test('the logged security summary shows whether TLS and authentication are enabled', () => {
   assert.deepEqual(summaryOf({}), ['off', 'off', 'off unless enabled in the cluster']);
   const secure = { QUORATE_TLS_DIR: 'tls', QUORATE_TLS_PLAIN: 'allowed', QUORATE_ROOT_PASSWORD: SECRET };
   assert.deepEqual(summaryOf(secure), ['optional', 'on', 'on']);
@@ -189,7 +189,7 @@ const problemsOf = (env: Record<string, string>): unknown => {
   return [result.ok, result.warnings.some((warning) => warning.includes('QUORATE_ROOT_PASSWORD= is part of'))];
 };
 
-test('a protecting setting that the environment has lost is reported, without its value', () => {
+test('a mangled security variable in the environment is reported without revealing its value', () => {
   const joined = `UTC QUORATE_ROOT_PASSWORD=${SECRET}`;
   assert.deepEqual(problemsOf({ TZ: joined }), [true, true]);
   assert.deepEqual(problemsOf({ quorate_join_token: '' }), [true, false]);
@@ -210,7 +210,7 @@ const outputOf = (joint: string): string =>
 const said = (section: string): string =>
   delivered(Buffer.from(`client-transport-security: ${section}`), 'file', ofConfigFile).output;
 
-test('a key of TLS that has lost its value or its space is named', () => {
+test('a TLS option with a missing value or separator is reported', () => {
   for (const joint of [':', '=', ' ']) {
     assert.match(said(`{auto-tls: true, client-cert-auth${joint}true}`), /is unknown and has no value/);
   }
@@ -220,12 +220,12 @@ test('a key of TLS that has lost its value or its space is named', () => {
   assert.match(said('\n  client-cert-auth:\n'), /client-cert-auth is empty/);
 });
 
-test('a key of TLS that has become part of a comment is warned of, unless it begins the comment', () => {
+test('a TLS option merged into a comment causes a warning, but a commented-out option does not', () => {
   assert.match(outputOf(' # ours  client-cert-auth'), /line 6: client-cert-auth is part of a comment/);
   assert.doesNotMatch(outputOf('\n  # client-cert-auth'), /comment/);
 });
 
-test('a second --env-file is refused, and a key in the place of its path is not shown', async () => {
+test('a repeated --env-file is rejected, and a key passed instead of a file path is not printed', async () => {
   for (const command of [['serve', '--print-config'], ['backup', 'list'], ['undo']]) {
     const { code, err } = await quorate([...command, '--env-file', 'one.env', '--env-file', '/dev/null']);
     assert.deepEqual([code, err.includes('--env-file can be specified only once')], [2, true]);

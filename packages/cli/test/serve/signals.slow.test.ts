@@ -35,7 +35,7 @@ function server(t: TestContext): ChildProcess {
 }
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  test(`${signal} that arrives twice within a moment is one request to stop`, { skip: POSIX }, async (t) => {
+  test(`${signal} received twice in quick succession counts as one shutdown request`, { skip: POSIX }, async (t) => {
     const child = server(t);
     await logged(child, '"msg":"ready"');
     child.kill(signal);
@@ -45,7 +45,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   });
 }
 
-test('a signal after that moment ends the process at once', { skip: POSIX }, async (t) => {
+test('a second signal after the debounce period exits the process immediately', { skip: POSIX }, async (t) => {
   const program = `
     import { onStopSignals } from ${JSON.stringify(SIGNALS)};
     onStopSignals(['SIGINT', 'SIGTERM'], (signal) => console.error('asked by ' + signal));
@@ -68,7 +68,7 @@ test('a signal after that moment ends the process at once', { skip: POSIX }, asy
   assert.deepEqual(await once(child, 'exit'), [143, null]);
 });
 
-test('a server without a terminal outlives the one that it was started from', { skip: POSIX }, async (t) => {
+test('a server without a terminal keeps running after SIGHUP', { skip: POSIX }, async (t) => {
   const child = server(t);
   await logged(child, '"msg":"ready"');
   child.kill('SIGHUP');
@@ -77,7 +77,7 @@ test('a server without a terminal outlives the one that it was started from', { 
   assert.deepEqual(await once(child, 'exit'), [0, null]);
 });
 
-test('SIGHUP keeps the settings of a file that was a pipe', { skip: POSIX }, async (t) => {
+test('reloading on SIGHUP keeps settings that were read from a pipe', { skip: POSIX }, async (t) => {
   const script = 'exec "$0" "$1" serve --env-file /dev/null --quorate-settings-file <(echo QUORATE_AUDIT_LOG=stderr)';
   const env = { ...process.env, SERVER_ADDRESS: 'localhost:0', SERVICE_DEBUG: 'true' };
   const child = spawn('bash', ['-c', script, process.execPath, BIN], { stdio: ['ignore', 'pipe', 'pipe'], env });
@@ -90,7 +90,7 @@ test('SIGHUP keeps the settings of a file that was a pipe', { skip: POSIX }, asy
   assert.match(log, /settings read again: nothing has changed/);
 });
 
-test('a settings file that a shell has just emptied is not applied yet', (t) => {
+test('a settings file that was just truncated is treated as still being written', (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-settings-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const file = path.join(dir, 'settings.env');

@@ -26,7 +26,7 @@ function serve(env: Readonly<Record<string, string>>): string {
   return stderr;
 }
 
-test('the sentence comes without a stack trace', () => {
+test('startup errors are printed without a stack trace', () => {
   // Try two invalid settings: a data directory that is really a file, and a listen address that this machine does not
   // have.
   for (const [env, sentence] of [

@@ -53,7 +53,7 @@ async function nextSecond(): Promise<number> {
   return nextMs;
 }
 
-test("an undo reads the cluster's own backup once the history is compacted, and no other backup", async (t) => {
+test("undo falls back to the cluster's own backup after compaction and rejects other backups", async (t) => {
   const [{ address, backup, cluster }, other] = await Promise.all([backedUp(t), backedUp(t)]);
   const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<CliResult> =>
     quorate([...argv, '-e', address], env);
@@ -102,8 +102,8 @@ test("an undo reads the cluster's own backup once the history is compacted, and 
 });
 
 for (const lastIndex of [2, 1]) {
-  const evidence = lastIndex === 2 ? 'its record' : 'a note';
-  test(`an undo doubts the times and revisions of a cluster that has lost writes by ${evidence}`, async (t) => {
+  const evidence = lastIndex === 2 ? 'the timeline record' : 'a marker in the backup';
+  test(`undo distrusts times and revisions if ${evidence} shows that the cluster lost writes`, async (t) => {
     const { address, backup, cluster } = await backedUp(t);
     const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address], backup);
     await run('put', 'a/1', 'old');
@@ -132,7 +132,7 @@ for (const lastIndex of [2, 1]) {
   });
 }
 
-test('an undo doubts a history that the backup does not confirm', async (t) => {
+test('undo --yes changes nothing if the backup cannot confirm the history', async (t) => {
   const { address, backup, cluster } = await backedUp(t);
   await quorate(['put', 'a/1', 'old', '-e', address], {});
   const atMs = await nextSecond();
@@ -169,7 +169,7 @@ test('an undo doubts a history that the backup does not confirm', async (t) => {
   assert.match(await undo(backup), /reading the backup.*has a different state for that time.*nothing was changed/s);
 });
 
-test('an undo takes no time from a backup that a wrong clock has dated', async (t) => {
+test('undo --at rejects a backup timestamped by an incorrect clock', async (t) => {
   const { address, backup, cluster } = await backedUp(t);
   const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address], backup);
   const ahead = t.mock.method(systemWallClock, 'dateMs', () => Date.now() + 3_600_000);
@@ -191,7 +191,7 @@ test('an undo takes no time from a backup that a wrong clock has dated', async (
   assert.match(err, refusal);
 });
 
-test('an undo takes no time from the history that a wrong clock has dated, by the memory of the member or the notes of the backup', async (t) => {
+test('undo --at rejects a time affected by a clock error that the member or the backup recorded', async (t) => {
   const { address, backup } = await backedUp(t);
   const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<CliResult> =>
     quorate([...argv, '-e', address], env);
@@ -222,7 +222,7 @@ test('an undo takes no time from the history that a wrong clock has dated, by th
   }
 });
 
-test("an undo into an earlier timeline names its state by the time, because the cluster's own revision may differ", async (t) => {
+test('undo to an earlier timeline suggests rerunning with --at, since revisions may be ambiguous', async (t) => {
   const old = await backedUp(t);
   // A transaction names this key twice, and is then too large.
   const body = JSON.stringify({ key: btoa(`a/${'k'.repeat(400_000)}`), value: btoa('v'.repeat(1_000_000)) });

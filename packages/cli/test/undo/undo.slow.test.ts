@@ -66,7 +66,7 @@ async function contents(store: ClientStore): Promise<Record<string, string>> {
   return Object.fromEntries(keyValues.map(({ key, value }) => [key.toString('latin1'), value.toString('latin1')]));
 }
 
-test('an undo shows the difference, asks, writes it in one revision, and can be undone', async (t) => {
+test('undo shows the diff, asks for confirmation, applies it in one revision and is reversible', async (t) => {
   const { store, undo } = await started(t);
   const revision = await fill(store, { 'a/changed': 'old', 'a/deleted': 'gone', 'a/same': '', b: 'old' });
   await store.kv.delete('a/deleted');
@@ -100,7 +100,7 @@ from revision ${latest} back to ${revision}, read from the history: 1 to bring b
   assert.deepEqual(await contents(store), { ...before, 'a/deleted': 'gone' });
 });
 
-test('a write during the question is kept, and a compaction then takes nothing from the undo', async (t) => {
+test('undo keeps writes made during the confirmation prompt and is unaffected by a compaction', async (t) => {
   const { store, undo } = await started(t);
   const revision = await fill(store, many(250));
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -131,7 +131,7 @@ test('a write during the question is kept, and a compaction then takes nothing f
   assert.deepEqual([code, await contents(store)], [1, { ...many(250), ...concurrent }]);
 });
 
-test("keys with leases and the recipes' records are skipped and named, and a queue gets a warning", async (t) => {
+test('undo skips and lists leased keys and internal records, and warns about queues', async (t) => {
   const { store, undo } = await started(t);
   await store.queue('mail').add('hello', { id: 'one' });
   await store.kv.put('was-leased', '', { ttlMs: 600_000 });
@@ -157,7 +157,7 @@ test("keys with leases and the recipes' records are skipped and named, and a que
   assert.equal((await contents(store))['quorate/schedules/daily/last'], 'monday');
 });
 
-test('binary keys and large values come back whole, and reach the terminal escaped', async (t) => {
+test('undo restores binary keys and large values intact and escapes them in output', async (t) => {
   const { store, undo } = await started(t);
   await store.kv.put(Buffer.from('a/\xff\x1b[2J', 'latin1'), Buffer.from('\xfe\n', 'latin1'));
   await fill(store, { 'a/x': 'x'.repeat(500_000) });
@@ -171,7 +171,7 @@ test('binary keys and large values come back whole, and reach the terminal escap
   assert.deepEqual(await contents(store), before);
 });
 
-test('a full store stops an undo with advice that keeps the history, and the next run does the rest', async (t) => {
+test('undo stops on a full store, advises against compacting, and succeeds when rerun', async (t) => {
   const { store, undo, alarm } = await started(t);
   const revision = await fill(store, many(3));
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -187,7 +187,7 @@ test('a full store stops an undo with advice that keeps the history, and the nex
 const denied = (): Promise<never> => Promise.reject(new StoreError('permission-denied', 'rejected', 'denied'));
 const down = (): Promise<never> => Promise.reject(new StoreError('no-leader', 'rejected', 'the member restarts'));
 
-test('an undo that has the only copy of the old values waits for room in a full store, also across a restart', async (t) => {
+test('undo waits for free space if it holds the only copy of the old values, even across a restart', async (t) => {
   const { store, undo, alarm } = await started(t);
   const revision = await fill(store, many(250));
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -240,13 +240,13 @@ async function failingHalfWay(
   return { code, err, store, address };
 }
 
-test('an undo that has written something waits while the cluster is away', async (t) => {
+test('a partially applied undo waits while the cluster is unavailable', async (t) => {
   const { code, err, store } = await failingHalfWay(t, down, (_, mend) => mend());
   assert.match(err, /^quorate: .*; waiting for the cluster, because .*\n$/);
   assert.deepEqual([code, await contents(store)], [0, many(250)]);
 });
 
-test('an undo that is interrupted or refused half-way saves the rest, and does not advise another run', async (t) => {
+test('an undo that stops halfway after a compaction saves the remaining keys to files', async (t) => {
   for (const fail of [down, denied]) {
     const { code, err, store, address } = await failingHalfWay(t, fail, (text) => {
       // The test runner has a handler of its own.
@@ -267,7 +267,7 @@ function maintenanceOf({ client }: ClientStore): { status(): Promise<object> } {
   return Object.getPrototypeOf(client.maintenance) as ClientStore['client']['maintenance'];
 }
 
-test('an undo looks for writes that the cluster has lost, and fails for them after an election', async (t) => {
+test('undo saves writes that the cluster lost, and fails if an election also occurred', async (t) => {
   for (const [lost, step, exit] of [
     [[], 1, 0],
     [['a/0001'], 1, 1],
@@ -292,7 +292,7 @@ test('an undo looks for writes that the cluster has lost, and fails for them aft
   }
 });
 
-test('an undo fails, and saves its plan, if the cluster is replaced before or during its writes', async (t) => {
+test('undo fails and saves the old values if the cluster is replaced before or during its writes', async (t) => {
   for (const sameCalls of [1, 2]) {
     const { store, undo } = await started(t);
     const revision = await fill(store, many(3));
@@ -311,7 +311,7 @@ test('an undo fails, and saves its plan, if the cluster is replaced before or du
   }
 });
 
-test("an undo keeps to the server's limits, and a key that fits no transaction holds up no other", async (t) => {
+test("undo respects the server's transaction limits, and an oversized key does not block the others", async (t) => {
   const { store, undo, address } = await started(t, { requestBytesMax: 4_000, txnOperationsMax: 20 });
   const values = { ...many(30), 'a/0003': 'x'.repeat(3_000), 'a/0004': 'x'.repeat(3_000) };
   for (const [key, value] of Object.entries(values)) await store.kv.put(key, value);
@@ -327,7 +327,7 @@ test("an undo keeps to the server's limits, and a key that fits no transaction h
   assert.equal(JSON.parse(readFileSync(savedIn(err)[0] as string, 'utf8')).key, large);
 });
 
-test('an interrupted undo finishes its transactions, and a lost response is no conflict', async (t) => {
+test('an interrupted undo finishes in-flight transactions and does not treat a lost response as a conflict', async (t) => {
   const { store, undo } = await started(t);
   const revision = await fill(store, many(1000));
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -365,7 +365,7 @@ test('an interrupted undo finishes its transactions, and a lost response is no c
   assert.match((await undo(revision, ['--yes'])).out, /put back 200 keys/);
 });
 
-test('a user must be allowed to write the whole prefix, and may ask for times', async (t) => {
+test('undo requires permission on the whole prefix, while time lookups require only a login', async (t) => {
   const { store, member, address } = await started(t);
   const revision = await fill(store, { 'a/mine/1': 'x', 'a/other': 'x' });
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -392,7 +392,7 @@ test('a user must be allowed to write the whole prefix, and may ask for times', 
   assert.equal((await fetch(`http://${address}/cluster/revision?at=1`)).status, 401);
 });
 
-test('a delayed job comes back with the rest of its delay', async (t) => {
+test('undo restores a delayed job with its remaining delay', async (t) => {
   const { store, undo } = await started(t);
   const queue = store.queue('a');
   await queue.add(1, { id: 'later', delayMs: 3_600_000 });
@@ -405,7 +405,7 @@ test('a delayed job comes back with the rest of its delay', async (t) => {
   assert.ok(grantedSeconds > 3_000 && grantedSeconds <= 3_601, `${grantedSeconds} s`);
 });
 
-test('a group comes back in its order, although a worker is waiting', async (t) => {
+test('undo restores a job group in order even while a worker is waiting', async (t) => {
   const { store, undo } = await started(t);
   const [queue, runs] = [store.queue('a'), [] as unknown[]];
   const values = Array.from({ length: 120 }, (_, value) => value);

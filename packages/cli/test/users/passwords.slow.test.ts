@@ -22,7 +22,7 @@ async function guarded(t: TestContext): Promise<Run> {
     quorate([...argv, '-e', server.address], env, { input: () => input && Readable.from([input]) });
 }
 
-test('a secret is the one line of its file, in any Unicode encoding', () => {
+test('a secret is read from a single-line file in UTF-8 or UTF-16', () => {
   const marked = `\ufeff${SECRET}\r\n`;
   for (const bytes of [
     ...[SECRET, `${SECRET}\n`, `${SECRET}\r`, `\n${SECRET} \r\n\r\n`, marked].map((text) => Buffer.from(text)),
@@ -34,7 +34,7 @@ test('a secret is the one line of its file, in any Unicode encoding', () => {
   }
 });
 
-test('a secret that nobody could type again is refused with the cause', () => {
+test('an empty, multi-line or badly encoded secret is rejected with the reason', () => {
   for (const [bytes, cause] of [
     [Buffer.from(SECRET, 'latin1'), /is not UTF-8/],
     [Buffer.from(' \r\n'), /is empty/],
@@ -46,7 +46,7 @@ test('a secret that nobody could type again is refused with the cause', () => {
   }
 });
 
-test('a user who was added from a file of PowerShell logs in with the typed password', async (t) => {
+test('a password set from a UTF-16 PowerShell file works when typed at login', async (t) => {
   const run = await guarded(t);
   const added = await run(['user', 'add', 'anna'], ROOT, Buffer.from(`\ufeff${SECRET}\r\n\r\n`, 'utf16le'));
   assert.equal(added.out, 'added anna\n');
@@ -63,7 +63,7 @@ test('a user who was added from a file of PowerShell logs in with the typed pass
   assert.equal((await run(['user', 'get', 'anna', '--user', 'anna:from a variable'], {})).code, 0);
 });
 
-test('the password of a login may be in a file, or in a variable with a line end or quotes', async (t) => {
+test('login accepts a password from a file, or from a variable with a trailing newline or quotes', async (t) => {
   const run = await guarded(t);
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-password-'));
   t.after(() => rmSync(dir, { recursive: true }));
@@ -95,7 +95,7 @@ test('the password of a login may be in a file, or in a variable with a line end
   assert.match((await get({ QUORATE_PASSWORD_FILE: file, QUORATE_PASSWORD: 'other' })).err, /are both set/);
 });
 
-test('a password that was stored with its line end still logs in', async (t) => {
+test('a password stored with a trailing newline still works for login', async (t) => {
   const server = await runEtcd(t);
   const { root } = await setUpAuth(server);
   const body = JSON.stringify({ name: 'reader', password: `${SECRET}\n` });
@@ -108,7 +108,7 @@ test('a password that was stored with its line end still logs in', async (t) => 
   assert.equal((await quorate(['get', 'mine', '-e', server.address], env)).out, '0\n');
 });
 
-test('the name of a user without a password keeps its colons', async (t) => {
+test('user add --no-password preserves colons in the user name', async (t) => {
   const run = await guarded(t);
   assert.equal((await run(['user', 'add', '--no-password', 'system:node:a'], ROOT)).out, 'added system:node:a\n');
   assert.match((await run(['user', 'list'], ROOT)).out, /^system:node:a$/m);

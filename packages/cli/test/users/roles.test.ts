@@ -5,7 +5,7 @@ import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
-test('a grant says which keys it covers', async (t) => {
+test('role grant-permission prints the key range that it granted', async (t) => {
   const server = await runEtcd(t);
   await setUpAuth(server);
   const role = (words: string) =>
