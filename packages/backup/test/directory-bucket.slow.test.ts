@@ -33,7 +33,7 @@ async function directory(t: TestContext, mustExist = false): Promise<{ root: str
   return { root, bucket: (await openArchive({ url: pathToFileURL(root).href }, { mustExist })).bucket };
 }
 
-test('a directory and the bucket in memory behave as buckets, and never replace a file', async (t) => {
+test('directory and in-memory buckets meet the bucket contract and never overwrite a file', async (t) => {
   for (const bucket of [(await directory(t)).bucket, new MemoryBucket()]) {
     await checkBucket(bucket);
     const results = await Promise.allSettled([1, 2].map((byte) => bucket.put('a/race', Uint8Array.of(byte))));
@@ -43,7 +43,7 @@ test('a directory and the bucket in memory behave as buckets, and never replace 
   }
 });
 
-test('a directory keeps no temporary files and no empty folders', async (t) => {
+test('a directory bucket leaves no temporary files or empty folders behind', async (t) => {
   const { root, bucket } = await directory(t);
   mkdirSync(path.join(root, '.incoming'), { recursive: true });
   for (const name of ['old', 'new']) writeFileSync(path.join(root, '.incoming', name), '');
@@ -54,7 +54,7 @@ test('a directory keeps no temporary files and no empty folders', async (t) => {
   assert.deepEqual([readdirSync(root), readdirSync(path.join(root, '.incoming'))], [['.incoming'], ['new']]);
 });
 
-test('a directory that must exist, or that has vanished, is not empty and is not created', async (t) => {
+test('a required or vanished directory is neither treated as empty nor created', async (t) => {
   const vanished = await directory(t);
   await vanished.bucket.put('a', Uint8Array.of(1));
   rmSync(vanished.root, { recursive: true });
@@ -67,7 +67,7 @@ test('a directory that must exist, or that has vanished, is not empty and is not
   }
 });
 
-test('a bare mount point is neither written to nor taken for empty, until its disk is back or it is accepted', async (t) => {
+test('requests to an unmounted directory fail until it is remounted or explicitly accepted', async (t) => {
   const { root, bucket } = await directory(t);
   await bucket.put('a', Uint8Array.of(1));
   renameSync(root, `${root}-disk`);
@@ -86,7 +86,9 @@ test('a bare mount point is neither written to nor taken for empty, until its di
   assert.deepEqual(await namesIn(bucket), []);
 });
 
-test("root leaves its files to the folder's owner", { skip: process.geteuid?.() !== 0 && 'needs root' }, async (t) => {
+test("files written as root belong to the directory's owner", {
+  skip: process.geteuid?.() !== 0 && 'needs root',
+}, async (t) => {
   const { root, bucket } = await directory(t);
   mkdirSync(root, { recursive: true });
   chownSync(root, 65_534, 65_533);
@@ -97,7 +99,9 @@ test("root leaves its files to the folder's owner", { skip: process.geteuid?.() 
   }
 });
 
-test("root follows no other user's link", { skip: process.geteuid?.() !== 0 && 'needs root' }, async (t) => {
+test("another user's symlink is not followed when running as root", {
+  skip: process.geteuid?.() !== 0 && 'needs root',
+}, async (t) => {
   for (const link of ['.incoming', 'a']) {
     const { root, bucket } = await directory(t);
     const outside = `${root}-outside`;
@@ -113,7 +117,7 @@ test("root follows no other user's link", { skip: process.geteuid?.() !== 0 && '
   }
 });
 
-test('a large directory is read in order, and without holes while it grows', async (t) => {
+test('a large directory is listed in order and without gaps while it grows', async (t) => {
   const { root } = await directory(t);
   mkdirSync(root, { recursive: true });
   const names = range(10_000, 14_150).map(String);
@@ -129,7 +133,7 @@ test('a large directory is read in order, and without holes while it grows', asy
   assert.deepEqual(listed, names.slice(0, Math.max(listed.length, names.length - 50)));
 });
 
-test('operations that hang hold two threads at most, however often they are given up', async () => {
+test('hung operations occupy at most two threads, however many are aborted', async () => {
   const queue = new DiskQueue();
   const releases: (() => void)[] = [];
   const hang = (): Promise<void> => new Promise((resolve) => void releases.push(resolve));

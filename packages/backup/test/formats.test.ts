@@ -24,7 +24,7 @@ function logOf(data: Uint8Array): LogContent {
 for (const keys of [[], [KEY]]) {
   const how = keys.length === 0 ? 'without a key' : 'with a key';
 
-  test(`the thread pool and the inline code read each other's files, ${how}`, async () => {
+  test(`thread-pool and inline encoding produce compatible files, ${how}`, async () => {
     const { archive: inline, bucket } = inMemory(keys);
     const pooled = new Archive({ bucket, keys });
     for (const data of [randomBytes(2_200_000), Buffer.alloc(200_000, 'text')]) {
@@ -39,7 +39,7 @@ for (const keys of [[], [KEY]]) {
     }
   });
 
-  test(`no changed bit and no cut yields other content, ${how}`, async () => {
+  test(`bit flips and truncation never yield altered content, ${how}`, async () => {
     const { archive } = inMemory(keys);
     const { bytes, name, sha256 } = await archive.sealLog(REF.timeline, REF.writer, logOf(Buffer.alloc(200, 'ab')));
     const isNamed = (error: unknown): boolean => error instanceof ArchiveError && error.message.startsWith(name);
@@ -54,7 +54,7 @@ for (const keys of [[], [KEY]]) {
     }
   });
 
-  test(`a renamed file is foreign, ${how}`, async () => {
+  test(`a renamed backup file is rejected, ${how}`, async () => {
     const { archive } = inMemory(keys);
     const { bytes } = await archive.sealLog(REF.timeline, REF.writer, logOf(Uint8Array.of(1)));
     const elsewhere = { ...REF, timeline: id('2') };
@@ -66,7 +66,7 @@ for (const keys of [[], [KEY]]) {
   });
 }
 
-test('with a key, no value and no hash of a value is in the bucket', async () => {
+test('an encrypted backup exposes neither values nor their hashes', async () => {
   for (const keys of [[], [KEY]]) {
     const { archive, bucket } = inMemory(keys);
     const writer = new Writer(archive);
@@ -90,7 +90,7 @@ test('each file has its own salt', async () => {
   assert.notDeepEqual(one?.bytes.subarray(62), other?.bytes.subarray(62));
 });
 
-test('the first key writes and all keys read, and an old key can go once a newer full exists', async () => {
+test('the first key encrypts, all keys decrypt, and a new full backup makes old keys unnecessary', async () => {
   const { archive: before, bucket } = inMemory([KEY]);
   const { archive: during } = inMemory([OTHER_KEY, KEY], bucket);
   const { archive: afterwards } = inMemory([OTHER_KEY], bucket);
@@ -108,7 +108,7 @@ test('the first key writes and all keys read, and an old key can go once a newer
   assert.deepEqual((await restore(afterwards)).span, [3, 4]);
 });
 
-test('somebody without the key can add no entries, no full and no timeline', async () => {
+test('log entries, full backups and timelines cannot be forged without the key', async () => {
   const forgeries: readonly ((plain: Archive) => Promise<unknown>)[] = [
     (plain) => new Writer(plain, 'b').log(3, 4),
     (plain) => new Writer(plain, 'b').full(9),
@@ -155,14 +155,14 @@ test('a writer cannot seal a log file that a reader would refuse', async () => {
 const nameOf = (last: string, first: string): string =>
   `${id('1')}/log/${last.padStart(16, '0')}-${first.padStart(16, '0')}-${id('a')}`;
 
-test('names with impossible ranges are not log files', () => {
+test('file names with invalid index ranges are not parsed as log files', () => {
   assert.deepEqual(parseLogName(nameOf('2', '1')), REF);
   for (const one of [nameOf('1', '2'), nameOf('1', '0'), nameOf('9'.repeat(16), '1'), `${nameOf('2', '1')}.tmp`]) {
     assert.equal(parseLogName(one), undefined);
   }
 });
 
-test('only the latest rehearsal is kept, unless the bucket is locked', async () => {
+test('only the latest verification record is kept, unless the bucket is locked', async () => {
   const { archive, bucket } = inMemory();
   assert.equal(await archive.readVerification(id('1')), undefined);
   for (const index of [1, 2]) await archive.writeVerification(id('1'), momentAt(index));
@@ -172,7 +172,7 @@ test('only the latest rehearsal is kept, unless the bucket is locked', async () 
   assert.deepEqual([await archive.readVerification(id('1')), bucket.files.size], [momentAt(3), 2]);
 });
 
-test('the files of format 1 stay readable', async () => {
+test('files in format 1 remain readable', async () => {
   const stored = JSON.parse(readFileSync(new URL('../../test/format-1.json', import.meta.url), 'utf8')) as Record<
     string,
     Record<string, string>

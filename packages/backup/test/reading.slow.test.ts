@@ -41,8 +41,8 @@ async function forked(): Promise<Backup> {
   return made;
 }
 
-describe('targets', () => {
-  test('a reading starts at the newest full before its target, and stops there', async () => {
+describe('restore targets', () => {
+  test('a restore starts at the newest full backup before its target and stops at the target', async () => {
     const { archive, fulls } = await backup();
     const { state, texts, reading } = await restore(archive);
     assert.deepEqual([state, texts], ['secret state at 25', range(26, 50).map((index) => `secret ${index}`)]);
@@ -56,7 +56,7 @@ describe('targets', () => {
     assert.deepEqual((await restore(archive, LATEST, { full: fulls[0] })).span, [5, 50]);
   });
 
-  test('a target outside the backup names the limit', async () => {
+  test('a target outside the backup fails with an error that states the limit', async () => {
     const { archive } = await backup();
     await assert.rejects(restore(archive, at(4)), {
       kind: 'out-of-range',
@@ -73,7 +73,7 @@ describe('targets', () => {
     }
   });
 
-  test("times do not go back when a new leader's clock is behind", async () => {
+  test("timestamps never decrease when a new leader's clock is behind", async () => {
     const { archive } = await backup();
     const next = new Writer(archive, 'b');
     next.momentAt = (index) => ({ ...momentAt(index), timeMs: 30_000 });
@@ -84,7 +84,7 @@ describe('targets', () => {
 });
 
 describe('lost and damaged files', () => {
-  test('a missing log file is named with the last good moment, which can be restored', async () => {
+  test('the error for a missing log file names the file and the last restorable point', async () => {
     const { archive, bucket } = await backup();
     bucket.files.delete(logTo(40));
     const expected = {
@@ -105,7 +105,7 @@ describe('lost and damaged files', () => {
     assert.equal((await findLogEnd(archive, id('1'), 25)).file?.name, logTo(30));
   });
 
-  test('a damaged log file fails only the readings that need it', async () => {
+  test('a damaged log file fails only the restores that need it', async () => {
     const { archive, bucket } = await backup();
     bucket.files.set(logTo(20), bucket.files.get(logTo(20))?.slice(0, -1) ?? Buffer.of());
     await assert.rejects(restore(archive, at(15)), { kind: 'damaged', file: logTo(20), lastGood: momentAt(10) });
@@ -113,7 +113,7 @@ describe('lost and damaged files', () => {
     assert.deepEqual((await restore(archive)).span, [25, 50]);
   });
 
-  test('a full that is damaged or lacks a part is named, and an older full can stand in', async () => {
+  test('a damaged or incomplete full backup is reported, and an older one can be used instead', async () => {
     for (const [file, kind] of [
       ['000001', 'missing'],
       ['000000', 'damaged'],
@@ -133,7 +133,7 @@ describe('lost and damaged files', () => {
     }
   });
 
-  test('an unfinished full is passed over, with a warning if it is ahead of the log', async () => {
+  test('an unfinished full backup is skipped, with a warning if it is ahead of the log', async () => {
     const { archive, writer } = await backup();
     await writer.full(45, false);
     assert.deepEqual((await restore(archive)).reading.warnings, []);
@@ -143,7 +143,7 @@ describe('lost and damaged files', () => {
     assert.match(reading.warnings.join(), /55-a+\/done is missing/);
   });
 
-  test('a later full or a rehearsal reveals a lost tail', async () => {
+  test('a later full backup or verification record reveals that the end of the log is lost', async () => {
     const { archive, bucket, writer } = await backup();
     await archive.writeVerification(id('1'), momentAt(45));
     bucket.files.delete(logTo(50));
@@ -161,7 +161,7 @@ describe('lost and damaged files', () => {
     assert.deepEqual((await restore(archive)).span, [60, 60]);
   });
 
-  test('a bucket that fails at any request never passes for a shorter or empty backup', async () => {
+  test('a failed bucket request is never mistaken for a shorter or empty backup', async () => {
     const { archive, bucket } = await backup();
     let left = Infinity;
     let count = 0;
@@ -179,7 +179,7 @@ describe('lost and damaged files', () => {
 });
 
 describe('two writers', () => {
-  test("overlaps are read once, and the old leader's marks date its entries", async () => {
+  test("overlapping entries are read once and keep the old leader's timestamps", async () => {
     const { archive, bucket } = await backup();
     const next = new Writer(archive, 'b');
     next.momentAt = (index) => ({ ...momentAt(index), timeMs: 70_000 });
@@ -192,7 +192,7 @@ describe('two writers', () => {
     assert.equal((await findLogEnd(archive, id('1'), 25)).index, 60);
   });
 
-  test('overlaps that differ are a fork, even before the newest full', async () => {
+  test('conflicting overlaps are reported as a fork, even before the newest full backup', async () => {
     const { archive } = await forked();
     const expected = {
       kind: 'fork',
@@ -205,7 +205,7 @@ describe('two writers', () => {
     assert.deepEqual((await restore(archive, at(35))).span, [25, 35]);
   });
 
-  test('choosing a writer follows its side, with its successors', async () => {
+  test("choosing a writer restores its side of the fork, including its successors' entries", async () => {
     const { archive } = await forked();
     const original = await restore(archive, LATEST, { writers: [id('a')] });
     assert.deepEqual(
@@ -221,7 +221,7 @@ describe('two writers', () => {
     );
   });
 
-  test('a replaced file breaks the chain', async () => {
+  test('a replaced log file breaks the hash chain', async () => {
     const { archive, bucket } = await backup();
     bucket.files.delete(logTo(40));
     const twin = new Writer(archive);
@@ -230,7 +230,7 @@ describe('two writers', () => {
     await assert.rejects(restore(archive), { kind: 'fork', file: logTo(50), lastGood: momentAt(30) });
   });
 
-  test("a writer's own files that differ, and a full from another term, are forks too", async () => {
+  test('conflicting files from one writer, or a full backup from another term, count as a fork', async () => {
     const { archive, writer } = await backup();
     writer.textOf = () => 'other';
     const file = await writer.log(45, 55);
@@ -242,7 +242,7 @@ describe('two writers', () => {
 });
 
 describe('long logs', () => {
-  test('the catalog sums up thousands of files without reading them', async () => {
+  test('the catalog summarizes thousands of files without reading them', async () => {
     const { archive, bucket, writer } = await backup();
     for (const index of range(51, 4999)) {
       bucket.files.set(logName({ timeline: id('1'), writer: id('a'), first: index, last: index }), Uint8Array.of(0));
@@ -258,7 +258,7 @@ describe('long logs', () => {
     assert.deepEqual((await restore(archive)).span, [4999, 5001]);
   });
 
-  test('files are fetched 64 at a time or up to 64 MiB, and a reader that stops aborts the rest', async () => {
+  test('prefetching is limited to 64 files or 64 MiB, and is aborted when the reader stops', async () => {
     for (const [bytes, expected] of [
       [1, 64],
       [2 ** 24, 4],

@@ -12,7 +12,7 @@ async function clean(archive: Archive, nowSecond: number, keepSeconds: number): 
   return applyRetention(archive, id('1'), planRetention(await listFullBackups(archive, id('1')), window));
 }
 
-test('the newest full before the window stays with everything after it, and always two fulls', async () => {
+test('retention keeps everything from the last full backup before the window, and at least two', async () => {
   const { archive, bucket } = inMemory();
   const writer = new Writer(archive);
   for (const index of [10, 20, 30, 40]) {
@@ -30,7 +30,7 @@ test('the newest full before the window stays with everything after it, and alwa
   assert.equal([...bucket.files.keys()].filter((name) => name.includes('/log/')).length, 2);
 });
 
-test('a full that cannot be used does not count as one of the two', async () => {
+test('an unusable full backup does not count towards the two that retention keeps', async () => {
   const { archive, bucket } = inMemory();
   const writer = new Writer(archive);
   for (const index of [10, 20]) await writer.full(index);
@@ -38,7 +38,7 @@ test('a full that cannot be used does not count as one of the two', async () => 
   assert.equal((await clean(archive, 1000, 1)).deleted, 0);
 });
 
-test('a second listing reads only the new fulls', async () => {
+test('a second listing reads only the new full backups', async () => {
   const { archive, bucket } = inMemory();
   await new Writer(archive).full(10);
   const earlier = await listFullBackups(archive, id('1'));
@@ -48,7 +48,7 @@ test('a second listing reads only the new fulls', async () => {
   assert.deepEqual([fulls.map(({ record }) => record?.index), bucket.requests.get - before], [[10, 20], 1]);
 });
 
-test('after any clean-up, even one that is refused halfway, every moment of the window and after every full restores', async () => {
+test('every retained point stays restorable after a cleanup, even one that fails halfway', async () => {
   const step = fc.record({
     entries: fc.integer({ min: 1, max: 3 }),
     overlap: fc.nat(3),

@@ -42,7 +42,7 @@ class Bench {
   }
 }
 
-test('an address that has never responded fails within seconds, and a refusal at once', async () => {
+test('an endpoint that never responded fails within seconds, and a permanent error immediately', async () => {
   for (const [error, limitMs] of [
     [REFUSED, 2_000],
     [new BucketError('no-bucket', 'NoSuchBucket', true), 0],
@@ -55,7 +55,7 @@ test('an address that has never responded fails within seconds, and a refusal at
   }
 });
 
-test('a listing goes on after its last page when an outage of minutes ends, and gives up after five', async () => {
+test('a listing resumes from its last page after an outage, and gives up after five minutes', async () => {
   const bench = new Bench();
   const names = range(1_000, 3_500).map(String);
   for (const name of names) bench.memory.files.set(name, Uint8Array.of(1));
@@ -70,7 +70,7 @@ test('a listing goes on after its last page when an outage of minutes ends, and 
   assert.equal(Math.floor(bench.nowMs / 60_000), 4 + 5);
 });
 
-test('a put without a response is sent again within two seconds, and a slow one is no failure', async () => {
+test('an unanswered put is retried within two seconds, and a slow put is not a failure', async () => {
   for (const [firstMs, secondMs, tookSeconds] of [
     [1e9, 0, 2],
     [5_000, 5_000, 5],
@@ -83,7 +83,7 @@ test('a put without a response is sent again within two seconds, and a slow one 
   }
 });
 
-test('a read that hangs is reported, and a signal ends it or its pause at once', async () => {
+test('a hung read is reported, and an abort signal cancels the read or its backoff immediately', async () => {
   for (const fault of [() => new Promise<never>(() => {}), () => Promise.reject(REFUSED)]) {
     const bench = new Bench();
     await bench.bucket.has('a');

@@ -57,7 +57,7 @@ async function mock(t: TestContext) {
   return { state, warnings, home, file, open, web, agent };
 }
 
-test("a role's credentials are fetched once, at the first request, and sign it", async (t) => {
+test('role credentials are fetched once, on the first request, and used to sign it', async (t) => {
   const { state, open, web, agent } = await mock(t);
   for (const [at, env] of [web, agent].entries()) {
     const bucket = await open(env);
@@ -73,7 +73,7 @@ test("a role's credentials are fetched once, at the first request, and sign it",
   await assert.rejects((await open(agent)).put('a', Uint8Array.of(1)), { kind: 'unavailable' });
 });
 
-test('credentials are renewed with the newest token, and serve until their expiry if that fails', async (t) => {
+test('credentials are renewed with the newest token, and used until they expire if renewal fails', async (t) => {
   const { state, file, web } = await mock(t);
   const source = roleCredentials(web, undefined, () => state.dateMs) ?? assert.fail('the variables name a role');
   const key = async (): Promise<string> => (await source()).accessKeyId;
@@ -89,7 +89,7 @@ test('credentials are renewed with the newest token, and serve until their expir
   await assert.rejects(key(), { kind: 'unavailable' });
 });
 
-test('a key comes before a role, and the default file after it', async (t) => {
+test('an access key takes precedence over a role, and a role over the default credentials file', async (t) => {
   const { state, home, open, agent } = await mock(t);
   await assert.rejects(open({ HOME: home }), /S3 needs credentials/);
   mkdirSync(path.join(home, '.aws'));
@@ -100,7 +100,7 @@ test('a key comes before a role, and the default file after it', async (t) => {
   assert.deepEqual(state.keys, ['variable undefined', 'key1 session', 'file undefined']);
 });
 
-test('a named profile is never replaced by another', async (t) => {
+test('a missing AWS_PROFILE does not fall back to another profile in the shared file', async (t) => {
   const { state, file, open } = await mock(t);
   writeFileSync(file, '[admin]\naws_access_key_id=admin\naws_secret_access_key=x');
   const env = { AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: 'readonly' };
@@ -109,7 +109,7 @@ test('a named profile is never replaced by another', async (t) => {
   assert.deepEqual(state.keys, ['admin undefined']);
 });
 
-test("an env file's key serves, unless the environment names credentials", async (t) => {
+test("an env file's access key is used unless the environment provides credentials", async (t) => {
   const { state, open, agent } = await mock(t);
   const variables = { AWS_ACCESS_KEY_ID: 'file', AWS_SECRET_ACCESS_KEY: 'x', AWS_SESSION_TOKEN: 'of-file' };
   for (const env of [{}, { AWS_ACCESS_KEY_ID: 'variable', AWS_SECRET_ACCESS_KEY: 'y' }, agent]) {
@@ -118,7 +118,7 @@ test("an env file's key serves, unless the environment names credentials", async
   assert.deepEqual(state.keys, ['file of-file', 'variable undefined', 'key1 session']);
 });
 
-test('a role without a whole address is an invalid setting', () => {
+test('incomplete role settings are rejected', () => {
   for (const [env, message] of [
     [{ AWS_WEB_IDENTITY_TOKEN_FILE: 'file' }, /requires AWS_ROLE_ARN/],
     [{ AWS_WEB_IDENTITY_TOKEN_FILE: 'file', AWS_ROLE_ARN: 'arn:role' }, /require AWS_ENDPOINT_URL_STS/],
@@ -132,7 +132,7 @@ test('a role without a whole address is an invalid setting', () => {
 const section = (name: string, id: string): string =>
   `[${name}]\naws_access_key_id = ${id}\naws_secret_access_key = x\n`;
 
-test('a key that may not be the intended one is named in one warning', async (t) => {
+test('a possibly unintended access key causes a single warning that names it', async (t) => {
   const { state, warnings, home, open } = await mock(t);
   mkdirSync(path.join(home, '.aws'));
   writeFileSync(path.join(home, '.aws', 'config'), '[profile ops]\nrole_arn = arn:role\nsource_profile = ops\n');

@@ -74,7 +74,7 @@ test('a put has a length, a checksum, a signed body and the session token', asyn
   );
 });
 
-test('a listing follows its tokens, also through an empty page', async (t) => {
+test('a listing follows continuation tokens, even through an empty page', async (t) => {
   const { bucket, requests } = await scripted(t, [
     page(['0', '2'], more('t+/=')),
     page([], more('u')),
@@ -87,7 +87,7 @@ test('a listing follows its tokens, also through an empty page', async (t) => {
   );
 });
 
-test('a listing in another order is read whole and sorted, or fails if names have been passed over', async (t) => {
+test('an unordered listing is read in full and sorted, or fails if names were already skipped', async (t) => {
   const pages = [page(['4', '2'], more('t')), page(['0', '3'])];
   const { bucket, requests } = await scripted(t, [page(['4', '2']), ...pages, ...pages]);
   assert.deepEqual(await namesIn(bucket, '', '1'), ['2', '3', '4']);
@@ -102,7 +102,7 @@ test('a listing in another order is read whole and sorted, or fails if names hav
   await assert.rejects(namesIn(retrying), /returned names out of order/);
 });
 
-test('no other response passes for a short listing, a missing file or a stored one', async (t) => {
+test('an unexpected response is never mistaken for a short listing, a missing file or a success', async (t) => {
   const endless = page([], '<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>');
   for (const one of [reply(200, '<html></html>'), page(['1'], '<IsTruncated>true</IsTruncated>'), endless]) {
     await assert.rejects(namesIn((await scripted(t, [one])).bucket), /not an S3 listing/);
@@ -118,7 +118,7 @@ test('no other response passes for a short listing, a missing file or a stored o
   assert.equal(requests.length, 1);
 });
 
-test('every kind of request outlasts passing faults, also the first of a command', async (t) => {
+test('every kind of request is retried after transient errors, including the very first request', async (t) => {
   const busy = reply(503, '<Error><Code>SlowDown</Code></Error>');
   const throttled = ['ThrottlingException', 'KMS.ThrottlingException'].map((code) =>
     reply(400, `<Error><Code>${code}</Code></Error>`),
@@ -141,7 +141,7 @@ test('every kind of request outlasts passing faults, also the first of a command
   }
 });
 
-test("an error leaves out the server's message, which may quote credentials", async (t) => {
+test("an error omits the server's message, which may quote credentials", async (t) => {
   const { bucket } = await scripted(t, [
     reply(400, '<Error><Code>ExpiredToken</Code><Message>hunter3</Message></Error>'),
   ]);
@@ -151,12 +151,12 @@ test("an error leaves out the server's message, which may quote credentials", as
   });
 });
 
-test('a body without an end is cut off at its limit', async (t) => {
+test('an endless response body is cut off at the size limit', async (t) => {
   const { bucket } = await scripted(t, [(response) => response.write(Buffer.alloc(100))]);
   await assert.rejects(bucket.get('a', 99), { kind: 'too-large' });
 });
 
-test('a server that stalls runs into the timeout, or the signal', async (t) => {
+test('a request to a stalled server ends on timeout or abort', async (t) => {
   for (const stall of [() => undefined, (response) => response.write('a')] satisfies Reply[]) {
     const { bucket } = await scripted(t, [stall], { timeoutMs: 20 });
     await assert.rejects(bucket.get('a', 9), {
@@ -169,7 +169,7 @@ test('a server that stalls runs into the timeout, or the signal', async (t) => {
   await assert.rejects(bucket.get('a', 9, stop.signal), { message: 'stopped' });
 });
 
-test('a private CA must be named, and may be an intermediate', async (t) => {
+test('a private CA must be configured, and can be an intermediate', async (t) => {
   const ca = new TestCa(t, 'intermediate', new TestCa(t));
   const { endpoint } = await scripted(t, [reply(200)], { tls: ca.issue('s3', 'server') });
   const put = async (caFile?: string): Promise<void> =>
@@ -182,7 +182,7 @@ test('a private CA must be named, and may be an intermediate', async (t) => {
   await assert.rejects(put(ca.write('other', 'text')), { kind: 'invalid-setting', message: /holds no certificate/ });
 });
 
-test('the private CA also holds for the service that gives out credentials', async (t) => {
+test('the private CA is also trusted for the credentials service', async (t) => {
   const ca = new TestCa(t);
   const grant = reply(200, '<AccessKeyId>a</AccessKeyId><SecretAccessKey>b</SecretAccessKey>');
   const { endpoint } = await scripted(t, [grant, reply(200)], { tls: ca.issue('s3', 'server') });

@@ -27,12 +27,12 @@ describe('a real S3 server', { skip: SKIP_WITHOUT_S3 }, () => {
   const open = (prefix: string, s3: S3Settings = server.s3, keyFile = 'none'): Promise<Archive> =>
     openArchive({ url: server.url(prefix), keyFile, s3 }, { env: {} });
 
-  test('behaves as a bucket, also below a prefix that needs escaping', async () => {
+  test('meets the bucket contract, even under a prefix that needs escaping', async () => {
     await checkBucket((await open('plain')).bucket);
     await checkBucket((await open("a b/ü+&='(50%)")).bucket);
   });
 
-  test('takes a file of several megabytes', async () => {
+  test('accepts a file of several megabytes', async () => {
     const { bucket } = await open('large');
     const bytes = randomBytes(5_000_000);
     await bucket.put('file', bytes);
@@ -73,7 +73,7 @@ describe('a real S3 server', { skip: SKIP_WITHOUT_S3 }, () => {
     assert.deepEqual(await namesIn(bucket), ['a']);
   });
 
-  test('does not let a missing bucket pass for an empty one', async () => {
+  test('does not report a missing bucket as empty', async () => {
     const { bucket } = await openArchive({ url: 's3://missing/a', keyFile: 'none', s3: server.s3 }, { env: {} });
     await assert.rejects(namesIn(bucket), { kind: 'no-bucket', message: /NoSuchBucket: create the bucket/ });
     await assert.rejects(bucket.get('a', 1), { kind: 'no-bucket' });

@@ -19,7 +19,7 @@ function addressOf(url: string, s3: S3Settings = {}, env: Environment = {}): str
   return `${base}|${prefix}|${region}`;
 }
 
-test('the URL and the settings give the address of the bucket', () => {
+test("the bucket's address is derived from the URL and the settings", () => {
   const endpoint = 'https://s3.example.org:9000/api/';
   assert.equal(addressOf('s3://b'), 'https://b.s3.us-east-1.amazonaws.com||us-east-1');
   assert.equal(
@@ -33,7 +33,7 @@ test('the URL and the settings give the address of the bucket', () => {
   );
 });
 
-test('a mistaken URL or endpoint is refused, and not repeated', () => {
+test('an invalid URL or endpoint is rejected without being echoed', () => {
   const urls = [
     '',
     '/hunter2',
@@ -63,7 +63,7 @@ test('a mistaken URL or endpoint is refused, and not repeated', () => {
   assert.throws(() => checkBackupTarget({ url: 's3://b/p' }, {}), /requires a key file, or 'none'/);
 });
 
-test('a credentials file may be a profile, variables or JSON', () => {
+test('a credentials file can contain a profile, environment variables or JSON', () => {
   const expected = { accessKeyId: 'id', secretAccessKey: 'a/b+c=', sessionToken: 't' };
   const profile =
     'aws_access_key_id = id\r\naws_secret_access_key=a/b+c=\r\n# aws_session_token = old\r\naws_session_token = t\r\n';
@@ -86,7 +86,7 @@ test('a credentials file may be a profile, variables or JSON', () => {
   }
 });
 
-test("settings come before Amazon's variables and are never mixed with them, and nothing else is asked", async () => {
+test('explicit credentials take precedence over AWS variables and are never mixed with them', async () => {
   const env = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_SESSION_TOKEN: 'c' };
   const own = { accessKeyId: 'x', secretAccessKey: 'y' };
   assert.deepEqual(await credentialSource({}, env)?.(), { accessKeyId: 'a', secretAccessKey: 'b', sessionToken: 'c' });
@@ -95,7 +95,7 @@ test("settings come before Amazon's variables and are never mixed with them, and
   assert.throws(() => credentialSource({ ...own, credentialsFile: 'file' }, {}), /not both/);
 });
 
-test('a key file may be UTF-16, and a key in the place of its path is not repeated', async (t) => {
+test('a key file can be UTF-16, and a key passed instead of a path is not echoed', async (t) => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-archive-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const file = path.join(folder, 'keys');
@@ -110,7 +110,7 @@ test('a key file may be UTF-16, and a key in the place of its path is not repeat
   }
 });
 
-test('a key file has keys in hexadecimal or base64, and comments', () => {
+test('a key file can contain hexadecimal keys, base64 keys and comments', () => {
   const lines = ['\ufeff# new', SECRET.toString('hex'), '', `${SECRET.toString('base64')} # old`, '11'.repeat(32)];
   const [hex, base64, other] = parseKeys(lines.join('\r\n'), 'keys');
   assert.equal(hex?.id, base64?.id);
@@ -118,7 +118,7 @@ test('a key file has keys in hexadecimal or base64, and comments', () => {
   assert.doesNotMatch(inspect(hex, { showHidden: true }) + JSON.stringify(hex), /251|fb ?fb/);
 });
 
-test('a key file with a password or without a key is refused, and its text is not repeated', () => {
+test('a key file with a password or no key is rejected without echoing its content', () => {
   assert.throws(() => parseKeys('\nhunter2', 'keys'), {
     message: /^line 2 of keys is not a key(?!.*hunter2).*openssl/,
   });

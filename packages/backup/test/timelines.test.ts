@@ -44,7 +44,7 @@ async function withChild(): Promise<ReturnType<typeof inMemory> & { readonly par
   return { ...made, parentsLast };
 }
 
-test('only a prefix without timelines is empty', async () => {
+test('a prefix counts as empty only if it has no timelines', async () => {
   const { archive, bucket } = inMemory();
   for (const name of ['README', '0/x', 'other/timelines/x.json', 'timelines/notes']) {
     await bucket.put(name, Uint8Array.of(1));
@@ -58,7 +58,7 @@ test('only a prefix without timelines is empty', async () => {
   });
 });
 
-test('the child is restored, and earlier moments come from the parent, also past the branch', async () => {
+test('a restore uses the child timeline, and its parent for earlier times, even past the branch', async () => {
   const { archive } = await withChild();
   assert.deepEqual((await restore(archive)).span, [100, 120]);
   for (const second of [5, 15]) {
@@ -70,7 +70,7 @@ test('the child is restored, and earlier moments come from the parent, also past
   assert.deepEqual([timelines.map(({ children }) => children), highestRevision], [[[id('2')], []], 240]);
 });
 
-test('two timelines without children, and a parent that has grown, need a choice', async () => {
+test('a restore is ambiguous with two leaf timelines, or a parent that grew after branching', async () => {
   const two = await withChild();
   await fill(two.archive, childOf('1', '3', 200, 20));
   await assert.rejects(restore(two.archive), { kind: 'ambiguous', choices: [id('2'), id('3')] });
@@ -80,7 +80,7 @@ test('two timelines without children, and a parent that has grown, need a choice
   assert.deepEqual((await restore(grown.archive, LATEST, { timeline: id('2') })).span, [100, 120]);
 });
 
-test('a lost or damaged record does not hide its timeline', async () => {
+test('a timeline is still found if its record is lost or damaged', async () => {
   const { archive, bucket } = await withChild();
   const name = `timelines/${id('2')}.json`;
   const text = Buffer.from(bucket.files.get(name) ?? []).toString();
@@ -92,7 +92,7 @@ test('a lost or damaged record does not hide its timeline', async () => {
   assert.deepEqual([span, reading.warnings], [[100, 120], [`${name} is missing`]]);
 });
 
-test("a child reveals the loss of its parent's tail", async () => {
+test("a child timeline reveals that the end of its parent's log is lost", async () => {
   const { archive, bucket, parentsLast } = await withChild();
   bucket.files.delete(parentsLast);
   await assert.rejects(restore(archive, at(15)), {
@@ -102,7 +102,7 @@ test("a child reveals the loss of its parent's tail", async () => {
   });
 });
 
-test('a child that died before its first full is passed over, unless it had gone back', async () => {
+test("an empty child timeline is skipped, unless it branched before its parent's end", async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await new Writer(archive, 'b', childOf('1', '2', 100, 20)).full(100, false);
@@ -115,7 +115,7 @@ test('a child that died before its first full is passed over, unless it had gone
   assert.deepEqual((await restore(archive)).span, [120, 140]);
 });
 
-test('a child with log files but no full is not passed over, and the error names its parent', async () => {
+test('a child timeline with logs but no full backup causes an error that names its parent', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   const child = new Writer(archive, 'b', childOf('1', '2', 100, 20));
@@ -124,13 +124,13 @@ test('a child with log files but no full is not passed over, and the error names
   await assert.rejects(restore(archive), { kind: 'missing', file: `${full}/done`, message: /parent timeline, 1+$/ });
 });
 
-test('timelines are kin if they share an ancestor, even a pruned one', () => {
+test('timelines are related if they share an ancestor, even a pruned one', () => {
   const records = [childOf('1', '2', 0, 0), childOf('1', '3', 0, 0), childOf('2', '4', 0, 0), timelineOf('9')];
   assert.deepEqual(otherTimelines(records, childOf('1', '2', 0, 0)), { unrelated: [id('9')], children: [id('4')] });
   assert.deepEqual(otherTimelines(records.slice(0, 1), timelineOf('5')), { unrelated: [id('2')], children: [] });
 });
 
-test('pruning takes only timelines that were replaced before the window', async () => {
+test('pruning deletes only timelines that were replaced before the retention window', async () => {
   const { archive, bucket } = await withChild();
   await fill(archive, childOf('2', '3', 200, 120, 120));
   const prunable = async (startSecond: number): Promise<string[]> =>
@@ -145,7 +145,7 @@ async function prunedLongAfter(archive: Archive): Promise<string[]> {
   return planPrune(archive, await readCatalog(archive), { nowMs: 1_000_000, keepMs: 500_000 });
 }
 
-test('pruning does not settle a choice between timelines, however old they are', async () => {
+test('pruning never chooses between ambiguous timelines, however old they are', async () => {
   const grown = await withChild();
   await new Writer(grown.archive).log(21, 22);
   await assert.rejects(prunedLongAfter(grown.archive), { kind: 'ambiguous', message: /has grown/ });
@@ -154,7 +154,7 @@ test('pruning does not settle a choice between timelines, however old they are',
   await assert.rejects(prunedLongAfter(two.archive), { kind: 'ambiguous' });
 });
 
-test('pruning stops at damage in any file that the start of the window or the latest moment needs', async () => {
+test('pruning stops if a file needed to restore either end of the retention window is damaged', async () => {
   const { archive, bucket } = inMemory();
   await fill(archive, timelineOf('1'));
   const child = new Writer(archive, 'b', childOf('1', '2', 100, 20));
@@ -169,7 +169,7 @@ test('pruning stops at damage in any file that the start of the window or the la
   assert.deepEqual(await prunedLongAfter(archive), [id('1')]);
 });
 
-test('a child that nobody chose needs a choice, and does not let its parent be pruned', async () => {
+test('an automatically branched timeline makes both restoring and pruning ambiguous', async () => {
   const { archive } = await withChild();
   await recordAutoBranch(archive, id('1'), id('2'));
   for (const asked of [restore, prunedLongAfter]) {
@@ -177,7 +177,7 @@ test('a child that nobody chose needs a choice, and does not let its parent be p
   }
 });
 
-test('refused files of a replaced timeline stop neither a restore nor the deletion of that timeline', async () => {
+test('inaccessible files in a replaced timeline block neither a restore nor its deletion', async () => {
   const { archive, bucket } = await withChild();
   bucket.intercept = async (operation, name, perform) => {
     if (operation === 'get' && name.includes(id('1'))) throw new BucketError('denied', 'archived');
@@ -188,7 +188,7 @@ test('refused files of a replaced timeline stop neither a restore nor the deleti
   assert.equal(await deleteTimeline(archive, id('1')), 6);
 });
 
-test('a moment before a child is not looked up in a parent that may have run beside it', async () => {
+test('a restore does not fall back to a parent timeline that may have run alongside its child', async () => {
   const grown = await withChild();
   await new Writer(grown.archive).log(21, 22);
   const copied = await withChild();
@@ -199,7 +199,7 @@ test('a moment before a child is not looked up in a parent that may have run bes
   }
 });
 
-test('pruning keeps a parent whose cluster has taken a full within the window', async () => {
+test('pruning keeps a parent timeline with a full backup within the retention window', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await new Writer(archive).full(600);
@@ -207,14 +207,14 @@ test('pruning keeps a parent whose cluster has taken a full within the window', 
   assert.deepEqual(await prunedLongAfter(archive), []);
 });
 
-test('pruning keeps the longest window that a leader has noted', async () => {
+test('pruning honours the longest retention window that any leader recorded', async () => {
   const { archive } = await withChild();
   await recordLogEnd(archive, id('2'), { index: 110, keepMs: 950_000, writer: id('a') });
   await recordLogEnd(archive, id('2'), { index: 120, keepMs: 1_000, writer: id('b') });
   assert.deepEqual(await prunedLongAfter(archive), []);
 });
 
-test('a child that has left entries of its own cluster behind without a note is restored with a warning, and stops pruning', async () => {
+test('a child timeline that silently dropped entries restores with a warning and blocks pruning', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await fill(archive, { ...childOf('1', '2', 100, 10), clusterId: timelineOf('1').clusterId });
@@ -222,7 +222,7 @@ test('a child that has left entries of its own cluster behind without a note is 
   await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /lacks entries 11 to 20/ });
 });
 
-test('a time that both a child and its parent have needs a choice', async () => {
+test('a time covered by both a child timeline and its parent is ambiguous', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await fill(archive, childOf('1', '2', 10, 20));
@@ -231,7 +231,7 @@ test('a time that both a child and its parent have needs a choice', async () => 
   assert.equal((await restore(archive, at(25))).reading.timeline.id, id('2'));
 });
 
-test('a chosen writer is followed past the files of a rival that has no key', async () => {
+test("choosing a writer ignores another writer's unencrypted files", async () => {
   const { archive } = inMemory();
   const [own, rival] = [new Writer(archive, 'a'), new Writer(archive.withoutKeys(), 'b')];
   await own.full(1);
@@ -241,7 +241,7 @@ test('a chosen writer is followed past the files of a rival that has no key', as
   assert.deepEqual((await restore(archive, LATEST, { writers: [own.id] })).span, [1, 6]);
 });
 
-test('a child inherits the warning of each full in doubt, since it may have been restored from any', async () => {
+test('a child timeline inherits the warning for each suspect full backup that it may derive from', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await new Writer(archive, 'a', timelineOf('1')).full(10);
@@ -253,7 +253,7 @@ test('a child inherits the warning of each full in doubt, since it may have been
   assert.match((await restore(archive)).reading.warnings.join(), /may be wrong/);
 });
 
-test('a restore from a distant ancestor inherits its caveats, wherever the timelines between had branched', async () => {
+test("a timeline restored from a distant ancestor inherits that ancestor's suspect backups", async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await new Writer(archive, 'a', timelineOf('1')).full(10);
@@ -275,7 +275,7 @@ test('a restore from a distant ancestor inherits its caveats, wherever the timel
   }
 });
 
-test('a moment before a gap comes with a warning if another writer has gone on after it', async () => {
+test('restoring a point before a gap warns if another writer continued after the gap', async () => {
   for (const [digit, isWarned] of [
     ['a', false],
     ['b', true],
@@ -292,7 +292,7 @@ test('a moment before a gap comes with a warning if another writer has gone on a
 
 const OF_COPY = { writer: id('b'), foundIndex: 10 };
 
-test("a full that a copy left after a gap is in doubt once the cluster's own log goes on", async () => {
+test("a clone's full backup after a gap becomes suspect once the cluster's own log continues", async () => {
   const { archive } = inMemory();
   const live = new Writer(archive, 'a');
   await live.full(0);
@@ -323,7 +323,7 @@ async function withStray(): Promise<ReturnType<typeof inMemory> & { readonly fir
   return { ...made, first };
 }
 
-test('a restore passes over a suspect full, and names it if the older full is damaged', async () => {
+test('a restore skips a suspect full backup, but suggests it if the older one is damaged', async () => {
   const { archive, bucket, first } = await withStray();
   assert.deepEqual((await restore(archive)).span, [0, 40]);
   const part = bucket.files.get(`${first}/000000`) ?? assert.fail();
@@ -331,7 +331,7 @@ test('a restore passes over a suspect full, and names it if the older full is da
   await assert.rejects(restore(archive), /starts from the suspect full .*30-b/);
 });
 
-test('retention that has not seen the whole log does not make a suspect full the oldest full', async () => {
+test('a retention plan is rejected if it would leave a suspect full backup as the oldest', async () => {
   const { archive } = await withStray();
   await new Writer(archive, 'a').full(40);
   const window = { nowMs: 40_000, keepMs: 5_000, stepMsMax: 60_000, writer: id('a') };
@@ -363,26 +363,26 @@ const overtaken = async (archive: Archive): Promise<void> => {
 
 const image = (archive: Archive): Promise<string> => new Writer(archive, 'b').full(30);
 
-test("a full is in doubt beside another copy's full, and also if release 0.6.0 wrote it", async () => {
+test('competing full backups from cloned clusters are suspect, even those from release 0.6.0', async () => {
   assert.deepEqual(
     [await suspectsAfter(rivals), await suspectsAfter(overtaken), await suspectsAfter(image)],
     [[20, 30], [30], [30]],
   );
 });
 
-test('a later full of the other writer does not hide a suspect full', async () => {
+test('a later full backup from another writer does not hide a suspect one', async () => {
   const { archive } = await withStray();
   await new Writer(archive, 'a').full(40, true, { writer: id('a'), foundIndex: 0 });
   assert.match((await restore(archive)).reading.warnings.join(), /may come from the other copy/);
 });
 
-test("moments before a suspect full warn too, and a chosen writer's suspect full is not passed over", async () => {
+test('a suspect full backup causes warnings for earlier times, and is used if its writer is chosen', async () => {
   const { archive } = await withStray();
   assert.match((await restore(archive, at(15))).reading.warnings.join(), /may come from the other copy/);
   assert.deepEqual((await restore(archive, at(30), { writers: [id('b')] })).span, [30, 30]);
 });
 
-test("retention keeps the original's later full, although a copy of the disks is further in its log", async () => {
+test("retention keeps the original cluster's newer full backup, even if a clone's log is ahead", async () => {
   const { archive } = inMemory();
   const copy = new Writer(archive, 'a');
   await copy.full(0);
@@ -402,13 +402,13 @@ test("retention keeps the original's later full, although a copy of the disks is
   assert.deepEqual(await deletedAt(60_000), [0, 20, 30, 40]);
 });
 
-test("a restored cluster's timeline inherits the doubt about a copy of the disks", async () => {
+test("a restored cluster's timeline inherits the warning about copied disks", async () => {
   const { archive } = await withStray();
   await fill(archive, childOf('1', '2', 50, 40, 40));
   assert.match((await restore(archive)).reading.caveats.join(), /restored from timeline 1{16}, where .*other copy/);
 });
 
-test('a second restore, which goes back to the first timeline, inherits its doubt too', async () => {
+test("a second restore from the first timeline also inherits that timeline's warning", async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await recordUnprovenOrigin(archive, id('1'), 10);
@@ -419,7 +419,7 @@ test('a second restore, which goes back to the first timeline, inherits its doub
   assert.match((await restore(archive)).reading.caveats.join(), /after entry 10 could not compare/);
 });
 
-test('neither retention nor pruning relies on a full that a rehearsal has found bad', async () => {
+test('neither retention nor pruning relies on a full backup that failed verification', async () => {
   const { archive } = await withChild();
   const writer = new Writer(archive, 'a', childOf('1', '2', 100, 10));
   await flagDamagedFile(archive, await writer.full(110));
@@ -430,7 +430,7 @@ test('neither retention nor pruning relies on a full that a rehearsal has found 
   await assert.rejects(prunedLongAfter(archive), /120-a.*it failed `quorate backup verify`/);
 });
 
-test('retention keeps the full before a dispute, however many follow, and pruning keeps its timeline', async () => {
+test('retention and pruning keep the last full backup before a state mismatch', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   for (const index of [10, 20]) await new Writer(archive).full(index);
@@ -441,7 +441,7 @@ test('retention keeps the full before a dispute, however many follow, and prunin
   await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /found a difference/ });
 });
 
-test('a restore does not stop short of the entries that its catalog has seen', async () => {
+test('a restore never silently ends before the last entry listed in its catalog', async () => {
   const { archive, bucket } = inMemory();
   const last = await fill(archive, timelineOf('1'));
   const catalog = await readCatalog(archive);
@@ -450,7 +450,7 @@ test('a restore does not stop short of the entries that its catalog has seen', a
   assert.match(problem?.message ?? '', /entries 11 to 20, which existed according to an earlier listing/);
 });
 
-test("beside a copy with a longer log, only the chosen writer's files and notes say where the log ends", async () => {
+test("only the chosen writer determines where the log ends, even if a clone's log is longer", async () => {
   for (const keys of [undefined, [OTHER_KEY]]) {
     const { archive, bucket } = inMemory();
     const last = await fill(archive, timelineOf('1'));
@@ -472,7 +472,7 @@ test("beside a copy with a longer log, only the chosen writer's files and notes 
   }
 });
 
-test('a revision that a forced cluster has used again comes with a warning', async () => {
+test('restoring a revision that a forced new cluster reused causes a warning', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await fill(archive, { ...childOf('1', '2', 10, 10), clusterId: 7 });

@@ -45,8 +45,8 @@ function pastOf(store: Store): unknown[] {
   return revisions.map((revision) => store.range(range('\0', '\0', { revision })));
 }
 
-describe("a state in etcd's format", () => {
-  it('comes back byte for byte, although the store changes while it is written', async () => {
+describe("a store converted to etcd's format", () => {
+  it('round-trips byte for byte, even if the store changes during the conversion', async () => {
     for (let seed = 1; seed <= 25; seed++) {
       const state = sampleState(seed, seed === 1 ? 0 : 20 * seed);
       const { store } = state;
@@ -69,7 +69,7 @@ describe("a state in etcd's format", () => {
     }
   });
 
-  it("keeps keys, their past, leases and users in etcd's own buckets", async () => {
+  it("keeps keys, history, leases and users in etcd's own buckets", async () => {
     for (let seed = 1; seed <= 15; seed++) {
       const state = sampleState(seed, 30 * seed);
       const file = plainDatabaseOf(state);
@@ -82,7 +82,7 @@ describe("a state in etcd's format", () => {
     }
   });
 
-  it('gives no branch a single child, at which bbolt would panic', async () => {
+  it('has no branch node with a single child, which would make bbolt panic', async () => {
     const state = sampleState(1, 0);
     for (let key = 0; key < 101; key++) apply(state.store, put(`${key}`, 'x'.repeat(20_000)));
     for (const children of [[101], [100, 2, 2]]) {
@@ -98,7 +98,7 @@ describe("a state in etcd's format", () => {
     }
   });
 
-  it('needs no room on the heap for each lease', async () => {
+  it('can be written with many leases under a small heap limit', async () => {
     const program = fileURLToPath(new URL('./many-leases.js', import.meta.url));
     const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=24', program]);
     assert.ok(Number(stdout) > 250_000 * 8, stdout);
@@ -113,7 +113,7 @@ describe("a state in etcd's format", () => {
     assert.notEqual((await inspectSnapshot(file)).clusterId, IDS.clusterId);
   });
 
-  it('leaves out, and names, the permissions and passwords that etcd cannot keep', async () => {
+  it('omits and reports the permissions and passwords that etcd does not support', async () => {
     const state = sampleState(1, 0);
     const { store } = state;
     apply(store, { kind: 'auth', change: 'add-user', user: 'anna', passwordHash: 'scrypt$15$8$1$a$b' });
@@ -136,8 +136,8 @@ function databaseOf(buckets: Record<string, Record<string, Buffer>>): Uint8Array
   return [...writeBolt(all.toSorted((one, other) => (one.name < other.name ? -1 : 1)))];
 }
 
-describe('a database that etcd has written', () => {
-  it('gives no access for a range from the empty key, which allows nothing at etcd', async () => {
+describe('importing an etcd database', () => {
+  it('grants no access for a range that starts at the empty key, like etcd', async () => {
     const permissions = ['\0', 'z'].map(
       (rangeEnd) =>
         [
@@ -154,7 +154,7 @@ describe('a database that etcd has written', () => {
     assert.deepEqual(store.auth.roles.get('app')?.permissions, []);
   });
 
-  it('keeps a user with an empty hash locked, and able to get a password', async () => {
+  it('keeps a user with an empty hash locked, but allows setting a password', async () => {
     const state = await loaded(withDigestTrailer(databaseOf({ authUsers: { anna: encodeFields([[1, 'anna']]) } })));
     const { store } = await loaded(plainDatabaseOf(state));
     assert.equal(store.auth.users.get('anna')?.passwordHash, LOCKED_HASH);
@@ -163,7 +163,7 @@ describe('a database that etcd has written', () => {
     assert.equal(store.auth.users.get('anna')?.passwordHash, 'new');
   });
 
-  it('comes with a warning if it is not a snapshot, and its member was one of several', async () => {
+  it('warns if it is not a snapshot and comes from a multi-member cluster', async () => {
     const member = Buffer.from('{}');
     const [alone, ofTwo] = [databaseOf({ members: { a: member } }), databaseOf({ members: { a: member, b: member } })];
     for (const [pieces, expected] of [
@@ -182,7 +182,7 @@ function keysOnly(name: string, ...keys: Buffer[]): OutputBucket {
   return { name, rows: () => keys.map((key) => rowOf(key, Buffer.alloc(0))).values() };
 }
 
-it("warns of etcd's alarm CORRUPT, and of passwords that cannot be checked", async () => {
+it("warns about etcd's CORRUPT alarm and passwords that cannot be verified", async () => {
   const { store } = sampleState(1, 0);
   apply(store, { kind: 'auth', change: 'add-user', user: 'anna', passwordHash: '$2a$17$hash' });
   const alarm = keysOnly(
@@ -199,7 +199,7 @@ it("warns of etcd's alarm CORRUPT, and of passwords that cannot be checked", asy
   assert.match(backup.warnings().join('\n'), /^etcd's CORRUPT alarm is active: .*\n1 users need a new password/);
 });
 
-it('names the keys whose values are too large to be written again', async () => {
+it('lists the keys whose values are too large to be written again', async () => {
   const state = sampleState(1, 0);
   const large = 'a'.repeat(1_600_000);
   for (const write of [put('large', large), put('shrunk', large), put('shrunk', 'a')]) apply(state.store, write);
@@ -209,8 +209,8 @@ it('names the keys whose values are too large to be written again', async () => 
   assert.match(backup.warnings().join(), /^1 keys exceed the request limit of 1572864 bytes.*: 'large'$/);
 });
 
-describe('a damaged file of etcd', () => {
-  it('is read or refused with its cause under a cap on memory, whatever is changed in it', async () => {
+describe('a damaged etcd file', () => {
+  it('is either read or rejected with a reason, using bounded memory', async () => {
     const program = fileURLToPath(new URL('mutate.js', import.meta.url));
     const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=48', program, '400']);
     const { causes, mebibytes } = JSON.parse(stdout) as { causes: Record<string, number>; mebibytes: number };

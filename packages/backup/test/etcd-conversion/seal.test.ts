@@ -4,7 +4,7 @@ import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { inspectSnapshot } from '@quorate/replica';
 import { plainDatabaseOf, sampleState } from './samples.js';
 
-it('a damaged file of etcd is refused by its SHA-256, or if it is cut off', async () => {
+it('an etcd file is rejected if its SHA-256 does not match or it is truncated', async () => {
   const pieces: Uint8Array[] = [];
   for await (const piece of withDigestTrailer([plainDatabaseOf(sampleState(2, 100))])) pieces.push(piece);
   const file = Buffer.concat(pieces);

@@ -24,14 +24,14 @@ async function marksAfter(...results: readonly CheckResult[]): Promise<unknown> 
   return { outvoted, conflicting: conflicting?.toSorted() };
 }
 
-test('every full of a member that a majority has found to differ is in doubt', async () => {
+test('every full backup from a member that diverged from the majority is suspect', async () => {
   assert.deepEqual(await marksAfter('different', 'equal', 'equal'), {
     outvoted: ['full 10', 'full 20'],
     conflicting: [],
   });
 });
 
-test('a check without a majority decides nothing', async () => {
+test('a consistency check without a majority is inconclusive', async () => {
   assert.deepEqual(await marksAfter('different', 'different'), {
     outvoted: [],
     conflicting: ['full 10', 'full 20', 'full 40'],

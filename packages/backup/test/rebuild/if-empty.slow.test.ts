@@ -95,7 +95,7 @@ async function droppingProxy(t: TestContext, port: number): Promise<string> {
   return link.endpoint;
 }
 
-it('restores into an empty directory, and never again over its data', async (t) => {
+it('restores into an empty directory, but never over existing data', async (t) => {
   const site = new Site(t);
   await site.save();
   const first = await site.open('a');
@@ -109,7 +109,7 @@ it('restores into an empty directory, and never again over its data', async (t) 
   assert.deepEqual(site.restorers, ['a']);
 });
 
-it('starts empty where the prefix holds no backup, and says so', async (t) => {
+it('starts empty with a warning if the prefix holds no backup', async (t) => {
   const site = new Site(t);
   writeFileSync(path.join(site.bucket, 'README'), 'no part of a backup');
   const { revision, backup } = (await site.open('a')).cluster.status();
@@ -118,7 +118,7 @@ it('starts empty where the prefix holds no backup, and says so', async (t) => {
   await site.saw(/a backup-warning/);
 });
 
-it('does not restore alone while a cluster dials it that the backup does not name', async (t) => {
+it('waits to restore while a running cluster unknown to the backup dials the member', async (t) => {
   const site = new Site(t);
   await site.save();
   const peer = { listen: `127.0.0.1:${(await freePorts(1))[0]}` };
@@ -134,7 +134,7 @@ it('does not restore alone while a cluster dials it that the backup does not nam
   assert.equal(await saved(await restored), 'yes');
 });
 
-it('waits at a bare mount point if a backup is required', async (t) => {
+it('waits on an unmounted backup directory if a backup is required', async (t) => {
   const site = new Site(t);
   await site.save();
   renameSync(site.bucket, `${site.bucket}.unmounted`);
@@ -148,7 +148,7 @@ it('waits at a bare mount point if a backup is required', async (t) => {
   assert.deepEqual([await saved(store), store.cluster.status().backup?.warning], ['yes', undefined]);
 });
 
-it('waits for a bucket that cannot be read, and does not start empty', async (t) => {
+it('waits for an unreadable bucket instead of starting empty', async (t) => {
   const site = new Site(t);
   await site.save();
   renameSync(site.bucket, `${site.bucket}.unmounted`);
@@ -177,7 +177,7 @@ it('does not guess between two timelines', async (t) => {
 });
 
 for (const restore of ['if-empty', 'never'] as const) {
-  it(`takes nothing that an interrupted restore has left for data, with ${restore}`, async (t) => {
+  it(`does not mistake the leftovers of an interrupted restore for data, with ${restore}`, async (t) => {
     const site = new Site(t);
     const history = await site.save();
     const copy = path.join(site.root, 'copy');
@@ -214,7 +214,7 @@ it('waits while a member of the cluster that wrote the backup responds, even if 
   assert.equal(await saved(await opening), 'at the last moment');
 });
 
-it('waits while the backup grows', async (t) => {
+it('waits to restore while the backup is still growing', async (t) => {
   const site = new Site(t);
   const history = await site.save();
   const last = path.join(site.bucket, await history.log(put('saved', 'at the last moment')));
@@ -230,7 +230,7 @@ it('waits while the backup grows', async (t) => {
   assert.match(reasons.join(), /^the backup is still growing/);
 });
 
-it('lets one member of a static cluster restore, and only when all are there', async (t) => {
+it('restores on only one member of a static cluster, once all members are up', async (t) => {
   const site = new Site(t);
   await site.save();
   const start = await site.list();
@@ -261,6 +261,6 @@ it('bootstraps a static cluster with a majority if there is no backup, and a lat
   assert.deepEqual(site.restorers, []);
 });
 
-it('needs a bucket', async () => {
+it("rejects restore: 'if-empty' without the backup option", async () => {
   await assert.rejects(open({ dir: tmpdir(), restore: 'if-empty' }), /restore: 'if-empty' requires the backup option/);
 });

@@ -31,7 +31,7 @@ function damage(history: History, name: string): void {
 }
 
 describe('rebuild', () => {
-  it('gives the bytes that the cluster had at each revision, across fulls', async () => {
+  it('reproduces the exact state at each revision, across full backups', async () => {
     const history = await History.begin();
     const states = new Map<number, Buffer>();
     for (let count = 1; count <= 6; count++) {
@@ -45,7 +45,7 @@ describe('rebuild', () => {
     assert.deepEqual(bytesOf((await rebuild(history.archive, LATEST)).state), bytesOf(history.state));
   });
 
-  it('stops at a revision inside a file, and at the last mark before a time', async () => {
+  it('stops at a revision inside a file, or at the last time mark before a target time', async () => {
     const history = await History.begin();
     await history.log(put('a', '1'), put('a', '2'), put('a', '3'));
     await history.log(put('a', '4'));
@@ -55,7 +55,7 @@ describe('rebuild', () => {
     assert.equal((await rebuild(history.archive, { kind: 'time', timeMs: START_MS + 9_000 })).isPastEnd, true);
   });
 
-  it('warns of the changes of users that a revision leaves out', async () => {
+  it('warns about user changes that restoring to a revision omits', async () => {
     const history = await History.begin();
     await history.log({ kind: 'auth', change: 'add-user', user: 'leaver', passwordHash: '' }, put('a', '1'));
     await history.log(put('a', '2'));
@@ -72,7 +72,7 @@ describe('rebuild', () => {
   });
 
   for (const kind of ['denied', 'unavailable'] as const) {
-    it(`restores a revision, and warns, if the next file is ${kind}`, async () => {
+    it(`restores a revision with a warning if reading the next file fails as ${kind}`, async () => {
       const history = await History.begin();
       await history.log(put('a', '1'));
       const next = await history.log(put('a', '2'));
@@ -92,7 +92,7 @@ describe('rebuild', () => {
     assert.deepEqual([state.store.revision, state.store.leaseKeys(1n)], [2, ['held']]);
   });
 
-  it('reaches each revision of an entry that expires several leases', async () => {
+  it('can stop at each revision of an entry that expires several leases', async () => {
     const history = await History.begin();
     await history.log(grant(1n), grant(2n), grant(3n), put('a', '1', 1n), put('b', '2', 2n), put('c', '3', 3n));
     await history.log({ kind: 'lease-expire', leases: [1n, 2n, 3n], timeMs: 5_000 }, put('d', '4'));
@@ -108,7 +108,7 @@ describe('rebuild', () => {
     await assert.rejects(rebuild(history.archive, at(500)), /has no revision 500/);
   });
 
-  it('fails if the replay gives another revision than the cluster had', async () => {
+  it('fails if the replay produces a different revision than the cluster had', async () => {
     const history = await History.begin();
     await history.log(put('a', '1'));
     history.state.store.raiseRevision(1);
@@ -120,7 +120,7 @@ describe('rebuild', () => {
   });
 
   for (const fault of ['missing', 'damaged', 'foreign'] as const) {
-    it(`names a ${fault} log file and the last good moment, which can be restored`, async () => {
+    it(`reports a ${fault} log file and the last restorable point`, async () => {
       const history = await History.begin();
       const first = await history.log(put('a', '1'));
       const name = await history.log(put('a', '2'));
@@ -144,8 +144,8 @@ describe('rebuild', () => {
   });
 });
 
-describe('the first state of a restored cluster', () => {
-  it("is compacted at a revision far above the bucket's highest, also for an early moment", async () => {
+describe('the initial state of a restored cluster', () => {
+  it("is compacted far above the bucket's highest revision, even when restoring an early point", async () => {
     const history = await History.begin();
     await history.log(put('a', '1'), put('a', '2'), { kind: 'raise-revision', revision: 5 * REVISION_GAP });
     const rebuilt = await rebuild(history.archive, at(3));
@@ -156,7 +156,7 @@ describe('the first state of a restored cluster', () => {
     assert.ok(historyBytes < history.state.store.bytes);
   });
 
-  it('begins higher at each later restore from the same bucket, within bounds that no clock breaks', async () => {
+  it('gets a higher revision with each later restore, within bounds even if the clock is wrong', async () => {
     const history = await History.begin();
     await history.log(put('a', '1'));
     await history.log(put('a', '2'));
@@ -171,7 +171,7 @@ describe('the first state of a restored cluster', () => {
     assert.deepEqual([await addedAfter(-1_000), await addedAfter(1e15)], [0, 31_536_000_000_000]);
   });
 
-  it('has no alarm of the old members, and its own key for tokens', async () => {
+  it("drops the old members' alarms and gets its own token key", async () => {
     const history = await History.begin();
     const tokenKey = new Uint8Array(32).fill(7);
     await history.log(
@@ -200,7 +200,7 @@ async function twoFulls(): Promise<{ history: History; log: string; part: string
 }
 
 describe('verify', () => {
-  it('replays from full to full and on to the end, and leaves a record', async () => {
+  it('replays across full backups to the end of the log and records the result', async () => {
     const { history } = await twoFulls();
     const { from, to, fulls, keys, isRecorded } = await verify(history.archive);
     assert.deepEqual([from.revision, to.revision, fulls, keys, isRecorded], [1, 4, 2, 3, true]);
@@ -210,7 +210,7 @@ describe('verify', () => {
     assert.equal((await verify(history.archive, { isWhole: true })).fulls, 3);
   });
 
-  it('passes with credentials that may only read', async () => {
+  it('passes with read-only credentials', async () => {
     const { history } = await twoFulls();
     bucketOf(history).intercept = async (operation, _name, perform) => {
       if (operation === 'put' || operation === 'delete') throw new BucketError('denied', 'access denied');
@@ -221,7 +221,7 @@ describe('verify', () => {
     assert.match(warnings.join(), /failed to record.*access denied/);
   });
 
-  it('finds a full whose files are sound but whose state the log does not give', async () => {
+  it('detects a full backup whose files are intact but whose state does not match the log', async () => {
     const history = await History.begin();
     await history.log(put('a', '1'));
     history.state.store.apply({ operation: grant(9n), limits: undefined });
@@ -231,7 +231,7 @@ describe('verify', () => {
     assert.equal(await history.archive.readVerification(history.timeline.id), undefined);
   });
 
-  it('blames the full of the leader that a check has found to differ, and not that of its successor', async () => {
+  it('blames the full backup of a diverged leader, not that of its successor', async () => {
     const history = await History.begin();
     const { store } = history.state;
     await history.log(put('a', '1'));
@@ -250,7 +250,7 @@ describe('verify', () => {
     await assert.rejects(verify(history.archive), verdict);
   });
 
-  it('does not pass a lone full of a leader that differs, until a later full confirms it', async () => {
+  it('rejects the only full backup of a diverged leader until a later one confirms it', async () => {
     const history = await History.begin();
     await history.check(1);
     await assert.rejects(verify(history.archive), { message: /member n1, .* no other full backup confirms it/ });
@@ -258,13 +258,13 @@ describe('verify', () => {
     assert.equal((await verify(history.archive)).fulls, 2);
   });
 
-  it('finds damage in the newest full, which the replay itself does not read', async () => {
+  it('detects damage in the newest full backup, which the replay itself does not read', async () => {
     const { history, part } = await twoFulls();
     damage(history, part);
     await assert.rejects(verify(history.archive), { file: part });
   });
 
-  it('finds a lost log file before the newest full, which a restore of the latest moment does not need', async () => {
+  it('detects a lost log file before the newest full backup', async () => {
     const { history, log } = await twoFulls();
     bucketOf(history).files.delete(log);
     assert.equal(contentOf(await rebuild(history.archive, LATEST)), 'a=1 b=2 c=3');
@@ -279,7 +279,7 @@ describe('verify', () => {
     await assert.rejects(verify(history.archive, { isWhole: true }), { kind: 'missing', file: log });
   });
 
-  it('only warns of a gap that the cluster has closed with a full', async () => {
+  it('only warns about a gap that the cluster closed with a full backup', async () => {
     const history = await History.begin();
     history.lose(put('a', '1'));
     await history.full();
@@ -291,7 +291,7 @@ describe('verify', () => {
     );
   });
 
-  it('reads the files before such a gap too, when it verifies the whole backup', async () => {
+  it('reads the files before a closed gap when verifying the whole backup', async () => {
     const history = await History.begin();
     const early = [...bucketOf(history).files.keys()].find((name) => name.endsWith('/000000')) ?? '';
     await history.log(put('a', '1'));
@@ -310,7 +310,7 @@ describe('verify', () => {
     );
   });
 
-  it('warns of a lost oldest full whose only log file reaches the next full', async () => {
+  it('warns about a lost oldest full backup whose only log file extends to the next one', async () => {
     const history = await History.begin();
     const done = [...bucketOf(history).files.keys()].find((name) => name.endsWith('/done')) ?? '';
     await history.log(put('a', '1'), put('a', '2'));
@@ -322,7 +322,7 @@ describe('verify', () => {
     );
   });
 
-  it('starts again if retention deletes its first full meanwhile', async (t) => {
+  it('restarts if retention concurrently deletes the full backup that it started from', async (t) => {
     const { history } = await twoFulls();
     const bucket = bucketOf(history);
     const first = [...bucket.files.keys()].find((name) => name.endsWith('/000000')) ?? '';
@@ -334,7 +334,7 @@ describe('verify', () => {
     assert.equal((await verify(history.archive, { isWhole: true })).fulls, 1);
   });
 
-  it('warns if the full that closed such a gap is lost', async () => {
+  it('warns if the full backup that closed a gap is lost', async () => {
     const history = await History.begin();
     history.lose(put('a', '1'));
     await history.full();
@@ -349,7 +349,7 @@ describe('verify', () => {
   });
 });
 
-it('gives a running cluster only the moments that it has uploaded itself', async () => {
+it('a running cluster can rebuild only points in time that it has uploaded itself', async () => {
   const history = await History.begin();
   for (const value of '123') await history.log(put('a', value));
   const own = (target: RestoreTarget, pendingMs: number): Promise<RebuildResult> =>

@@ -34,7 +34,7 @@ async function runBriefly(backed: BackedUpCluster, pauseMs: number, hangsAt?: Re
   return requests;
 }
 
-test('daily runs take full backups and delete old files, and a run with nothing overdue adds no request', async () => {
+test('short daily runs take full backups and delete old files only when those are overdue', async () => {
   const backed = await BackedUpCluster.started(SETUP);
   for (let day = 0; day < 8; day += 1) await runBriefly(backed, DAY_MS);
 
@@ -44,7 +44,7 @@ test('daily runs take full backups and delete old files, and a run with nothing 
   assert.deepEqual(backed.eventsOf('backup-warning'), []);
 });
 
-test('full backups that never fit the timeout cause a warning, lose no write, and do not pile up', async () => {
+test('full backups that always time out cause a warning, lose no writes, and do not pile up', async () => {
   const backed = await BackedUpCluster.started(SETUP);
   await runBriefly(backed, 0);
   const before = backed.names('/full/').length;

@@ -48,7 +48,7 @@ const succeeds = (call: Promise<unknown>) =>
 
 const BARE = /mount its disk, or create the empty file \.generation-1 in it/;
 
-test('a member writes nothing into a bare mount point, and goes on once the disk is there', async (t) => {
+test('a member writes nothing to an unmounted directory, and resumes once it is mounted', async (t) => {
   const { point, start, swap } = machine(t);
   const first = await start('data');
   await first.isOk();
@@ -61,7 +61,7 @@ test('a member writes nothing into a bare mount point, and goes on once the disk
   await second.isOk();
 });
 
-test('a new member that leads without the mount writes nothing either', async (t) => {
+test('a new member that becomes leader writes nothing to an unmounted directory', async (t) => {
   const { point, start, swap } = machine(t);
   const peer = { listen: '127.0.0.1:0' };
   const first = await start('a', 'point', { name: 'a', peer });
@@ -75,7 +75,7 @@ test('a new member that leads without the mount writes nothing either', async (t
   await second.isOk();
 });
 
-test('the files in a mount point do not pass for the backup once the disk has been accepted', async (t) => {
+test('files under a mount point are not mistaken for the backup once the disk has been used', async (t) => {
   const { point, start, swap } = machine(t);
   const unmounted = await start('data');
   await unmounted.isOk();
@@ -93,7 +93,7 @@ test('the files in a mount point do not pass for the backup once the disk has be
 });
 
 for (const clusterVersionMax of [6, 7]) {
-  test(`a directory is outdated once a leader of version ${clusterVersionMax} has used its copy`, async (t) => {
+  test(`a backup directory is outdated once a leader at version ${clusterVersionMax} has used a copy of it`, async (t) => {
     const { point, start, swap } = machine(t);
     const first = await start('data', 'point', { clusterVersionMax });
     await first.isOk();
@@ -108,7 +108,7 @@ for (const clusterVersionMax of [6, 7]) {
   });
 }
 
-test('a cluster that is restored from a snapshot knows the directory too', async (t) => {
+test('a cluster restored from a snapshot also detects an unmounted backup directory', async (t) => {
   const { point, start, swap } = machine(t);
   const first = await start('data');
   await first.isOk();
@@ -121,7 +121,7 @@ test('a cluster that is restored from a snapshot knows the directory too', async
   await (await start('restored', 'point', { name: 'a' })).fails(BARE);
 });
 
-test('a new URL needs no preparation', async (t) => {
+test('switching to a new backup URL needs no preparation', async (t) => {
   const { start } = machine(t);
   const first = await start('data');
   await first.isOk();
@@ -131,10 +131,10 @@ test('a new URL needs no preparation', async (t) => {
 
 for (const [when, more, isEmptied] of [
   ['a restart', {}, false],
-  ['a force', { forceNewCluster: true }, false],
-  ['a restart, also if only its record was copied', {}, true],
+  ['a forced new cluster', { forceNewCluster: true }, false],
+  ['a restart, even if only its timeline record was copied', {}, true],
 ] as const) {
-  test(`a copy that was made while the member ran brings a warning after ${when}`, async (t) => {
+  test(`a stale copy of the backup directory causes a warning after ${when}`, async (t) => {
     const { point, start, swap } = machine(t);
     const first = await start('data');
     await first.isOk();
@@ -150,7 +150,7 @@ for (const [when, more, isEmptied] of [
 }
 
 for (const found of ['an older copy', 'only the record', 'everything'] as const) {
-  test(`a leader without a note compares a follower's with a place that has ${found}`, async (t) => {
+  test(`a leader with no saved upload position uses a follower's to check a backup that has ${found}`, async (t) => {
     const { point, start, swap } = machine(t);
     const [a, b] = (await freePorts(2)).map((port, at) => ({
       name: 'ab'.charAt(at),

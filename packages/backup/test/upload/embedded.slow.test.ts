@@ -37,7 +37,7 @@ async function keysIn(backup: BackupOptions, timeline?: string): Promise<string>
   return ['a', 'b', 'c', 'd'].filter((key) => store.get(key) !== undefined).join('');
 }
 
-test('a program that closes right after its write has uploaded it, also after a restore from a file', async (t) => {
+test('a write just before close() is uploaded, even after a restore from a file', async (t) => {
   const { root, backup } = setUp(t);
   await write(join(root, 'old'), backup, 'a');
   assert.equal(await keysIn(backup), 'a');
@@ -66,7 +66,7 @@ test('close() takes an overdue full backup', async (t) => {
   assert.equal(await keysIn(backup), 'ab');
 });
 
-test('a copy of a data directory leaves the timeline that the original has continued', async (t) => {
+test('a copied data directory branches off if the original has continued the timeline', async (t) => {
   const { root, backup } = setUp(t);
   await write(join(root, 'original'), backup, 'a');
   cpSync(join(root, 'original'), join(root, 'copy'), { recursive: true });
@@ -77,7 +77,7 @@ test('a copy of a data directory leaves the timeline that the original has conti
   assert.equal(await keysIn(backup, original.cluster.status().backup?.timeline), 'ab');
 });
 
-test('a bucket that cannot be written causes a warning, and delays close() no longer than its timeout', async (t) => {
+test('an unwritable bucket causes a warning and delays close() by at most its timeout', async (t) => {
   const { root, backup } = setUp(t);
   writeFileSync(join(root, 'bucket'), 'a file in the place of the directory');
   // Other test files share this process, and may cause warnings too.
@@ -92,7 +92,7 @@ test('a bucket that cannot be written causes a warning, and delays close() no lo
   await member.close({ timeoutMs: 100 });
 });
 
-test('wrong options fail open() with their cause, and without a secret', async (t) => {
+test('invalid backup options make open() fail with a reason that reveals no secrets', async (t) => {
   const { root, backup } = setUp(t);
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [{ url: 's3://user:secret@bucket' }, /backup\.url must be s3:\/\/bucket\/prefix or file:\/\/\/directory$/],

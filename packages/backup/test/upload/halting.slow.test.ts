@@ -15,7 +15,7 @@ const BUGS: Record<string, (t: TestContext) => unknown> = {
 };
 
 for (const [problem, plant] of Object.entries(BUGS)) {
-  test(`[U6] a bug halts the backup until the next leadership, and the members serve on: ${problem}`, async (t) => {
+  test(`[U6] a bug halts the backup until the next leader, while the members keep serving: ${problem}`, async (t) => {
     const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 2_000 } });
     const { leader, cluster, bucket } = backed;
     plant(t);

@@ -21,7 +21,7 @@ const failing: Interceptor = () => Promise.reject(new BucketError('unavailable',
 const SMALL_WINDOW = { limits: { logMemoryStepBytes: 64 } };
 const LONG = 'v'.repeat(64);
 
-test('a file of the old leader that arrives after those of the new one overlaps them, and does no harm', async () => {
+test("a late upload from the old leader harmlessly overlaps the new leader's files", async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   await backed.write(1, 2_000);
   const late: (() => unknown)[] = [];
@@ -40,7 +40,7 @@ test('a file of the old leader that arrives after those of the new one overlaps 
   assert.equal(backed.fulls, 1);
 });
 
-test('a put whose response is lost is repeated with the same bytes', async () => {
+test('a put whose response is lost is retried with the same bytes', async () => {
   const backed = new BackedUpCluster();
   backed.configure(backed.leader, { keys: [new BackupKey(new Uint8Array(32))] });
   const seen = new Set<string>();
@@ -72,7 +72,7 @@ test('followers keep the entries that are not uploaded, so that the next leader 
   }
 });
 
-test('entries that have left memory are replaced by a full, and the gap is reported', async () => {
+test('entries evicted before upload trigger a full backup, and the gap is reported', async () => {
   const backed = await BackedUpCluster.started({ settings: SMALL_WINDOW });
   backed.bucket.intercept = failing;
   await backed.write(250, 20, LONG);
@@ -88,7 +88,7 @@ for (const [name, intercept, problem] of [
   ['fails', failing, 'the bucket is down'],
   ['hangs', () => new Promise<never>(() => {}), 'the bucket did not respond within 2 s'],
 ] as const) {
-  test(`a bucket that ${name} delays no write, shows at every member, and is logged once`, async () => {
+  test(`a bucket that ${name} delays no writes, is reported by every member, and is logged once`, async () => {
     const backed = await BackedUpCluster.started({ size: 3, limits: { timeoutMs: 2_000, slowPeriodMs: 3_000 } });
     backed.bucket.intercept = intercept;
     for (let second = 0; second < 8; second += 1) {
@@ -111,7 +111,7 @@ for (const [name, intercept, problem] of [
   });
 }
 
-test('[U4] a leader that dies during the first full is followed by one that takes it again', async () => {
+test('[U4] the next leader retakes the first full backup if the leader dies while taking it', async () => {
   const backed = new BackedUpCluster({ size: 3 });
   backed.bucket.intercept = (operation, name, perform) =>
     (name.endsWith('/done') ? failing : working)(operation, name, perform);
@@ -124,7 +124,7 @@ test('[U4] a leader that dies during the first full is followed by one that take
   await backed.assertRestores();
 });
 
-test('[U1] a leader that stops uploads the rest of its term, and its successor sees no second writer in that', async () => {
+test('[U1] a stopping leader uploads its remaining entries without causing a fork', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 20_000, bucketCheckMs: 1_000 } });
   await backed.write(3, 1_000);
   const { leader } = backed;
@@ -144,7 +144,7 @@ test('[U1] a leader that stops uploads the rest of its term, and its successor s
   assert.deepEqual([backed.eventsOf('backup-forked'), backed.eventsOf('backup-incomplete')], [[], []]);
 });
 
-test('a leader whose followers have stopped uploads the rest of its term', async () => {
+test('a leader uploads its remaining entries after its followers have stopped', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 60_000 } });
   await backed.write(3, 100);
   const { leader } = backed;
@@ -154,7 +154,7 @@ test('a leader whose followers have stopped uploads the rest of its term', async
   assert.equal(store.revision, leader.store.revision);
 });
 
-test('a former leader that cannot upload the rest of its term says so when it stops', async () => {
+test('a former leader reports at shutdown that it could not upload its remaining entries', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 60_000 } });
   await backed.write(3, 100);
   const { leader } = backed;
@@ -172,7 +172,7 @@ test('a former leader that cannot upload the rest of its term says so when it st
   assert.equal(backed.eventsOf('backup-incomplete').length, 1);
 });
 
-test('a leader that stops before it has seen the first full says so, although the log is uploaded', async () => {
+test('a leader that stops before the first full backup reports the backup as incomplete', async () => {
   const backed = new BackedUpCluster({ size: 3 });
   const never = new Promise<never>(() => {});
   backed.bucket.intercept = async (operation, name, perform) =>
@@ -207,7 +207,7 @@ for (const [name, destination, problem] of [
   });
 }
 
-test('members whose directories are not shared each keep a whole backup, and warn', async () => {
+test('members that do not share a backup directory each keep a complete backup, and warn', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const { leader, cluster } = backed;
   const other = new MemoryBucket();
@@ -218,7 +218,7 @@ test('members whose directories are not shared each keep a whole backup, and war
   assert.match(JSON.stringify(backed.eventsOf('backup-warning')), /check that all members use the same backup storage/);
 });
 
-test('a cluster below version 6 says that it waits', async () => {
+test('a cluster below version 6 reports that its backup is waiting', async () => {
   const backed = new BackedUpCluster({ settings: { versions: { lowest: 1, highest: 5 }, clusterVersionMax: 5 } });
   await backed.write(1, 2_000);
   assert.equal(backed.status().state, 'waiting');
@@ -226,7 +226,7 @@ test('a cluster below version 6 says that it waits', async () => {
   assert.deepEqual([backed.bucket.files.size, backed.leader.replica?.state.directory.timeline], [0, undefined]);
 });
 
-test('no full is taken while the alarm CORRUPT is active, but the log goes on', async () => {
+test('the CORRUPT alarm pauses full backups, but not log uploads', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 3_000 } });
   const alarm = (action: 'activate' | 'deactivate'): void => {
     const operation = { kind: 'alarm', action, alarm: 'corrupt', member: 0 } as const;
@@ -247,7 +247,7 @@ function flip({ store }: VirtualMember, key: string): void {
   value[0] = (value[0] ?? 0) ^ 1;
 }
 
-test('a full of a leader that is later found to differ is followed by a sound one at once, and restores avoid it', async () => {
+test('a full backup from a diverged leader is superseded immediately, and restores avoid it', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { fullBackupIntervalMs: 15_000 } });
   const { leader } = backed;
   leader.halted = () => backed.cluster.after(0, () => leader.kill());
@@ -276,7 +276,7 @@ test('a full of a leader that is later found to differ is followed by a sound on
   assert.deepEqual(plan.fulls, []);
 });
 
-test('[U4] a leader gives up its full when it is found to differ', async () => {
+test('[U4] a leader abandons its full backup when it is found to have diverged', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { fullBackupIntervalMs: 5_000 } });
   const { leader, bucket } = backed;
   leader.halted = () => backed.cluster.after(0, () => leader.kill());
@@ -350,7 +350,7 @@ for (const reason of ['begins a child timeline', 'finds the last log file damage
   });
 }
 
-test('a check without a majority disputes the fulls', async () => {
+test('a consistency check without a majority marks the full backups as disputed', async () => {
   const backed = await BackedUpCluster.started({ size: 2 });
   backed.leader.put('key', 'value');
   await backed.uploaded();
@@ -365,7 +365,7 @@ test('a check without a majority disputes the fulls', async () => {
   await assert.rejects(verify(backed.archive), /which later failed a consistency check/);
 });
 
-test('a verdict from an outage of the bucket is noted by a leader that has never seen it in force', async (t) => {
+test('the next leader flags a backup whose consistency check failed during a bucket outage', async (t) => {
   // A repair takes the verdict out of the state before the next leader looks.
   t.mock.method(SuspectBackupFlagger.prototype, 'rememberFailedCheck', () => {});
   const backed = await BackedUpCluster.started({ size: 3 });
@@ -381,7 +381,7 @@ test('a verdict from an outage of the bucket is noted by a leader that has never
   await backed.until(() => backed.names('/doubt').length === 1 && backed.fulls === 2);
 });
 
-test('two fulls that disagree stay disputed, whatever later fulls and checks say', async () => {
+test('two conflicting full backups stay disputed regardless of later backups and checks', async () => {
   const backed = await BackedUpCluster.started({
     size: 3,
     limits: { fullBackupIntervalMs: 20_000, bucketCheckMs: 3_000 },
@@ -403,7 +403,7 @@ test('two fulls that disagree stay disputed, whatever later fulls and checks say
   await backed.until(() => backed.status().warning === undefined, 4_000);
 });
 
-test('a member that has never restarted warns if it leads and finds a bare mount point', async () => {
+test('a member warns about an unmounted directory when it becomes leader, even without a restart', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   await backed.write(2, 1_500);
   backed.leader.kill();
@@ -412,7 +412,7 @@ test('a member that has never restarted warns if it leads and finds a bare mount
   assert.match(backed.status().warning ?? '', /mount the backup's disk/);
 });
 
-test('a difference that derails the replay is a dispute too, and a child timeline inherits it', async () => {
+test('a divergence that breaks the replay causes a warning, which a child timeline inherits', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 3_000 } });
   const { leader, cluster } = backed;
   leader.put('key', 'value');
@@ -441,7 +441,7 @@ test('a difference that derails the replay is a dispute too, and a child timelin
   assert.equal(backed.names('timelines/').length, 2);
 });
 
-test('a leader names the writer of the last file also after a restart, while it cannot upload', async () => {
+test("a restarted leader reports the last log file's writer even while uploads fail", async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(3, 1_000);
   await backed.uploaded();

@@ -9,7 +9,7 @@ import { rebuild } from '../../src/rebuild/rebuild.js';
 import { verify } from '../../src/rebuild/verify.js';
 import { BackedUpCluster, restored } from './support.js';
 
-test('every member knows the date of the last rehearsal', async () => {
+test('every member reports the time of the last verification', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 2_000 } });
   await backed.archive.writeVerification(backed.status().timeline ?? '', { timeMs: 1_234, index: 1, revision: 1 });
   await backed.until(() => backed.cluster.members.every((member) => backed.status(member).verifiedMs === 1_234));
@@ -41,7 +41,7 @@ test('a busy leader notices within a minute that all but its last files are gone
   await backed.assertRestores();
 });
 
-test('a deletion that goes on after the new full is noticed within a minute too', async () => {
+test('a deletion that continues after the new full backup is also noticed within a minute', async () => {
   const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
   await backed.write(3, 1_500);
   for (const folder of ['/full/', '/log/']) {
@@ -53,7 +53,7 @@ test('a deletion that goes on after the new full is noticed within a minute too'
   await backed.assertRestores();
 });
 
-test('[U2] a full does not count if the bucket was emptied during its upload', async () => {
+test('[U2] a full backup does not count if the bucket was emptied during its upload', async () => {
   const backed = new BackedUpCluster();
   const { bucket } = backed;
   const working = bucket.intercept;
@@ -68,7 +68,7 @@ test('[U2] a full does not count if the bucket was emptied during its upload', a
   await backed.assertRestores();
 });
 
-test('a rehearsal that the members may not read is only a warning', async () => {
+test('an unreadable verification record causes only a warning', async () => {
   const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
   backed.bucket.intercept = async (_operation, name, perform) => {
     if (name.includes('/verified/')) throw new BucketError('denied', 'EACCES');
@@ -81,7 +81,7 @@ test('a rehearsal that the members may not read is only a warning', async () => 
   );
 });
 
-test('a member that starts at a bare mount point warns until the disk is back', async () => {
+test('a member that starts with the backup disk unmounted warns until the disk is back', async () => {
   const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 3_000 } });
   const { leader, bucket } = backed;
   await backed.write(1, 1_500);
@@ -102,7 +102,7 @@ test('a member that starts at a bare mount point warns until the disk is back', 
   assert.equal(backed.status().warning, undefined);
 });
 
-test('the earliest moment follows a bucket that is emptied while retention runs', async () => {
+test('the earliest restorable time is updated if the bucket is emptied while retention runs', async () => {
   const backed = await BackedUpCluster.started({
     limits: { keepMs: 1_000, fullBackupIntervalMs: 2_000, bucketCheckMs: 60_000 },
   });
@@ -123,7 +123,7 @@ for (const [folder, writes] of [
   ['/000000', 0],
   ['/log/', 2],
 ] as const) {
-  test(`the leader takes a full once a rehearsal has failed at ${folder}`, async () => {
+  test(`the leader takes a full backup after verification fails on ${folder}`, async () => {
     const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 3_000 } });
     await backed.write(writes, 1_500);
     backed.bucket.files.get(backed.names(folder)[0] ?? '')?.fill(0, 62);
@@ -134,7 +134,7 @@ for (const [folder, writes] of [
   });
 }
 
-test("a replica of a live bucket restores, although it lacks the last files and has the leader's note", async () => {
+test('a lagging replica of a live bucket is restorable without the newest log files', async () => {
   const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
   await backed.write(6, 1_000);
   const noted = backed.names('/end-').join();
@@ -143,7 +143,7 @@ test("a replica of a live bucket restores, although it lacks the last files and 
   assert.ok((await restored(backed.archive, { kind: 'latest' })).store.revision > 6);
 });
 
-test('the date of a rehearsal on a machine whose clock was ahead does not count, and does not stay', async () => {
+test('a verification time in the future is ignored and replaced by the next one', async () => {
   const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
   const { timeline = '' } = backed.status();
   for (const [timeMs, expected] of [
@@ -156,7 +156,7 @@ test('the date of a rehearsal on a machine whose clock was ahead does not count,
   }
 });
 
-test('no restore takes a full that lacks its hash, and a rehearsal says if it cannot note that', async (t) => {
+test('a full backup with a wrong hash is rejected, and verify warns if it cannot record that', async (t) => {
   const { archive: plain } = new BackedUpCluster();
   const seal = plain.sealManifest.bind(plain);
   t.mock.method(Archive.prototype, 'sealManifest', (done: Parameters<typeof seal>[0]) =>
@@ -168,7 +168,7 @@ test('no restore takes a full that lacks its hash, and a rehearsal says if it ca
   await assert.rejects(verify(archive), /its recorded hash; this result could not be recorded in the bucket/);
 });
 
-test('a rehearsal clears only the notes of the files that it has read', async () => {
+test('verification clears damage markers only for the files that it has read', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 2_000, bucketCheckMs: 3_000 } });
   await backed.write(8, 1_000);
   for (const folder of ['/done', '/log/']) await flagDamagedFile(backed.archive, backed.names(folder)[0] ?? '');
@@ -179,7 +179,7 @@ test('a rehearsal clears only the notes of the files that it has read', async ()
   assert.deepEqual(backed.names('/bad-'), []);
 });
 
-test('a rehearsal that stops at an older full still tells the leader of damage in the newest', async () => {
+test('verification that fails on an older full backup still reports damage in the newest', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 12_000, bucketCheckMs: 3_000 } });
   await backed.write(1);
   await backed.until(() => backed.fulls === 2);
@@ -191,7 +191,7 @@ test('a rehearsal that stops at an older full still tells the leader of damage i
   await backed.assertRestores();
 });
 
-test('a member at the wrong place warns again after another has led at the right one', async () => {
+test('a member with the wrong bucket warns again when it regains leadership', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const [right, wrong] = [backed.leader, backed.cluster.followers[0]];
   assert.ok(wrong !== undefined);

@@ -17,7 +17,7 @@ async function restart(backed: BackedUpCluster, member: BackedUpCluster['leader'
   await backed.uploaded();
 }
 
-test("a leader finds another copy's writes behind a file that has only an election", async () => {
+test("a leader detects a clone's writes before a log file that contains only an election", async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(2, 1_000);
   await backed.uploaded();
@@ -33,7 +33,7 @@ test("a leader finds another copy's writes behind a file that has only an electi
   assert.notEqual(backed.status().timeline, timeline);
 });
 
-test('a leader takes a full if no write vouches for the bucket, and leaves a full that is older than its own writes', async (t) => {
+test('with no writes to compare, a leader takes a full backup, or branches if the last is too old', async (t) => {
   const backed = await BackedUpCluster.started();
   const { leader } = backed;
   const { timeline } = backed.status();
@@ -62,7 +62,7 @@ test('a leader takes a full if no write vouches for the bucket, and leaves a ful
 });
 
 for (const isReadable of [true, false]) {
-  test(`the cluster's own last log file does not vouch for another writer's later full, ${isReadable ? 'readable' : 'archived'}`, async () => {
+  test(`a matching log file does not validate another writer's later full backup (${isReadable ? 'readable' : 'archived'})`, async () => {
     const backed = await BackedUpCluster.started();
     await backed.write(2, 1_000);
     await backed.uploaded();
@@ -92,7 +92,7 @@ for (const isReadable of [true, false]) {
   });
 }
 
-test('a leader that cannot compare the bucket leaves its debt of a full to the next, and earlier moments warn', async () => {
+test('if a leader cannot verify the bucket, restores warn until a leader takes a full backup', async () => {
   const backed = await BackedUpCluster.started();
   const { archive, bucket, leader } = backed;
   const { intercept } = bucket;
@@ -118,7 +118,7 @@ test('a leader that cannot compare the bucket leaves its debt of a full to the n
   assert.match(await warningsAt({ kind: 'revision', revision: revision - 1 }), /may come from the other copy/);
 });
 
-test('a last log file that is archived does not stop a new leader', async () => {
+test('an archived last log file does not block a new leader', async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(2, 1_000);
   await backed.uploaded();
@@ -155,7 +155,7 @@ for (const size of [1, 3]) {
   });
 }
 
-test('a leader writes nothing beside a full that is ahead of its log, even if it cannot read that full', async () => {
+test('a leader does not write to a timeline with a full backup ahead of its log, even if unreadable', async () => {
   const backed = await BackedUpCluster.started();
   const { timeline = '' } = backed.status();
   backed.bucket.files.set(manifestName({ timeline, writer: OTHER, index: 1_000 }), Uint8Array.of(1));

@@ -7,7 +7,7 @@ import { listFullBackups } from '../../src/read/full-backups.js';
 import { rebuild } from '../../src/rebuild/rebuild.js';
 import { BackedUpCluster, restored } from './support.js';
 
-test('a write is in the bucket within a second and a half, in one file a second', async () => {
+test('writes reach the bucket within 1.5 seconds, in one file per second', async () => {
   const backed = await BackedUpCluster.started();
   for (const idleMs of [10, 400, 990, 3_020]) {
     await backed.run(idleMs);
@@ -23,7 +23,7 @@ test('a write is in the bucket within a second and a half, in one file a second'
   await backed.assertRestores();
 });
 
-test('many bytes do not wait for the interval', async () => {
+test('a large backlog is uploaded without waiting for the interval', async () => {
   const backed = await BackedUpCluster.started({ limits: { intervalMs: 3_600_000, fileBytes: 10_000 } });
   await backed.write(1, 2_000);
   const before = backed.logs.length;
@@ -33,7 +33,7 @@ test('many bytes do not wait for the interval', async () => {
   assert.equal(backed.logs.length, before + 1);
 });
 
-test('renewals of leases wait longer, and count as no pending write', async () => {
+test('lease renewals are uploaded less often and do not count as pending writes', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { slowPeriodMs: 12_000 } });
   backed.leader.grant(7n, 20);
   await backed.uploaded();
@@ -47,7 +47,7 @@ test('renewals of leases wait longer, and count as no pending write', async () =
   assert.equal(backed.logs.length, before + 1);
 });
 
-test('a leader lists when it begins, and then once a period, whatever it uploads', async () => {
+test('a leader lists the bucket at startup and once per check period, regardless of uploads', async () => {
   const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 12_000 } });
   await backed.run(1_000);
   const { list } = backed.bucket.requests;
@@ -58,7 +58,7 @@ test('a leader lists when it begins, and then once a period, whatever it uploads
   assert.equal(backed.bucket.requests.list, list + 6);
 });
 
-test('a new leader does not list the log before a full that a bucket check has seen', async () => {
+test('a new leader does not list log files older than an already checked full backup', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 5_000, bucketCheckMs: 4_000 } });
   await backed.write(12, 1_000);
   await backed.uploaded();
@@ -78,7 +78,7 @@ test('a new leader does not list the log before a full that a bucket check has s
   assert.equal(bucket.requests.list - list, 9);
 });
 
-test('a full is taken by age, but not of a cluster that has no new entry', async () => {
+test('full backups are taken periodically, unless there are no new entries', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 5_000 } });
   await backed.run(12_000);
   const { fulls } = backed;
@@ -88,7 +88,7 @@ test('a full is taken by age, but not of a cluster that has no new entry', async
   assert.equal(backed.fulls, fulls + 1);
 });
 
-test('a full is taken when the log outweighs the state, in parts', async () => {
+test('a multi-part full backup is taken when the log grows larger than the state', async () => {
   const settings = { historyMode: 'revision', historyRetentionRevisions: 1, historyBytesMax: 1 } as const;
   const backed = await BackedUpCluster.started({ settings, limits: { fullLogBytesMin: 20_000, partBytes: 512 } });
   const overwrite = async (times: number): Promise<void> => {
@@ -103,7 +103,7 @@ test('a full is taken when the log outweighs the state, in parts', async () => {
   assert.equal((await restored(backed.archive, { kind: 'latest' })).store.revision, backed.leader.store.revision);
 });
 
-test('a new cluster version brings a full', async () => {
+test('a new cluster version triggers a full backup', async () => {
   const backed = await BackedUpCluster.started();
   const { archive, bucket, leader } = backed;
   // Backups began with the latest version, so the full is made to look older.
@@ -116,7 +116,7 @@ test('a new cluster version brings a full', async () => {
   assert.equal(backed.fulls, 2);
 });
 
-test('a new key brings a full, and the old key still reads the log that it continues', async () => {
+test('a new key triggers a full backup, and the old key still decrypts the earlier log', async () => {
   const [old, fresh] = [1, 2].map((byte) => new BackupKey(new Uint8Array(32).fill(byte))) as [BackupKey, BackupKey];
   const backed = new BackedUpCluster();
   backed.configure(backed.leader, { keys: [old] });
@@ -131,7 +131,7 @@ test('a new key brings a full, and the old key still reads the log that it conti
   assert.equal(backed.status().gaps, 0);
 });
 
-test('marks never go back, whatever the clocks of the leaders do', async () => {
+test("time marks never decrease, regardless of the leaders' clocks", async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const first = backed.leader;
   first.dateErrorMs = 3_600_000;
@@ -150,7 +150,7 @@ test('marks never go back, whatever the clocks of the leaders do', async () => {
   );
 });
 
-test('a second means the same state in the backup as in the history, also if a follower uploads it later', async () => {
+test('a timestamp maps to the same revision in the backup and the history after a leader change', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 60_000 } });
   await backed.write(1, 1_000);
   const [follower] = backed.cluster.followers;
@@ -169,7 +169,7 @@ test('a second means the same state in the backup as in the history, also if a f
   }
 });
 
-test('writes that wait for their upload keep their seconds through a restart', async () => {
+test('writes awaiting upload keep their timestamps across a restart', async () => {
   const backed = await BackedUpCluster.started();
   const { bucket, leader } = backed;
   const working = bucket.intercept;
@@ -188,7 +188,7 @@ test('writes that wait for their upload keep their seconds through a restart', a
   }
 });
 
-test('one put without a response holds back later writes for two seconds, and is no failure', async () => {
+test('an unanswered put delays later uploads by two seconds and is not reported as a failure', async () => {
   const backed = await BackedUpCluster.started();
   await backed.run(2_000);
   const { bucket } = backed;

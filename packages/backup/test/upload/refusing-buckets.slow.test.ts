@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { BucketError } from '../../src/common/errors.js';
 import { BackedUpCluster } from './support.js';
 
-test('every kind of file arrives in a bucket that loses each response and refuses overwrites', async () => {
+test('all uploads succeed with a bucket that loses every response and refuses overwrites', async () => {
   const backed = new BackedUpCluster();
   const { bucket } = backed;
   bucket.intercept = async (operation, name, perform) => {
@@ -23,7 +23,7 @@ test('every kind of file arrives in a bucket that loses each response and refuse
   await backed.assertRestores();
 });
 
-test('a refused upload stays an error unless the bucket has the same bytes', async () => {
+test('a refused upload is an error unless the bucket already has identical content', async () => {
   const { archive, bucket } = new BackedUpCluster();
   archive.bucket.put = () => Promise.reject(new BucketError('denied', 'locked'));
   const file = await archive.sealPart(
@@ -42,7 +42,7 @@ for (const [size, kind] of [
   [1, 'unavailable'],
   [3, 'denied'],
 ] as const) {
-  test(`[U5] a shorter retention frees a full bucket that is ${kind} for writes, with ${size} members`, async () => {
+  test(`[U5] shorter retention frees an out-of-space bucket whose puts fail as ${kind}, with ${size} members`, async () => {
     // The small log leaves the restarted members nothing to compare, so the new leader owes the bucket a note.
     const settings = { limits: { logMemoryStepBytes: 64 }, snapshotLogBytesMin: 1_024 };
     const backed = await BackedUpCluster.started({

@@ -8,7 +8,7 @@ import { BackedUpCluster, restored } from './support.js';
 
 const BRIEF: Partial<UploadLimits> = { keepMs: 1_000, fullBackupIntervalMs: 2_000, bucketCheckMs: 3_000 };
 
-test('pruning deletes old files, and every moment of the window can still be restored', async () => {
+test('pruning deletes old files and keeps the whole retention window restorable', async () => {
   const keepMs = 10_000;
   const backed = await BackedUpCluster.started({
     limits: { keepMs, fullBackupIntervalMs: 4_000, bucketCheckMs: 3_000 },
@@ -32,7 +32,7 @@ test('pruning deletes old files, and every moment of the window can still be res
   }
 });
 
-test('a clock that jumps far ahead does not prune the window, and leaves a warning when it is set back', async () => {
+test('a forward clock jump does not prune the retention window, and warns once corrected', async () => {
   const backed = await BackedUpCluster.started({
     limits: { keepMs: 60_000, fullBackupIntervalMs: 4_000, bucketCheckMs: 3_000 },
   });
@@ -63,14 +63,14 @@ test('a bucket that refuses deletions causes only a warning', async () => {
   assert.deepEqual([state, warning], ['ok', 'old files were not deleted: the file is locked']);
 });
 
-test('retention does not wait for an hour if moments are kept for a minute', async () => {
+test('a one-minute retention period deletes old files within minutes', async () => {
   const backed = await BackedUpCluster.started({ limits: { keepMs: 60_000, fullBackupIntervalMs: 30_000 } });
   const first = backed.names('/full/');
   await backed.write(20, 10_000);
   assert.ok(first.length > 0 && first.every((name) => !backed.bucket.files.has(name)));
 });
 
-test('retention keeps the last sound full while the later ones are damaged', async () => {
+test('retention keeps the last intact full backup while the later ones are damaged', async () => {
   const backed = await BackedUpCluster.started({ limits: BRIEF });
   const sound = backed.names('/full/');
   backed.bucket.intercept = async (operation, name, perform) => {
@@ -83,7 +83,7 @@ test('retention keeps the last sound full while the later ones are damaged', asy
   assert.ok(sound.every((name) => backed.bucket.files.has(name)));
 });
 
-test('retention keeps the last sound full while the later ones were damaged in memory', async (t) => {
+test('retention keeps the last intact full backup if the later ones were corrupted in memory', async (t) => {
   const backed = await BackedUpCluster.started({ limits: BRIEF });
   const sound = backed.names('/full/');
   const fill = Buffer.from('marker');
@@ -98,7 +98,7 @@ test('retention keeps the last sound full while the later ones were damaged in m
   assert.ok(sound.every((name) => backed.bucket.files.has(name)));
 });
 
-test('the longest retention of any member counts, also while that member is down, until all have a shorter one', async () => {
+test('the longest retention of any member applies, even while that member is down', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { ...BRIEF, keepMs: 60_000, progressMs: 1_000 } });
   const [oldest = ''] = backed.names('/done');
   const { leader, cluster } = backed;

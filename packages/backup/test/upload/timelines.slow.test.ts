@@ -31,9 +31,9 @@ test('[U3] a second cluster in a prefix is refused, and uploads nothing until th
 
 for (const [name, isChild, warning] of [
   ['a child of its timeline', true, /continues this cluster's backup/],
-  ['a stranger that came later', false, /of another cluster/],
+  ['a newer unrelated timeline', false, /of another cluster/],
 ] as const) {
-  test(`a cluster warns of ${name}, and goes on`, async () => {
+  test(`a cluster warns about ${name} and keeps uploading`, async () => {
     const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
     const { timeline = '' } = backed.status();
     const parent = isChild ? { timeline, index: 1, lastIndex: 1 } : undefined;
@@ -46,7 +46,7 @@ for (const [name, isChild, warning] of [
   });
 }
 
-test('a forced new cluster goes on in a child timeline', async () => {
+test('a forced new cluster continues in a child timeline', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   await backed.write(2, 1_500);
   const { timeline: parent } = backed.status();
@@ -65,7 +65,7 @@ test('a forced new cluster goes on in a child timeline', async () => {
 });
 
 for (const isDeposed of [true, false]) {
-  test(`a forced member's uncommitted entries count as the parent's ${isDeposed ? 'not if they differ' : 'if they are equal'}`, async () => {
+  test(`a restore after a forced new cluster ${isDeposed ? "warns if the survivor's log had diverged" : "does not warn if the survivor's log matched"}`, async () => {
     const backed = await BackedUpCluster.started({ size: 3 });
     await backed.write(2, 1_500);
     const { leader: survivor, cluster } = backed;
@@ -116,7 +116,7 @@ test("a forced member's uncommitted entries do not hide what the old cluster wri
   await backed.assertRestores({ timeline: parent });
 });
 
-test('[U3] a cluster that finds a second writer in its timeline leaves it', async () => {
+test('[U3] a cluster branches off when it finds a second writer in its timeline', async () => {
   const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
   await backed.write(2, 1_000);
   const { timeline = '', uploadedIndex: index } = backed.status();
@@ -142,7 +142,7 @@ function forcesAfter(clusterVersion: number): number[] {
   return [directory, MemberList.decode(directory.encode())].map(({ forces }) => forces.length);
 }
 
-test('a force below cluster version 7 leaves the bytes of the state as release 0.6.0 has them', () => {
+test('forcing a new cluster below version 7 keeps the state encoding of release 0.6.0', () => {
   assert.deepEqual(
     [forcesAfter(6), forcesAfter(7)],
     [
@@ -152,7 +152,7 @@ test('a force below cluster version 7 leaves the bytes of the state as release 0
   );
 });
 
-test('only the first of two proposed timelines counts, and a state without one keeps its bytes', () => {
+test('the first proposed timeline wins, and a state without a timeline is encoded as before', () => {
   const directory = MemberList.of([]);
   assert.equal(Buffer.from(directory.encode()).toString(), '{"members":[],"removed":[]}');
   for (const id of ['1'.repeat(16), OTHER]) directory.applyPublication({ id: 0, timeline: { id } });
@@ -163,7 +163,7 @@ for (const [name, part] of [
   ['a log file', '/log/'],
   ['every file', ''],
 ] as const) {
-  test(`the bucket check notices the loss of ${name}, and takes a full`, async () => {
+  test(`the bucket check detects the loss of ${name} and triggers a full backup`, async () => {
     const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 6_000 } });
     await backed.write(3, 1_500);
     for (const lost of backed.names(part).slice(0, part === '' ? undefined : 1)) backed.bucket.files.delete(lost);
@@ -194,7 +194,7 @@ test('a leader whose key cannot read the backup warns, and deletes nothing that 
   assert.ok(fulls.every((name) => backed.bucket.files.has(name)));
 });
 
-test('a rehearsal only warns of the fulls from before encryption was turned on', async () => {
+test('verification only warns about full backups from before encryption was enabled', async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(1, 1_500);
   restartWith(backed, keyOf(1));
@@ -203,7 +203,7 @@ test('a rehearsal only warns of the fulls from before encryption was turned on',
   assert.match(warnings.join(), /done is not encrypted/);
 });
 
-test('a time that a clock has skipped is refused, also once the wrong date has come', async () => {
+test('a restore to a time skipped by a clock jump is refused, even after that time has passed', async () => {
   const backed = await BackedUpCluster.started();
   const dateMs = (): number => backed.leader.seams?.wallClock.dateMs() ?? 0;
   await backed.write(1, 2_000);
@@ -224,7 +224,7 @@ test('a time that a clock has skipped is refused, also once the wrong date has c
   assert.equal((await restored(backed.archive, after)).store.revision, revision - 1);
 });
 
-test('the timeline of a restored cluster begins with its first write, however late the bucket hears of it', async () => {
+test("a restored cluster's timeline begins at its first write, even if uploads start later", async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const { leader } = backed;
   const [parent] = await readTimelines(backed.archive);
@@ -245,7 +245,7 @@ test('the timeline of a restored cluster begins with its first write, however la
   await assert.rejects(restored(backed.archive, { kind: 'time', timeMs }), { message: /does not reach back/ });
 });
 
-test('a new leader does not report `ok` before it has seen the full that its log continues', async () => {
+test('a new leader does not report `ok` until it has seen the full backup that its log continues', async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(2, 1_500);
   for (const name of backed.names('/full/')) backed.bucket.files.delete(name);
@@ -258,7 +258,7 @@ test('a new leader does not report `ok` before it has seen the full that its log
   assert.deepEqual([backed.logs.length > logs.length, backed.status().state], [true, 'starting']);
 });
 
-test('retention deletes nothing from a timeline with an old fork, and the cluster leaves that timeline', async () => {
+test('retention deletes nothing from a timeline with an old fork, and the cluster branches off', async () => {
   const backed = await BackedUpCluster.started({ limits: { ...BRIEF, keepMs: 8_000 } });
   await backed.write(3, 1_500);
   const { archive, leader } = backed;
@@ -275,7 +275,7 @@ test('retention deletes nothing from a timeline with an old fork, and the cluste
   assert.ok(files.every((name) => backed.bucket.files.has(name)));
 });
 
-test('a new leader leaves a timeline with a fork that its predecessor has not seen', async () => {
+test('a new leader branches off a timeline with a fork that its predecessor missed', async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(3, 1_500);
   const { archive, leader } = backed;
@@ -299,7 +299,7 @@ function force(backed: BackedUpCluster, leader: BackedUpCluster['leader']): void
   leader.start();
 }
 
-test('undo refuses a revision that only the parent has, if the cluster has used its number for another write', async () => {
+test("undo refuses a parent timeline's revision if the cluster has reused that number", async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const [survivor] = backed.cluster.followers;
   assert.ok(survivor);
@@ -330,7 +330,7 @@ test('undo refuses a revision that only the parent has, if the cluster has used 
   await assert.rejects(rebuild(backed.archive, target, options), /had left by then/);
 });
 
-test('pruning deletes no timeline that only another key restores', async () => {
+test('pruning keeps a timeline that can be restored only with a different key', async () => {
   const backed = new BackedUpCluster({ size: 3 });
   const { bucket, leader, cluster } = backed;
   for (const member of cluster.members) backed.configure(member, { keys: [keyOf(1)] });
@@ -351,7 +351,7 @@ test('pruning deletes no timeline that only another key restores', async () => {
   assert.equal((await pruned(keyOf(2), keyOf(1))).length, 1);
 });
 
-test('a cluster that was restored with one key and is started with another warns', async () => {
+test('a cluster warns if it is restored with one key and started with another', async () => {
   const backed = new BackedUpCluster({ size: 3 });
   const { leader, cluster } = backed;
   for (const member of cluster.members) backed.configure(member, { keys: [keyOf(1)] });
@@ -374,7 +374,7 @@ async function rewriteLast(backed: BackedUpCluster, keys: BackupKey[]): Promise<
   await archive.put(await archive.sealLog(last.timeline, OTHER, { ...file, entries }));
 }
 
-test('a leader that cannot read the log uploads its own entries again, so that a reader with both keys sees a fork', async () => {
+test('a leader that cannot decrypt the log re-uploads its entries, so that forks can be detected', async () => {
   for (const isCopy of [false, true]) {
     const backed = new BackedUpCluster();
     backed.configure(backed.leader, { keys: [keyOf(1)] });
@@ -389,7 +389,7 @@ test('a leader that cannot read the log uploads its own entries again, so that a
   }
 });
 
-test("a leader with a new key leaves a plain timeline that is another cluster's", async () => {
+test("a leader with a new key branches off another cluster's unencrypted timeline", async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(2, 1_500);
   await rewriteLast(backed, []);
@@ -398,7 +398,7 @@ test("a leader with a new key leaves a plain timeline that is another cluster's"
   assert.equal(backed.eventsOf('backup-forked').length, 1);
 });
 
-test('a new leader finds a fork that a later full has passed', async () => {
+test('a new leader detects a fork that precedes a later full backup', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 4_000 } });
   await backed.write(6, 1_000);
   const { archive, leader } = backed;
@@ -413,7 +413,7 @@ test('a new leader finds a fork that a later full has passed', async () => {
   assert.notEqual(backed.status().timeline, timeline);
 });
 
-test("a child whose files were deleted does not take its parent's later writes for ones that it has replaced", async () => {
+test("a child timeline recreated after deletion does not hide its parent's later writes", async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const { archive, leader } = backed;
   const { timeline: parent = '' } = backed.status();
@@ -432,7 +432,7 @@ test("a child whose files were deleted does not take its parent's later writes f
   await assert.rejects(backed.assertRestores(), { message: /has grown since/ });
 });
 
-test("a rolled-back member that starts at a bare mount point writes no full into the other copy's timeline", async () => {
+test("a rolled-back member with an unmounted backup adds no full backup to the other copy's timeline", async () => {
   const backed = await BackedUpCluster.started();
   const { leader, bucket, archive } = backed;
   await backed.write(1, 1_500);
@@ -460,7 +460,7 @@ test("a rolled-back member that starts at a bare mount point writes no full into
   assert.deepEqual(backed.names(`${timeline}/full/`), fulls);
 });
 
-test('a pruned timeline that comes back is not passed over for its child', async () => {
+test('a pruned timeline that resumes is not silently superseded by its child', async () => {
   const backed = await BackedUpCluster.started();
   const { leader, archive } = backed;
   await backed.write(1, 1_500);
@@ -474,7 +474,7 @@ test('a pruned timeline that comes back is not passed over for its child', async
   assert.deepEqual(backed.names('/_notes/left-'), [`${timeline}/_notes/left-${OTHER}`]);
 });
 
-test('the entries that a leader with a wrong key uploads again leave the old moments to the old key', async () => {
+test('the old key still restores earlier revisions after a leader re-uploads with a wrong key', async () => {
   const backed = new BackedUpCluster({ limits: { fileBytes: 512 } });
   backed.configure(backed.leader, { keys: [keyOf(1)] });
   await backed.uploaded();
@@ -486,7 +486,7 @@ test('the entries that a leader with a wrong key uploads again leave the old mom
   assert.equal((await rebuild(archive, target)).moment.revision, target.revision);
 });
 
-test('a child whose clock was behind at its start notes the times that it shares with its parent', async () => {
+test('a child timeline that started with a slow clock records its time overlap with its parent', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 3_000 } });
   const { leader } = backed;
   await backed.write(2, 1_500);
