@@ -2,6 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compileErrorsOf } from '@quorate/testkit';
 
-test('calls that would be refused do not compile, with and without exactOptionalPropertyTypes', () => {
+test('invalid calls do not compile, with and without exactOptionalPropertyTypes', () => {
   assert.equal(compileErrorsOf('packages/replica/test/types.ts'), '');
 });

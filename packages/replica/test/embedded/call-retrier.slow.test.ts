@@ -61,7 +61,7 @@ for (const version of [6, 7]) {
   });
 }
 
-test('the writes of a member that has not caught up yet are numbered, and keep their order', async (t) => {
+test('writes on a member that is still catching up get request ids and keep their order', async (t) => {
   const { store } = await pair(t, 7);
   const dir = mkdtempSync(join(tmpdir(), 'quorate-repeats-'));
   const peer = { listen: `127.0.0.1:${(await freePorts(1))[0]}` };
@@ -72,7 +72,7 @@ test('the writes of a member that has not caught up yet are numbered, and keep t
   assert.deepEqual([mock.callCount(), first.created, second.created], [2, true, false]);
 });
 
-test('after a lost response, a put over a large value succeeds, and a write with a large result is not sent as a new one', async (t) => {
+test('after a lost response, a put over a large value succeeds and an append is not applied twice', async (t) => {
   const { store } = await pair(t, 7);
   const put = Reflect.get(UserDoor.prototype, 'put');
   function losing(this: UserDoor, command: Uint8Array, waiter: LongWaiter): void {

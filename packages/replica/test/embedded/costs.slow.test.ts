@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { kvThrough, op, open, openStandalone, when } from '../../src/index.js';
 
-test('a put with a time to live is no transaction, and a transaction that only reads is no log entry', async (t) => {
+test('a put with a TTL needs no transaction, and a read-only transaction needs no log entry', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-costs-'));
   const store = await open({ dir });
   t.after(async () => {
@@ -24,7 +24,7 @@ test('a put with a time to live is no transaction, and a transaction that only r
   assert.equal(store.metrics().txns, txns);
 });
 
-test("reads through another door count in the member's metrics", async () => {
+test("reads made with kvThrough() count in the member's metrics", async () => {
   const store = openStandalone();
   await store.kv.range({ countOnly: true });
   await kvThrough(store.door, store.kv).get('a');
@@ -32,7 +32,7 @@ test("reads through another door count in the member's metrics", async () => {
   await store.close();
 });
 
-test('a loop of calls that are answered at once lets timers run', async () => {
+test('a loop of calls that complete immediately does not starve timers', async () => {
   const store = openStandalone();
   for (const call of [() => store.kv.get('a'), () => store.txn().do(op.put('a', '')).commit()]) {
     const timer = { hasRun: false };
@@ -45,7 +45,7 @@ test('a loop of calls that are answered at once lets timers run', async () => {
   await store.close();
 });
 
-test('a call whose time has run out ends with `timeout`, and writes nothing', async () => {
+test('a call past its deadline fails with `timeout` and writes nothing', async () => {
   const store = openStandalone();
   await assert.rejects(store.kv.put('a', '1', { deadlineMs: -1 }), { code: 'timeout', outcome: 'rejected' });
   await assert.rejects(store.kv.get('a', { deadlineMs: -1 }), { code: 'timeout' });

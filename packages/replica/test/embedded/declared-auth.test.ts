@@ -9,7 +9,7 @@ import { MemberAuth } from '../../src/embedded/member-auth.js';
 import { open } from '../../src/index.js';
 import { type Member, QuorateError } from '../../src/member/interface/api.js';
 
-test('a rejected declaration changes nothing', async (t) => {
+test('a rejected auth configuration changes nothing', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-users-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const first = await open({ dir, auth: { rootPassword: 'old', users: [{ name: 'anna' }] } });

@@ -12,7 +12,7 @@ import { openStandalone } from '../../src/index.js';
 /** Enough keys to split the read into at least ten time slices, even on a fast CPU. */
 const KEYS = 30_000;
 
-test('other work goes on while many keys are read, and its writes are not in the result', async () => {
+test('a large range read neither blocks nor sees concurrent writes', async () => {
   const member = openStandalone();
   const { kv } = member;
   await Promise.all(Array.from({ length: KEYS }, (_, index) => kv.put(`k${index}`, `${index}`)));
@@ -37,7 +37,7 @@ test('other work goes on while many keys are read, and its writes are not in the
   await member.close();
 });
 
-test('a range in slices that was released early refuses to go on', async () => {
+test('a sliced range read cannot continue after it is released', async () => {
   const member = openStandalone();
   await member.kv.put('a', '1');
   const slices = member.door.store().rangeInSlices(rangeOf('a', 'b'));
@@ -47,7 +47,7 @@ test('a range in slices that was released early refuses to go on', async () => {
   await member.close();
 });
 
-test('other work goes on while a deletion returns many previous values', async () => {
+test('a deletion that returns many previous values does not block other work', async () => {
   const member = openStandalone();
   const { kv } = member;
   await Promise.all(Array.from({ length: KEYS }, (_, index) => kv.put(`k${index}`, `${index}`)));
@@ -64,7 +64,7 @@ test('other work goes on while a deletion returns many previous values', async (
   await member.close();
 });
 
-test('the previous values of a deletion are refused if the heap cannot hold them, and their view is released', async () => {
+test("a deletion's previous values are refused and released if they do not fit in the heap", async () => {
   const store = new Store(nodePlatform);
   for (let index = 0; index < KEYS; index++) {
     store.apply({ operation: putOf(`k${index}`, new Uint8Array(1)), limits: undefined });
@@ -75,7 +75,7 @@ test('the previous values of a deletion are refused if the heap cannot hold them
   assert.deepEqual([store.keyCount, store.viewCount], [0, 0]);
 });
 
-test('a transaction that only reads is refused if the heap cannot hold its results', async () => {
+test('a read-only transaction is refused if its results do not fit in the heap', async () => {
   const program = `
     import { op, openStandalone } from '${new URL('../../src/index.js', import.meta.url).href}';
     const store = openStandalone();

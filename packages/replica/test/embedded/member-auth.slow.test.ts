@@ -12,7 +12,7 @@ const root = mkdtempSync(join(tmpdir(), 'quorate-users-'));
 after(() => rmSync(root, { recursive: true }));
 const newFolder = (): string => mkdtempSync(join(root, 'data-'));
 
-test('the calls of the own process need no user, unless they are made as one', async (t) => {
+test('in-process calls bypass permissions unless they are made as a user', async (t) => {
   const dir = newFolder();
   let member = await open({ dir });
   t.after(() => member.close());
@@ -71,7 +71,7 @@ test('open({ auth }) changes only what differs from the declaration', async () =
   assert.equal(await revisionWith('second'), revision + 1);
 });
 
-test('members that open at once may declare the same users, and a signal ends the wait for a quorum', async () => {
+test('concurrently opening members can declare the same users, and can abort the wait for a quorum', async () => {
   const dir = newFolder();
   const placeOf = (name: string): OpenOptions => ({
     dir: join(dir, name),
@@ -91,7 +91,7 @@ test('members that open at once may declare the same users, and a signal ends th
   await assert.rejects(open({ ...placeOf('b'), auth: AUTH, signal: AbortSignal.timeout(200) }), { code: 'stopped' });
 });
 
-test('a wrong declaration is refused without showing a password', async () => {
+test('an invalid auth option is rejected without revealing a password', async () => {
   const dir = newFolder();
   const permissions = [{}, { key: '' }, { key: 'a', prefix: 'a' }, { prefix: 'a', to: 'b' }, { from: 'b', to: 'a' }];
   const users = [{ anna: '4711' }, ['anna:4711'], [{ name: 'root' }], [{ name: 'anna', roles: ['missing'] }]];
@@ -109,7 +109,7 @@ test('a wrong declaration is refused without showing a password', async () => {
   }
 });
 
-test('names, and the size of all users and roles, are limited', async (t) => {
+test('name lengths and the total size of users and roles are limited', async (t) => {
   const member = await open({ dir: newFolder(), auth: AUTH, electionMs: STEADY_ELECTION_MS });
   t.after(() => member.close());
   await member.ready();
@@ -132,7 +132,7 @@ test('names, and the size of all users and roles, are limited', async (t) => {
   assert.ok((await auth.permissionsOf('worker')).length <= 67);
 });
 
-test('a user gets the value that a put has computed', async (t) => {
+test('an increment made as a user returns the computed value', async (t) => {
   const member = await open({ dir: newFolder(), auth: AUTH });
   t.after(() => member.close());
   await member.ready();

@@ -85,7 +85,7 @@ describe('keys and values', () => {
     await again.close();
   });
 
-  it('cause errors that name the argument and its type', async () => {
+  it('of the wrong type cause an error that names the argument and its type', async () => {
     const alone = openStandalone();
     const { kv } = alone;
     const number = 5 as unknown as Bytes;
@@ -104,7 +104,7 @@ describe('keys and values', () => {
     await alone.close();
   });
 
-  it('are copied by the call', async () => {
+  it('are copied when they are passed in', async () => {
     const member = await openMember();
     const key = Buffer.from('key');
     const value = Buffer.from('value');
@@ -124,7 +124,7 @@ function txn(parts: object): unknown {
 }
 
 describe('commands', () => {
-  it('that could not be decoded again are refused, with the name of the wrong field', async () => {
+  it('are rejected if malformed, with an error that names the invalid field', async () => {
     const member = await openMember();
     const value = Buffer.from('1');
     const compare = { key: 'a', rangeEnd: undefined, target: 'version', operand: 0 } as const;
@@ -161,7 +161,7 @@ describe('commands', () => {
     await again.close();
   });
 
-  it('accept limits from an object with more fields', async () => {
+  it('accept a limits object with extra fields', async () => {
     const alone = openStandalone();
     const settings = { keyBytesMax: 1, valueBytesMax: 1, keysMax: 1, serverAddress: 'a:1' };
     await alone.kv.put('a', '', { limits: settings });

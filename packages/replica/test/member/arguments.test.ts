@@ -55,7 +55,7 @@ after(async () => {
   for (const made of folders) rmSync(made, { recursive: true, force: true });
 });
 
-describe('options of calls', () => {
+describe('call options', () => {
   it('with a misspelt name are refused, with a suggestion', async () => {
     const misspelt: readonly (readonly [string, (kv: Kv) => Promise<unknown>])[] = [
       ["get has no option 'revison'; did you mean revision?", (kv) => kv.get('a', as({ revison: 1 }))],
@@ -87,8 +87,8 @@ describe('options of calls', () => {
   });
 });
 
-describe('a signal', () => {
-  it('ends a call; a write that has begun then has an unknown outcome', async () => {
+describe('an abort signal', () => {
+  it('cancels a call, leaving the outcome of a started write unknown', async () => {
     const { kv } = member;
     const reason = new Error('enough');
     for (const call of [
@@ -167,7 +167,7 @@ const WATCH: WatchOptions = {
 };
 
 describe('member.door', () => {
-  it('reports wrong arguments to the callback, and throws in calls without one', async () => {
+  it('reports invalid arguments to the callback, or throws if the call has no callback', async () => {
     const put = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.from('1')), limits: undefined });
     const range = { operation: rangeOf('a', undefined) };
     for (const { door } of [member, alone]) {
@@ -253,7 +253,7 @@ function seen(door: MemberDoor): Uint8Array[] {
 }
 
 describe('a saved state', () => {
-  it('is restored with valid ids, names and numbers; otherwise the directory stays unchanged', async () => {
+  it('is restored only with valid ids, names and numbers, leaving the directory unchanged otherwise', async () => {
     const pieces: Uint8Array[] = [];
     const snapshot = member.door.snapshot();
     for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(new Uint8Array(piece));

@@ -28,7 +28,7 @@ function setUp(t: TestContext): { readonly run: Run; readonly events: string[] }
   return { run, events };
 }
 
-test('brief runs compact the history and take snapshots', async (t) => {
+test('short-lived processes still compact the history and take snapshots', async (t) => {
   const { run, events } = setUp(t);
   for (let round = 0; round < 25; round += 1) await run(({ kv }) => kv.put('key', VALUE));
 
@@ -36,7 +36,7 @@ test('brief runs compact the history and take snapshots', async (t) => {
   assert.ok(events.includes('snapshot-end'));
 });
 
-test('a full store accepts writes again after a brief run has deleted its keys', async (t) => {
+test('a full store accepts writes again after a short-lived process deletes its keys', async (t) => {
   const { run } = setUp(t);
   const keys = Array.from({ length: 12 }, (_, at) => `key-${at}`);
   const fill = run(async ({ kv }) => {
@@ -48,7 +48,7 @@ test('a full store accepts writes again after a brief run has deleted its keys',
   await run(({ kv }) => kv.put('key', VALUE));
 });
 
-test("brief runs count towards a lease's time to live", async (t) => {
+test("the uptime of short-lived processes counts towards a lease's TTL", async (t) => {
   const { run } = setUp(t);
   await run(({ leases }) => leases.grant(600, { id: 7n, keepAlive: false }));
   // The time for which the store is open is the subject here.

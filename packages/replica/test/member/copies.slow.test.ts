@@ -45,7 +45,7 @@ async function clonedCluster(t: TestContext, size: number, isSecure: boolean) {
 }
 
 for (const isSecure of [false, true]) {
-  test(`copies of all members name their originals and do not start, ${isSecure ? 'with' : 'without'} TLS`, async (t) => {
+  test(`copies of running members refuse to start and name their originals, ${isSecure ? 'with' : 'without'} TLS`, async (t) => {
     const { start, originals, addresses } = await clonedCluster(t, 3, isSecure);
     for (const [n, original] of originals.entries()) {
       await assert.rejects(start('copy', n), new RegExp(`is a copy: member m${n} .* at ${addresses[n]}`));
@@ -58,7 +58,7 @@ for (const isSecure of [false, true]) {
   });
 }
 
-test('a refused copy can be forced into a store of its own', async (t) => {
+test('a refused copy can be forced to start as a separate cluster', async (t) => {
   const { start, originals } = await clonedCluster(t, 2, false);
   await assert.rejects(start('copy', 0), /is a copy/);
   await (await start('copy', 0, { forceNewCluster: true })).close();
@@ -68,7 +68,7 @@ test('a refused copy can be forced into a store of its own', async (t) => {
   assert.equal(String((await originals[0]?.kv.get('place'))?.value), 'original');
 });
 
-test('the copy of a sole member starts beside its original', async (t) => {
+test('a copy of a single-member cluster can start alongside its original', async (t) => {
   const copy = await (await clonedCluster(t, 1, false)).start('copy', 0);
   assert.equal(String((await copy.kv.get('place'))?.value), 'original');
 });

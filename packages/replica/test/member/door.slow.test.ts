@@ -59,7 +59,7 @@ function closable(member: Member): Pick<Member, 'kv' | 'door' | 'close'> {
 }
 
 describe('member.door', () => {
-  it('reports errors of callbacks after the turn, and goes on', async () => {
+  it('reports callback errors after the current turn and keeps running', async () => {
     const faults: string[] = [];
     const onFault = (error: unknown): void => void faults.push((error as Error).message);
     const member = await openMember({ onFault });
@@ -77,7 +77,7 @@ describe('member.door', () => {
     assert.deepEqual(faults.toSorted(), ['execute', 'put', 'read', 'stop']);
   });
 
-  it('completes a put although a watcher throws, also without Raft', async () => {
+  it('completes a put even if a watcher throws, with or without Raft', async () => {
     const faults: unknown[] = [];
     const onFault = (error: unknown): void => void faults.push(error);
     for (const { kv, door, close } of [await openMember({ onFault }), openStandalone({ onFault })].map(closable)) {
@@ -106,7 +106,7 @@ describe('member.door', () => {
     await member.close();
   });
 
-  it('reports new leaders and the end of the member', async () => {
+  it("reports leader changes and the member's shutdown", async () => {
     const member = await openMember();
     const { door } = member;
     await member.ready();
@@ -121,7 +121,7 @@ describe('member.door', () => {
     door.read('serializable', (result) => assert.equal(result.ok ? 'served' : result.code, 'stopped'));
   });
 
-  it('takes an encoded put and returns its revision', async () => {
+  it('accepts an encoded put and returns its revision', async () => {
     const member = await openMember();
     await member.ready();
     for (const { door } of [member, openStandalone()]) {
@@ -145,7 +145,7 @@ describe('member.door', () => {
     await member.close();
   });
 
-  it('shows a large deletion to those who watch its keys, and goes on for all others', async () => {
+  it('delivers a large deletion to the affected watchers without stalling the others', async () => {
     const member = await openMember();
     await member.ready();
     for (const { door } of [member, openStandalone()]) {
@@ -187,7 +187,7 @@ describe('member.door', () => {
     assert.ok(['served', 'stopped'].includes(String(await cut)));
   });
 
-  it('informs a member of the next leader', async () => {
+  it('notifies the old leader of its successor after a leadership transfer', async () => {
     const both = { electionMs: STEADY_ELECTION_MS, peer: { listen: '127.0.0.1:0' } };
     const first = await openMember({ ...both, name: 'a' });
     const second = await openMember({ ...both, name: 'b', join: (request) => first.cluster.join(request) });
@@ -221,7 +221,7 @@ describe('member.door', () => {
     await member.close();
   });
 
-  it('keeps as much history as the options say', async () => {
+  it('retains the configured amount of history', async () => {
     const member = await openMember({ historyMode: 'revision', historyRetentionRevisions: 10 });
     for (let n = 0; n < 50; n++) await member.kv.put('key', String(n));
     await waitUntil(() => member.cluster.status().compactRevision >= 39);
@@ -237,12 +237,12 @@ describe('member.door', () => {
 
 const doors: readonly (readonly [string, () => Promise<Member>])[] = [
   ['a member', () => openMember()],
-  ['a standalone map', () => Promise.resolve(openStandalone())],
+  ['a standalone store', () => Promise.resolve(openStandalone())],
 ];
 
 for (const [name, make] of doors) {
-  describe(`the door of ${name}`, () => {
-    it('executes, reads and returns its position', async () => {
+  describe(`member.door on ${name}`, () => {
+    it('executes commands, serves reads and reports its position', async () => {
       const member = await make();
       const { door } = member;
       await member.ready();
@@ -265,7 +265,7 @@ for (const [name, make] of doors) {
       await member.close();
     });
 
-    it('watches past and new events in order, until it stops', async () => {
+    it('delivers past and new watch events in order until the watch is stopped', async () => {
       const member = await make();
       const { door } = member;
       await put(door, 'a', '1');

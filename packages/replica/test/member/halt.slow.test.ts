@@ -28,7 +28,7 @@ function breakStore(member: Member): void {
 }
 
 describe('a directory restored from an older copy', () => {
-  it('stops its member with advice, and the others go on', async () => {
+  it('stops its member with advice, while the other members keep running', async () => {
     const first = await open(optionsOf('node1'));
     const join: OpenOptions['join'] = (request) => first.cluster.join(request);
     const options = optionsOf('node2');
@@ -58,8 +58,8 @@ describe('a directory restored from an older copy', () => {
   });
 });
 
-describe('an error in a turn', () => {
-  it('stops the member with a reason, which the trace gets, too, and ends its requests', async () => {
+describe("an internal error in the member's event loop", () => {
+  it('stops the member, traces the reason and fails pending requests', async () => {
     const events: [string, unknown][] = [];
     const options = {
       ...optionsOf('alone'),
@@ -83,7 +83,7 @@ describe('an error in a turn', () => {
     await again.close();
   });
 
-  it('does not leave a leader that cannot apply: the others elect another one', async () => {
+  it('makes the other members replace a leader that cannot apply entries', async () => {
     const first = await open(optionsOf('node1'));
     const join: OpenOptions['join'] = (request) => first.cluster.join(request);
     const others = [
@@ -102,7 +102,7 @@ describe('an error in a turn', () => {
   });
 });
 
-describe('a trace that throws', () => {
+describe('a trace callback that throws', () => {
   const trace = {
     event: (name: string): void => {
       throw new Error(`no event is liked, ${name} neither`);
@@ -119,7 +119,7 @@ describe('a trace that throws', () => {
     for (const fault of faults) assert.match((fault as Error).message, /no event is liked/);
   });
 
-  it('causes one warning of the process if there is no onFault', async () => {
+  it('causes one process warning if there is no onFault', async () => {
     const warnings: Error[] = [];
     const onWarning = (warning: Error): void => {
       if (warning.name === 'QuorateWarning') warnings.push(warning);

@@ -65,7 +65,7 @@ describe('a disk that hangs', () => {
     ['write', 'write', /^wal\//],
     ['fsync', 'sync', /^lock-/],
   ] as const) {
-    it(`is named when a ${operation} of ${method === 'write' ? 'a busy' : 'an idle'} member hangs, and when it recovers`, async (t) => {
+    it(`is reported when a ${operation} on ${method === 'write' ? 'a busy' : 'an idle'} member hangs, and when it recovers`, async (t) => {
       const dir = folder();
       const events = new Map<string, Readonly<Record<string, unknown>>>();
       const member = await open({
@@ -91,7 +91,7 @@ describe('a disk that hangs', () => {
     });
   }
 
-  it('is not suspected after a pause of the process, and is reported once a minute', () => {
+  it('is not confused with a process pause, and is reported once per minute', () => {
     let nowMs = 0;
     const events: string[] = [];
     const watch = new DiskHangDetector({ nowMs: () => nowMs });
@@ -113,7 +113,7 @@ describe('a disk that hangs', () => {
     assert.deepEqual(events, ['disk-hangs 6000', 'disk-hangs 66000', 'disk-recovered 70000']);
   });
 
-  it('[D2] delays close() only for a while, and keeps the directory locked', { timeout: 30_000 }, async () => {
+  it('[D2] delays close() for a bounded time and keeps the directory locked', { timeout: 30_000 }, async () => {
     const dir = folder();
     const member = await open({ dir });
     await member.kv.put('a', '1');
@@ -132,7 +132,7 @@ describe('a disk that hangs', () => {
     await next.close();
   });
 
-  it('[D2] delays a failing start only for a while', { timeout: 30_000 }, async () => {
+  it('[D2] delays a failing startup for a bounded time', { timeout: 30_000 }, async () => {
     const dir = folder();
     await (await open({ dir })).close();
     const taken = createServer();

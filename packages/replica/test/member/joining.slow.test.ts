@@ -43,7 +43,7 @@ function rejecting(): Promise<never> {
 }
 
 describe('a member that joins', () => {
-  it('bootstraps no second cluster if `join` has asked one but forgot to return its response', async () => {
+  it('does not bootstrap if `join` contacted a cluster but did not return its response', async () => {
     const first = await start({ name: 'a' });
     const join: OpenOptions['join'] = async (request) => {
       await first.cluster.join(request);
@@ -59,7 +59,7 @@ describe('a member that joins', () => {
     });
   });
 
-  it('bootstraps no second cluster as a first member that has lost its disk, also from a list of one', async () => {
+  it('does not bootstrap a second cluster if it was the first member and lost its disk', async () => {
     const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
     const alone = { name: 'a', peer: { listen } };
     const first = await start(alone);
@@ -82,7 +82,7 @@ describe('a member that joins', () => {
     assert.equal(member.cluster.status().members.length, 1);
   });
 
-  it('bootstraps a cluster alone or with a list of members, as `join` says', async () => {
+  it('bootstraps a cluster alone or from a member list, depending on the result of `join`', async () => {
     const alone = await start({ join: answering({ found: 'alone' }) });
     await alone.ready();
 
@@ -123,7 +123,7 @@ describe('a member that joins', () => {
     await member.ready();
   });
 
-  it('ends when its signal is aborted, however long `join` takes', async () => {
+  it('gives up when its signal is aborted, however long `join` takes', async () => {
     const controller = new AbortController();
     const join: OpenOptions['join'] = () => {
       controller.abort(new Error('no more time'));

@@ -34,8 +34,8 @@ class Scripted {
   }
 }
 
-describe('the phases of a request', () => {
-  it('follow a write through the log, whether it ends in its turn or just after it', () => {
+describe('request phase timings', () => {
+  it('track a write through the log, whether it completes during or just after a turn', () => {
     const member = new Scripted();
     member.turn(110, { lastIndex: 6 });
     member.turn(130, { persistedIndex: 6 });
@@ -45,7 +45,7 @@ describe('the phases of a request', () => {
     assert.deepEqual(member.phases('write', 470), [10, 20, 300, 40]);
   });
 
-  it('do not blame the disk for a write that waited while others passed', () => {
+  it('do not blame the disk for time that a write spent queued behind others', () => {
     const member = new Scripted();
     for (let index = 6; index < 50; index += 1) {
       member.turn(50 + 10 * index, { lastIndex: index, persistedIndex: index - 1, commit: index - 1 });
@@ -62,7 +62,7 @@ describe('the phases of a request', () => {
     assert.deepEqual(member.phases('write', 500), [0, 400, 0, 0]);
   });
 
-  it('show where a write that timed out has stopped', () => {
+  it('show where a timed-out write was stuck', () => {
     const member = new Scripted();
     assert.deepEqual(member.phases('write', 200, false), [100, 0, 0, 0]);
     member.turn(200, { lastIndex: 6 });
@@ -71,7 +71,7 @@ describe('the phases of a request', () => {
     assert.deepEqual(member.phases('write', 900, false), [100, 100, 600, 0]);
   });
 
-  it('tell a read that waits for a leader from one that waits for a majority', () => {
+  it('distinguish a read waiting for a leader from one waiting for a majority', () => {
     const member = new Scripted();
     member.turn(50, { leader: 0 });
     member.turn(400, { leader: 2 });

@@ -70,8 +70,8 @@ function leaderOf(members: readonly Member[]): Member {
 const QUICK_DISK = '/dev/shm';
 const noQuickDisk = existsSync(QUICK_DISK) ? false : `there is no ${QUICK_DISK} here`;
 
-describe('a cluster of one', () => {
-  it('waits for short writes to a quick disk, one after the other, unless awaitDisk is `never`', {
+describe('a single-member cluster', () => {
+  it('performs small sequential writes to a fast disk synchronously, unless awaitDisk is `never`', {
     skip: WITHOUT_SYNCED_WRITES || noQuickDisk,
   }, async () => {
     const dir = mkdtempSync(path.join(QUICK_DISK, 'quorate-member-'));
@@ -122,7 +122,7 @@ describe('a cluster of one', () => {
     });
   });
 
-  it('keeps bytes unchanged', async () => {
+  it('stores binary data unchanged', async () => {
     await withMember({ dir: folder() }, async ({ kv }) => {
       const key = Buffer.from([0, 255, 128, 10]);
       const value = Buffer.from([0xf0, 0x28, 0x8c, 0x28, 0]);
@@ -200,7 +200,7 @@ describe('a cluster of one', () => {
     });
   });
 
-  it('refuses numbers that are no safe integers', async () => {
+  it('rejects numbers that are not safe integers', async () => {
     const alone = openStandalone();
     await withMember({ dir: folder() }, async (member) => {
       for (const { kv } of [member, alone]) {
@@ -219,7 +219,7 @@ describe('a cluster of one', () => {
     await alone.close();
   });
 
-  it('lets the event loop run while the program reads in a loop without a pause', () =>
+  it('lets the event loop run while the program reads in a tight loop', () =>
     withMember({ dir: folder() }, async ({ kv }) => {
       await kv.put('a', 'b');
       // Warm up. After enough consecutive reads, the member starts to answer reads without yielding to the event loop.
@@ -233,7 +233,7 @@ describe('a cluster of one', () => {
       assert.equal(loop.hasGoneOn, true);
     }));
 
-  it('answers every call after close()', async () => {
+  it('settles every call made after close()', async () => {
     const member = await open({ dir: folder() });
     await Promise.all([member.close(), member.close()]);
     assert.equal(await member.stopped, undefined);
@@ -270,7 +270,7 @@ describe('a data directory', () => {
     await assert.rejects(open({ dir }), { code: 'data-folder', message: advice });
   });
 
-  it('[D4] with damage is refused, with its position and advice', async () => {
+  it('[D4] is refused if damaged, with the location of the damage and advice', async () => {
     const dir = folder();
     await withMember({ dir }, ({ kv }) => kv.put('a', 'b'.repeat(1_000)));
     const segment = path.join(dir, 'wal', readdirSync(path.join(dir, 'wal')).toSorted()[0] as string);
@@ -290,7 +290,7 @@ describe('a data directory', () => {
     await assert.rejects(open({ dir }), { code: 'data-folder', message: /no identity/ });
   });
 
-  it('continues an interrupted join as the same member', async () => {
+  it('resumes an interrupted join as the same member', async () => {
     const dir = folder();
     const instances: (string | undefined)[] = [];
     const join = (request: { instance?: string }): Promise<never> => {
@@ -304,7 +304,7 @@ describe('a data directory', () => {
     assert.equal(instances[0], instances[1]);
   });
 
-  it('is not opened if its port is in use, the host is unknown, or a signal ends it', async () => {
+  it('is not opened if the peer port is in use, the host is unknown, or the signal is aborted', async () => {
     const taken = createServer();
     await new Promise<void>((resolve) => {
       taken.listen(0, '127.0.0.1', resolve);
@@ -350,7 +350,7 @@ describe('a data directory', () => {
 });
 
 describe('a cluster in one process', () => {
-  it('replicates writes, and every member takes every call', async () => {
+  it('replicates writes and accepts every call on every member', async () => {
     await withCluster(3, async (members) => {
       for (const [n, { kv }] of members.entries()) await kv.put(`key${n}`, `value${n}`);
       for (const { kv } of members) {
@@ -421,7 +421,7 @@ describe('a cluster in one process', () => {
 });
 
 describe('a member without Raft', () => {
-  it('has the same interface', async () => {
+  it('has the same interface as a replicated member', async () => {
     const member = openStandalone({ name: 'alone' });
     await member.ready();
     await member.kv.put('a', 'b');

@@ -68,7 +68,7 @@ function joining(via: Member): Pick<OpenOptions, 'join'> {
   return { join: (request) => via.cluster.join(request) };
 }
 
-it('[M9] a member left from an earlier restore of the same backup takes no part in the later one', async (t) => {
+it('[M9] a member left over from an earlier restore of a backup is excluded from a later restore', async (t) => {
   const machines = new Machines(t, await freePorts(3));
   const original = await machines.start('a');
   await original.kv.put('k', 'backup');
@@ -126,7 +126,7 @@ it('[M9] a member restored from another backup under the same ids is refused', a
   assert.equal((await first.kv.get('k'))?.value.toString(), 'later');
 });
 
-it('[M9] forceNewCluster that stays set removes nobody at the next start, and acts again after a start without it', async (t) => {
+it('[M9] forceNewCluster takes effect only once, until the member is started without it', async (t) => {
   const machines = new Machines(t, await freePorts(3));
   const restart = async (forceNewCluster: boolean): Promise<Member> => {
     await machines.stop('a');
@@ -154,7 +154,7 @@ for (const [clusterVersionMax, mayRejoin, isTaken] of [
   [4, true, true],
   [3, false, true],
 ] as const) {
-  it(`a member removed with mayRejoin ${mayRejoin} at cluster version ${clusterVersionMax} is ${isTaken ? 'taken' : 'refused'} when it returns`, async (t) => {
+  it(`a member removed with mayRejoin ${mayRejoin} at cluster version ${clusterVersionMax} is ${isTaken ? 'accepted' : 'refused'} when it returns`, async (t) => {
     const machines = new Machines(t, await freePorts(3));
     const first = await machines.start('a', { clusterVersionMax });
     await waitUntil(() => first.cluster.status().clusterVersion === clusterVersionMax, 'the version is raised');
@@ -171,7 +171,7 @@ for (const [clusterVersionMax, mayRejoin, isTaken] of [
   });
 }
 
-it('a snapshot keeps the members that may not rejoin', () => {
+it('a snapshot preserves the list of members that are not allowed to rejoin', () => {
   const directory = new MemberList();
   const config = { voters: [1, 2], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   const record = { name: '', peerAddress: 'h:1', clientAddress: '', instance: '', promoteWhenCaughtUp: false };

@@ -8,8 +8,8 @@ function settingsOf(options: Partial<OpenOptions>): ReturnType<typeof memberSett
   return memberSettings({ dir: 'unused', ...options });
 }
 
-describe('options of open()', () => {
-  it('divide times into ticks of whole milliseconds, because timers drop fractions', () => {
+describe('open() options', () => {
+  it('convert durations to ticks of whole milliseconds, because timers drop fractions', () => {
     for (let heartbeatMs = 5; heartbeatMs <= 120; heartbeatMs += 1) {
       const electionMs = 5 * heartbeatMs + 3;
       const { tickMs, heartbeatTicks, electionTicks } = settingsOf({ heartbeatMs, electionMs });
@@ -20,7 +20,7 @@ describe('options of open()', () => {
     }
   });
 
-  it('must be integers where they are numbers', () => {
+  it('must be integers if they are numeric', () => {
     const numbers = ['heartbeatMs', 'electionMs', 'requestTimeoutMs', 'priority', 'historyRetentionRevisions'] as const;
     for (const name of numbers) {
       for (const value of [1000.5, Number.NaN, Number.POSITIVE_INFINITY, -1]) {
@@ -36,7 +36,7 @@ describe('options of open()', () => {
     }
   });
 
-  it('are checked for their type', () => {
+  it('are type-checked', () => {
     const dir = 'unused';
     const listen = '127.0.0.1:0';
     const cluster = { token: 't', members: [{ name: 'a', peerUrls: ['http://a:1'] }], state: 'new' };

@@ -88,7 +88,7 @@ function closed(port: number, options: ConnectionOptions | undefined): Promise<v
   });
 }
 
-test('members with certificates form a cluster, and whoever has none is cut off', async (t) => {
+test('members with certificates form a cluster and reject peers without one', async (t) => {
   const [ca, other] = [new TestCa(t), new TestCa(t, 'other CA')];
   const members = await pair((name) => ({ ...files(ca, name), caFile: ca.caFile }));
   await writeAndRead(members, 'one');
@@ -112,7 +112,7 @@ test('members with certificates form a cluster, and whoever has none is cut off'
 });
 
 for (const distrusting of ['the empty members', 'the member with the data']) {
-  test(`[M9] a wiped majority does not bootstrap again beside a running member if TLS fails at ${distrusting}`, async (t) => {
+  test(`[M9] a wiped majority does not bootstrap again next to a running member if TLS fails on ${distrusting}`, async (t) => {
     const [old, next] = [new TestCa(t, 'old CA'), new TestCa(t, 'next CA')];
     const ports = await freePorts(3);
     const members = ports.map((port, n) => ({ name: `m${n}`, peerUrls: [`https://127.0.0.1:${port}`] }));
@@ -158,7 +158,7 @@ function put(file: string, content: string): void {
   renameSync(`${file}.new`, file);
 }
 
-test('one CA is replaced by another while the members run', async (t) => {
+test('the CA can be rotated while the members are running', async (t) => {
   const [old, next] = [new TestCa(t, 'old CA'), new TestCa(t, 'next CA')];
   const folder = mkdtempSync(path.join(root, 'certificates-'));
   const own = (name: string, kind: string): string => path.join(folder, `${name}.${kind}`);
@@ -191,7 +191,7 @@ test('one CA is replaced by another while the members run', async (t) => {
   assert.match(JSON.stringify(again.events.at(-1)), /tls-refused.*its certificate is not valid/);
 });
 
-test('a running cluster changes over to TLS, one member after the other', async (t) => {
+test('a running cluster switches to TLS one member at a time', async (t) => {
   const ca = new TestCa(t);
   const secured = (name: string, plain: 'allowed' | 'refused'): TlsOptions => ({
     ...files(ca, name),
@@ -211,7 +211,7 @@ test('a running cluster changes over to TLS, one member after the other', async 
   await closed(portOf(members[0] as Started), undefined);
 });
 
-test('a member that listens with and without TLS takes plain connections only at the address for them', async (t) => {
+test('a member with TLS and plaintext listeners accepts plaintext only on the plaintext address', async (t) => {
   const ca = new TestCa(t);
   const [secure, plain] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
   const { events } = await start({
@@ -229,7 +229,7 @@ test('a member that listens with and without TLS takes plain connections only at
   }
 });
 
-test('an https URL is never dialled in plain TCP, and an http URL only while plain connections are allowed', async (t) => {
+test('an https URL is never dialled in plaintext, and an http URL only while plaintext is allowed', async (t) => {
   const ca = new TestCa(t);
   const firstBytes: number[] = [];
   const server = createServer((socket) =>
@@ -263,7 +263,7 @@ test('an https URL is never dialled in plain TCP, and an http URL only while pla
   assert.equal(await dialled('http', 'refused'), 'tls tls');
 });
 
-test('a half-written pair leaves the old one in use, and a revoked certificate is refused', async (t) => {
+test('a half-written key pair leaves the old one in use, and a revoked certificate is refused', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile, cert } = ca.issue('a', 'server', undefined, 2);
   const crlFile = ca.write('revoked.pem', ca.revoke());

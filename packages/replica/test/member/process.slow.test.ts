@@ -21,7 +21,7 @@ describe('a program with a member', () => {
     ['with a log', () => alone(path.join(root, 'loop'))],
     ['in memory', () => Promise.resolve(openStandalone())],
   ] as const) {
-    it(`has its timers run while it reads in a loop until they do: a member ${kind}`, async () => {
+    it(`does not starve its timers by reading in a loop from a member ${kind}`, async () => {
       const member = await start();
       await member.ready();
       const over = new AbortController();
@@ -31,7 +31,7 @@ describe('a program with a member', () => {
     });
   }
 
-  it('may change its working directory while a member with a relative path runs', async () => {
+  it('can change its working directory while a member with a relative path is running', async () => {
     const before = process.cwd();
     process.chdir(root);
     try {
@@ -47,7 +47,7 @@ describe('a program with a member', () => {
     }
   });
 
-  it('may stop its timers and its clock', async () => {
+  it('can freeze its timers and its clock', async () => {
     mock.timers.enable();
     try {
       const first = await open({ dir: path.join(root, 'a'), name: 'a', peer: { listen: '127.0.0.1:0' } });

@@ -85,7 +85,7 @@ function leasesOf({ door }: Member): string[] {
  * `kept` with a TTL, and lease 3 of a key with a TTL that a range deletion removed. Its log adds anna's lease 4, lease
  * 5 like lease 3, and an early expiry of leases 3 and 5, which had no effect.
  */
-test('the leases of version 0.3.0 stay as they are until the cluster version rises', { timeout: 60_000 }, () =>
+test('leases from version 0.3.0 stay unchanged until the cluster version is raised', { timeout: 60_000 }, () =>
   withFolder('leases-0.3.0.json.gz', async (dir) => {
     const formats = (): number[] =>
       readdirSync(dir, { recursive: true, encoding: 'utf8' })
@@ -121,7 +121,7 @@ test('the leases of version 0.3.0 stay as they are until the cluster version ris
  * This fixture's snapshot has anna's lease 1 with the key `leased`, and the key `kept` with a TTL of an hour. Its log
  * adds the key `brief` with a TTL of an hour. The release recorded no date, so the time since then cannot count.
  */
-test('the keys of version 0.4.0 keep their TTL, which from then on runs while the store is closed', () =>
+test('keys from version 0.4.0 keep their TTL, which then also elapses while the store is closed', () =>
   withFolder('leases-0.4.0.json.gz', async (dir) => {
     let member = await open({ dir, name: 'm' });
     try {
@@ -145,7 +145,7 @@ test('the keys of version 0.4.0 keep their TTL, which from then on runs while th
  * This fixture's snapshot has format 6, two versions of `key`, and the key `leased`. Its log adds `session` with a TTL
  * of a second, and `logged` at revision 8. The release recorded no dates of revisions.
  */
-test('the data of version 0.5.0 opens whole, and only later changes get dates', () =>
+test('data from version 0.5.0 opens intact, and only later changes get timestamps', () =>
   withFolder('member-0.5.0.json.gz', async (dir) => {
     let member = await open({ dir, name: 'm' });
     try {

@@ -20,7 +20,7 @@ test('the journal keeps a fixed number of events and leaders', () => {
   assert.deepEqual(journal.eventsAfter(999), [{ number: 1000, name: 'role', data: { term: 1000 }, agoMs: 0 }]);
 });
 
-test('frequent snapshots push no other event out of the journal', () => {
+test('frequent snapshots do not evict other events from the journal', () => {
   const journal = new Journal(clockAt({ ms: 0 }), noTrace);
   journal.event('role', { role: 'leader', term: 2, leader: 1 });
   for (let index = 1; index <= EVENTS_MAX; index += 1) journal.event('snapshot-end', { index, bytes: 1 });
@@ -28,7 +28,7 @@ test('frequent snapshots push no other event out of the journal', () => {
   assert.deepEqual(kept, ['1 role', `${EVENTS_MAX + 1} snapshot-end`]);
 });
 
-test('the journal keeps no path and no address, and passes every event on', () => {
+test('the journal stores no paths or addresses, and forwards every event', () => {
   const passed: string[] = [];
   const journal = new Journal(clockAt({ ms: 0 }), { event: (name) => void passed.push(name) });
   journal.event('tls-refused', { remote: '10.0.0.1:1', reason: 'unknown CA' });
@@ -37,7 +37,7 @@ test('the journal keeps no path and no address, and passes every event on', () =
   assert.deepEqual(passed, ['tls-refused', 'certificates-refused']);
 });
 
-test('a leadership lasts through a loss of contact, and ends with the loss before the next one', () => {
+test("the journal ends a leader's tenure at the last loss of contact before the next leader", () => {
   const time = { ms: 0 };
   const journal = new Journal(clockAt(time), noTrace);
   for (const [term, leader] of [
@@ -57,7 +57,7 @@ test('a leadership lasts through a loss of contact, and ends with the loss befor
   ]);
 });
 
-test('requests are timed only while reports are asked for, and a few of them stand for many', () => {
+test('request latency is sampled, and only while reports are being requested', () => {
   const time = { ms: 0 };
   const times = new RequestTimes(clockAt(time));
   const run = (count: number): number => {
@@ -79,7 +79,7 @@ test('requests are timed only while reports are asked for, and a few of them sta
   assert.equal(run(100_000), 0);
 });
 
-test('a report or a request that cannot be read is ignored', () => {
+test('a malformed report or report request is ignored', () => {
   for (const text of ['', '{', 'null', '{"run":1}']) {
     assert.equal(decodeReport(Buffer.from(text)), undefined);
     assert.equal(decodeReportRequest(Buffer.from(text)), undefined);

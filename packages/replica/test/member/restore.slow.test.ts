@@ -65,7 +65,7 @@ function digest(pieces: readonly Uint8Array[]): Uint8Array {
 
 describe('a saved state', () => {
   for (const bumpRevision of [0, 1_000]) {
-    it(`is restored without the alarm CORRUPT, and says so, with a bump of ${bumpRevision}`, async () => {
+    it(`is restored with the CORRUPT alarm cleared and reported, with a revision bump of ${bumpRevision}`, async () => {
       const source = await withFilled(async (member) => {
         const operation = { kind: 'alarm', action: 'activate', alarm: 'corrupt', member: 0 } as const;
         await member.kv.execute({ operation, limits: undefined });
@@ -85,7 +85,7 @@ describe('a saved state', () => {
     });
   }
 
-  it('is the state of one moment, however slowly it is read', async () => {
+  it('is a consistent snapshot, however slowly it is read', async () => {
     await withFilled(async (member) => {
       const snapshot = member.door.snapshot();
       const pieces: Uint8Array[] = [];
@@ -101,7 +101,7 @@ describe('a saved state', () => {
     });
   });
 
-  it('can be cut anywhere, and may end with its SHA-256', async () => {
+  it('can be split into chunks anywhere, and can end with its SHA-256', async () => {
     await withFilled(async (member) => {
       const pieces = save(member);
       const plain = await inspectSnapshot(pieces);
@@ -115,7 +115,7 @@ describe('a saved state', () => {
     });
   });
 
-  it('may arrive in one Buffer that its source fills again and again', async () => {
+  it('can arrive in a single Buffer that the source keeps reusing', async () => {
     const whole = Buffer.concat(await withFilled((member) => Promise.resolve(save(member))));
     function* refilled(): Generator<Uint8Array> {
       const buffer = Buffer.alloc(997);
@@ -124,7 +124,7 @@ describe('a saved state', () => {
     assert.deepEqual(await inspectSnapshot(refilled()), await inspectSnapshot([whole]));
   });
 
-  it('is not restored into a directory that another machine has taken meanwhile', async (t) => {
+  it('is not restored into a directory that another machine has since locked', async (t) => {
     const source = await withFilled((member) => Promise.resolve(save(member)));
     t.mock.getter(LockRenewer.prototype, 'mayBeLost', () => true);
     t.mock.method(LockRenewer.prototype, 'confirm', (done: (error: Error) => void) =>
@@ -151,7 +151,7 @@ describe('a saved state', () => {
     });
   });
 
-  it('can be made without Raft, too', async () => {
+  it('can also be created without Raft', async () => {
     const member = openStandalone();
     await member.kv.put('a', 'b');
     assert.equal((await inspectSnapshot(save(member))).keys, 1);
@@ -198,7 +198,7 @@ describe('a restored directory', () => {
     );
   });
 
-  it('continues with higher revisions, and all earlier ones are compacted', async () => {
+  it('continues at a bumped revision, with all earlier revisions compacted', async () => {
     const pieces = await withFilled((member) => Promise.resolve(save(member)));
     const dir = folder();
     const restored = await restore({ source: pieces, dir, name: 'default', bumpRevision: 1_000 });
@@ -217,7 +217,7 @@ describe('a restored directory', () => {
     await member.close();
   });
 
-  it('can be made for each member of a larger cluster, and the members agree', async () => {
+  it('can be created for each member of a larger cluster, with consistent data', async () => {
     const pieces = await withFilled((member) => Promise.resolve(save(member)));
     const ports = await freePorts(3);
     const members = ports.map((port, n) => ({ id: 11 + n, name: `node${n}`, peerAddress: `127.0.0.1:${port}` }));
@@ -239,7 +239,7 @@ describe('a restored directory', () => {
     await Promise.all(opened.map((member) => member.close({ timeoutMs: 1_000 })));
   });
 
-  it('must have been empty, and its members need different names and ids', async () => {
+  it('must start out empty, and requires unique member names and ids', async () => {
     const pieces = await withFilled((member) => Promise.resolve(save(member)));
     const dir = folder();
     const options = { source: pieces, dir, name: 'default' };
@@ -255,7 +255,7 @@ describe('a restored directory', () => {
     await assert.rejects(restore({ ...fresh, bumpRevision: -1 }), { code: 'invalid-argument' });
   });
 
-  it('reports a failed write soon, and not a later failure of the source', async (t) => {
+  it('reports a failed write promptly, rather than a later failure of the source', async (t) => {
     const whole = await withFilled(async (member) => {
       for (const key of ['a', 'b', 'c', 'd']) await member.kv.put(key, Buffer.alloc(1_200_000, 'x'));
       return Buffer.concat(save(member));
@@ -275,7 +275,7 @@ describe('a restored directory', () => {
     await assert.rejects(restore({ source: source(), dir: folder() }), { code: 'disk', message: /no space left/ });
   });
 
-  it('is made by a second try after the first one was killed, and no member starts in between', async () => {
+  it('cannot be opened after a killed restore, until a retry completes it', async () => {
     const big = Buffer.alloc(1_200_000, 'x');
     const whole = await withFilled(async (member) => {
       for (const key of ['a', 'b', 'c']) await member.kv.put(key, big);
@@ -301,7 +301,7 @@ describe('a restored directory', () => {
     await member.close();
   });
 
-  it('is removed if it cannot be finished, so that a second try finds an empty one', async () => {
+  it('is cleaned up if the restore fails, so that a retry finds it empty', async () => {
     const whole = Buffer.concat(await withFilled((member) => Promise.resolve(save(member))));
     const dir = path.join(folder(), 'new');
     // Simulate a full disk: limit the file size so that the first log segment does not fit.
@@ -319,7 +319,7 @@ describe('a restored directory', () => {
     assert.equal(existsSync(dir), false);
   });
 
-  it('has the default name of open(), unless another one is given', async () => {
+  it('uses the same default member name as open()', async () => {
     const dir = folder();
     const whole = Buffer.concat(await withFilled((member) => Promise.resolve(save(member))));
     assert.equal((await restore({ source: whole, dir })).keys, 299);
@@ -357,7 +357,9 @@ describe('a restored directory', () => {
   });
 });
 
-it("root restores for the directory's owner", { skip: process.geteuid?.() !== 0 && 'needs root' }, async () => {
+it("a restore run as root creates files that belong to the directory's owner", {
+  skip: process.geteuid?.() !== 0 && 'needs root',
+}, async () => {
   const source = await withFilled(async (member) => save(member));
   const [home, existing] = [folder(), folder()];
   for (const owned of [home, existing]) chownSync(owned, 65_534, 65_534);

@@ -5,7 +5,7 @@ import { setImmediate as nextPass } from 'node:timers/promises';
 import { openStandalone } from '../../src/index.js';
 import { slicedWork } from '../../src/internal.js';
 
-test('clients take turns, and so do the tasks of each', async () => {
+test("time slices rotate between clients, and between each client's tasks", async () => {
   const done: string[] = [];
   const add = (client: string, name: string, slices: number): void => {
     let left = slices;
@@ -21,7 +21,7 @@ test('clients take turns, and so do the tasks of each', async () => {
   assert.deepEqual(done, ['a1', 'b1', 'a2', 'b1', 'a3', 'b1', 'a1', 'a2', 'a3']);
 });
 
-test('a task that throws ends alone', async () => {
+test('a task that throws does not affect other tasks', async () => {
   const failed = slicedWork.run(() => {
     throw new Error('a fault');
   });
@@ -31,7 +31,7 @@ test('a task that throws ends alone', async () => {
   await other;
 });
 
-test('an aborted range reads no further', async () => {
+test('an aborted range read stops reading', async () => {
   const member = openStandalone();
   await Promise.all(Array.from({ length: 5000 }, (_, index) => member.kv.put(`k${index}`, 'v')));
   const caller = new AbortController();

@@ -7,7 +7,7 @@ import { Standalone } from '../../src/member/standalone.js';
 
 const LEASES = 1_000;
 
-test('one search ends all leases that are due', async (t) => {
+test('a single expiry scan revokes all expired leases', async (t) => {
   t.mock.timers.enable({ apis: ['setInterval'] });
   let nowMs = 0;
   t.mock.method(systemClock, 'nowMs', () => nowMs);

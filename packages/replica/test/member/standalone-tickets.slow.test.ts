@@ -8,7 +8,7 @@ import { put } from '@quorate/testkit/common/store';
 import { openStandalone } from '../../src/embedded/member-store.js';
 import { privilegedDoor } from '../../src/member/privileged-door.js';
 
-test('a standalone store applies a repeated write once', async (t) => {
+test('a standalone store applies a retried write only once', async (t) => {
   const store = openStandalone();
   t.after(() => store.close());
   await store.auth.addRole('any');

@@ -126,7 +126,7 @@ async function published(member: Member, count: number): Promise<void> {
 }
 
 describe('a new cluster', () => {
-  it('takes users at once, even while one of three members has never started', () =>
+  it('can add users immediately, even if one of three members has never started', () =>
     StaticMembers.use(3, async (members) => {
       const [first] = (await Promise.all([members.start('node1'), members.start('node2')])) as [MemberStore, Member];
       await first.ready();
@@ -154,7 +154,7 @@ describe('unusual names and addresses', () => {
       await assert.rejects(members.start('node2'), /already been bootstrapped/);
     }));
 
-  it('a member whose host name is beyond latin1 keeps running and replicating', () =>
+  it('a member with a non-Latin-1 host name keeps running and replicating', () =>
     StaticMembers.use(2, async (members) => {
       const [first, second] = (await members.startAll()) as [Member, Member];
       await published(first, 2);
@@ -191,7 +191,7 @@ describe('the ids of a static cluster', () => {
     );
   });
 
-  it('are refused for invalid URLs, and for two members with the same ones', () => {
+  it('cannot be derived from invalid or duplicate peer URLs', () => {
     assert.throws(() => staticIds({ token: 't', members: [{ name: 'a', peerUrls: ['unix://x:1'] }] }), QuorateError);
     const twice = ['a', 'b'].map((name) => ({ name, peerUrls: ['http://x:1'] }));
     assert.throws(() => staticIds({ token: 't', members: twice }), /same peer URLs/);
@@ -272,7 +272,7 @@ describe('a static cluster', () => {
       assert.deepEqual(new Set(recorded.map(({ id }) => id)), new Set(ids));
     }));
 
-  it('[M9] keeps a member with the old log apart from a majority that has bootstrapped again', () =>
+  it('[M9] isolates a member with the old log from a majority that has bootstrapped again', () =>
     StaticMembers.use(3, async (cluster) => {
       const all = await cluster.startAll();
       await all[2]?.kv.put('old', 'value');
@@ -290,7 +290,7 @@ describe('a static cluster', () => {
       assert.equal((await again[1].kv.get('new'))?.value.toString(), 'value');
     }));
 
-  it('[M4] stops a member that has bootstrapped again when a member that knows its former directory dials it', () =>
+  it('[M4] stops a re-bootstrapped member when dialled by a peer that knows its old directory', () =>
     StaticMembers.use(3, async (cluster) => {
       await published((await cluster.startAll())[2] as Member, 3);
       for (const name of ['node3', 'node1', 'node2']) await cluster.stop(name);
@@ -309,7 +309,7 @@ describe('a static cluster', () => {
       assert.match(String(await first.stopped), /already been bootstrapped, from another data directory/);
     }));
 
-  it('[M9] keeps a member with the old log apart from a new member, which dials it with an empty log', () =>
+  it('[M9] isolates a member with the old log from a new member with an empty log', () =>
     StaticMembers.use(4, async (cluster) => {
       const list = cluster.list.slice(0, 3);
       const start = (...names: string[]): Promise<Member[]> =>
@@ -332,7 +332,7 @@ describe('a static cluster', () => {
       await waitUntil(isApart, 'node4 is connected to node1 and node2 only');
     }));
 
-  it('[M9] keeps the old log apart if the members that bootstrap again were removed from it or never started', () =>
+  it('[M9] isolates the old log even if the re-bootstrapped members were removed or never started', () =>
     StaticMembers.use(3, async (cluster) => {
       const [, old] = await Promise.all([cluster.start('node1'), cluster.start('node3')]);
       await published(old, 2);
@@ -351,7 +351,7 @@ describe('a static cluster', () => {
       await waitUntil(() => cluster.events.has('node3 network.other-cluster'), 'node2 is refused as another history');
     }));
 
-  it('[M9] stops a member that has bootstrapped alone again when a member that it once added dials it', () =>
+  it('[M9] stops a member that re-bootstrapped alone when a former peer dials it', () =>
     StaticMembers.use(2, async (cluster) => {
       const [one, two] = cluster.list as [StaticMember, StaticMember];
       const first = await cluster.start('node1', { list: [one] });
@@ -402,7 +402,7 @@ describe('a static cluster', () => {
       assert.equal(first.cluster.status().members.length, 1);
     }));
 
-  it('becomes a cluster of one with all its data if one member is forced to', () =>
+  it('can be forced into a single-member cluster that keeps all data', () =>
     StaticMembers.use(3, async (cluster) => {
       const members = await cluster.startAll();
       for (let i = 0; i < 20; i += 1) await members[i % 3]?.kv.put(`key${i}`, 'value');
@@ -432,7 +432,7 @@ describe('a static cluster', () => {
       assert.equal(reason instanceof QuorateError && reason.code, 'removed');
     }));
 
-  it('[M7] goes on without a member that was forced to be a cluster of one, also after a restart', () =>
+  it('[M7] keeps running without a member that was forced into its own cluster, even after a restart', () =>
     StaticMembers.use(3, async (cluster) => {
       const [, second, third] = (await cluster.startAll()) as [Member, Member, Member];
       await published(second, 3);
@@ -453,7 +453,7 @@ describe('a static cluster', () => {
       assert.equal((await severed.kv.get('of'))?.value.toString(), 'node1');
     }));
 
-  it('follows a member to new peer URLs', () =>
+  it('reconnects to a member whose peer URLs have changed', () =>
     StaticMembers.use(3, async (cluster) => {
       const [first] = (await cluster.startAll()) as [Member];
       await published(first, 3);

@@ -8,7 +8,7 @@ import { waitUntil } from '@quorate/testkit/common/waiting';
 import { VERSIONS } from '@quorate/transport/wire';
 import { open } from '../../src/index.js';
 
-test('a cluster does not pass the version that one of its members allows', async () => {
+test("the cluster version never exceeds any member's maximum", async () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-version-'));
   let member = await open({ dir, clusterVersionMax: 1 });
   try {

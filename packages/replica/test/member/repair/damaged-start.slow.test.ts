@@ -31,7 +31,7 @@ async function damage(members: Members, position: number): Promise<number> {
 }
 
 describe('a member with damaged files', () => {
-  it('[D6] returns under a new id, keeps the files of its last repair, and is repaired once a day at most', async (t) => {
+  it('[D6] rejoins under a new id, keeps its old files, and is repaired at most once a day', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);
     const firstId = await damage(members, 2);
@@ -60,7 +60,7 @@ describe('a member with damaged files', () => {
     assert.equal(contentsOf(dir).get(path.join('former-data', 'identity.json')), before.get('identity.json'));
   });
 
-  it('[D6] refuses to start, and keeps its files, unless the others are a majority that knows it', async (t) => {
+  it('[D6] refuses to start and keeps its files, unless a majority of the cluster recognizes it', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);
     await damage(members, 2);
@@ -81,7 +81,7 @@ describe('a member with damaged files', () => {
     await refuses({}, /checksum does not match; nothing was changed: .* No automatic repair, because /);
   });
 
-  it('is repaired although the disk can read neither its identity nor its record of repairs', async (t) => {
+  it('is repaired even if its identity and repair record are both unreadable', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);
     const { id: formerId } = members.at(2).cluster.status();
@@ -97,7 +97,7 @@ describe('a member with damaged files', () => {
     await members.returned(2, formerId);
   });
 
-  it('asks the next member if one has yet to catch up', async (t) => {
+  it('asks the next member if the first has not caught up', async (t) => {
     const members = await Members.start(t, 3);
     const formerId = await damage(members, 2);
     // This member of the cluster has received nothing, because its recorded address is wrong.
@@ -116,7 +116,7 @@ describe('a member with damaged files', () => {
     await members.returned(2, formerId);
   });
 
-  it('leaves no change behind that the other member of two cannot commit', async (t) => {
+  it('leaves no uncommittable membership change behind in a two-member cluster', async (t) => {
     const members = await Members.start(t, 2);
     const { id } = members.at(1).cluster.status();
     const [dir, copy] = [members.dirOf(1), `${members.dirOf(1)}-copy`];
@@ -130,7 +130,7 @@ describe('a member with damaged files', () => {
     assert.equal(members.at(1).cluster.status().id, id);
   });
 
-  it('does not get the id of a voter with a copy of its directory from before the repair', async (t) => {
+  it("cannot take over its repaired successor's id from an old copy of its directory", async (t) => {
     const members = await Members.start(t, 3);
     const [dir, copy] = [members.dirOf(2), `${members.dirOf(2)}-copy`];
     const formerId = await damage(members, 2);
@@ -150,7 +150,7 @@ describe('a member with damaged files', () => {
     await assert.rejects(members.open(2), { message: /a repair needs cluster version 6, and the cluster is at 5$/ });
   });
 
-  it('does not take files that are newer or foreign for damage, nor return after its removal', async (t) => {
+  it('is not repaired if its files are from a newer format or another member, or it was removed', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);
     const { id } = members.at(2).cluster.status();

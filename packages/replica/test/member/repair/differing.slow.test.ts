@@ -24,8 +24,8 @@ function heldUp(): { readonly locate: () => Promise<[]>; readonly goOn: () => vo
   return { locate: () => located, goOn: () => void gate.emit('open') };
 }
 
-describe('[D6] an embedded member that differs', () => {
-  it('is repaired behind its store: calls wait, watches miss nothing, and locks are kept', async (t) => {
+describe('[D6] an embedded member whose data has diverged', () => {
+  it('is repaired transparently: calls wait, watches miss nothing, and locks are kept', async (t) => {
     const { locate, goOn } = heldUp();
     const members = await Members.start(t, 3, { locate, auth: { rootPassword: 'the password of root' } });
     const [sound, store] = [members.at(0), members.at(2)];
@@ -93,7 +93,7 @@ describe('[D6] an embedded member that differs', () => {
     await members.returned(2, formerId);
   });
 
-  it('only stops with `repair: false`, and is repaired once that option is gone', async (t) => {
+  it('stops without repairing under `repair: false`, and is repaired once the option is removed', async (t) => {
     const members = await Members.start(t, 3, { repair: false });
     const { id: formerId } = members.at(2).cluster.status();
     flipBitInMemory(members.at(2), 'key');
@@ -104,7 +104,7 @@ describe('[D6] an embedded member that differs', () => {
     await members.returned(2, formerId);
   });
 
-  it('is not repaired if another member differs in another way: the cluster raises the alarm', async (t) => {
+  it('is not repaired if another member diverged differently, which raises the alarm instead', async (t) => {
     const members = await Members.start(t, 3);
     const ids = (await members.at(0).cluster.members()).map(({ id }) => id);
     flipBitInMemory(members.at(1), 'key', 1);

@@ -57,8 +57,8 @@ async function fill(member: MemberStore, writes: number, bytes: number): Promise
   for (let write = 0; write < writes; write += 1) await member.kv.put('filler', Buffer.alloc(bytes, 'f'));
 }
 
-describe('[D7] the check of the files of a single member', () => {
-  it('finds nothing while segments and snapshots come and go, and frames exceed a read', async (t) => {
+describe("[D7] a single member's file integrity check", () => {
+  it('reports no false damage during segment and snapshot rotation, or for large frames', async (t) => {
     const { member, events } = await alone(t, { fileCheckMs: 1, snapshotLogBytesMin: 100_000, historyBytesMax: 0 });
     await fill(member, 60, 20_000);
     await fill(member, 1, 1_200_000);
@@ -67,18 +67,18 @@ describe('[D7] the check of the files of a single member', () => {
     assert.deepEqual(events, []);
   });
 
-  it('replaces the segment that an idle member writes to', async (t) => {
+  it("replaces an idle member's damaged active segment", async (t) => {
     const { dir, replaces } = await alone(t);
     await replaces(flipBitOf(VALUE, dir, 'wal'));
   });
 
-  it('replaces an earlier segment', async (t) => {
+  it('replaces a damaged older segment', async (t) => {
     const { dir, member, replaces } = await alone(t);
     await waitUntil(() => fill(member, 1, 20_000).then(() => readdirSync(path.join(dir, 'wal')).length > 2));
     await replaces(flipBitOf(VALUE, dir, 'wal'));
   });
 
-  it('replaces a snapshot, though nothing was written since', async (t) => {
+  it('replaces a damaged snapshot, even if nothing has been written since', async (t) => {
     const { dir, events, replaces } = await alone(t);
     flipBitOf(VALUE, dir, 'wal');
     await waitUntil(() => events.length === 2);
@@ -86,7 +86,7 @@ describe('[D7] the check of the files of a single member', () => {
     await replaces(flipBitOf(VALUE, dir, 'snapshots'), 2);
   });
 
-  it('finds a bit after the last frame, which a start would take for a damaged frame', async (t) => {
+  it('detects a flipped bit after the last frame, which startup would treat as a damaged frame', async (t) => {
     const { dir, member, events, replaces } = await alone(t);
     const file = path.join(dir, SEGMENT);
     // A late write of the member may cover the bits, so they are flipped until the member reports them.
@@ -99,7 +99,7 @@ describe('[D7] the check of the files of a single member', () => {
     await replaces(SEGMENT);
   });
 
-  it('replaces a segment that was cut off, or deleted', async (t) => {
+  it('replaces a truncated or deleted segment', async (t) => {
     for (const harm of [(file: string) => truncateSync(file, 30_000), rmSync]) {
       const { dir, replaces } = await alone(t);
       harm(path.join(dir, SEGMENT));
@@ -107,7 +107,7 @@ describe('[D7] the check of the files of a single member', () => {
     }
   });
 
-  it('goes on serving from memory while the disk has no space for the snapshot', async (t) => {
+  it('lets the member serve from memory while the disk has no space for the snapshot', async (t) => {
     const { dir, member, events, replaces } = await alone(t);
     const full = t.mock.method(FileDisk.prototype, 'rename', (from: string, _to: string, done: DiskDone) => {
       setImmediate(done, new DiskError('full', 'rename', from, 'no space left'));
@@ -124,7 +124,7 @@ describe('[D7] the check of the files of a single member', () => {
     await replaces(file);
   });
 
-  it('is not whole while a file is missing that a cleanup has removed just after its probe', async (t) => {
+  it('does not report recovery while a file deleted just after its probe is still missing', async (t) => {
     const hadIdentity: boolean[] = [];
     const event = (name: string, { file }: { readonly file?: unknown }): void => {
       if (!name.startsWith('file-')) return;
@@ -138,7 +138,7 @@ describe('[D7] the check of the files of a single member', () => {
     assert.deepEqual(hadIdentity, [true]);
   });
 
-  it('writes its identity again', async (t) => {
+  it('rewrites a damaged identity file', async (t) => {
     const { dir, replaces } = await alone(t);
     flipBitAt(path.join(dir, 'identity.json'), 40);
     await replaces('identity.json');

@@ -67,7 +67,7 @@ const HARMS: Record<string, (dir: string) => void> = {
   'the directory of the log is deleted': (dir) => fs.rmSync(path.join(dir, 'wal'), { recursive: true }),
 };
 
-describe('[D7] a lone member keeps every write', { concurrency: 4 }, () => {
+describe('[D7] a single member keeps every write', { concurrency: 4 }, () => {
   for (const [name, harm] of Object.entries(HARMS)) {
     it(`if ${name} just before a clean stop`, async (t) => {
       const { dir, member } = await filled(t);
@@ -79,7 +79,7 @@ describe('[D7] a lone member keeps every write', { concurrency: 4 }, () => {
       assert.equal(await keysIn(dir), 'after,before,large');
     });
 
-    it(`if ${name} while the log moves on and snapshots fall due`, async (t) => {
+    it(`if ${name} during ongoing writes and snapshots`, async (t) => {
       const { dir, member } = await filled(t);
       harm(dir);
       for (let write = 0; write < 10; write++) await member.kv.put('after', Buffer.alloc(100_000));
@@ -98,7 +98,7 @@ describe('[D7] a lone member keeps every write', { concurrency: 4 }, () => {
   });
 });
 
-describe('[D2] a member without its claim stops, and writes nothing', { concurrency: 3 }, () => {
+describe('[D2] a member that has lost its lock stops and writes nothing', { concurrency: 3 }, () => {
   const SUCCESSORS: Record<string, (dir: string) => void> = {
     emptied: () => {},
     claimed: (dir) => fs.writeFileSync(path.join(dir, 'lock-1-1'), ''),
@@ -117,7 +117,7 @@ describe('[D2] a member without its claim stops, and writes nothing', { concurre
     });
   }
 
-  it('if the directory was moved, with all data', async (t) => {
+  it('if the directory was moved with all its data', async (t) => {
     const { dir, member } = await filled(t);
     fs.renameSync(dir, `${dir}.moved`);
     assert.match(String(await member.stopped), /lost the directory/);
@@ -135,8 +135,8 @@ async function rescued(t: TestContext, member: MemberStore): Promise<{ folder: s
   return { folder: path.dirname(file), keys: await keysIn(dir) };
 }
 
-describe('a lone member without its files saves a backup', { concurrency: 3 }, () => {
-  it('before a call fails, because the program may exit then', async (t) => {
+describe('a single member that has lost its files saves a backup', { concurrency: 3 }, () => {
+  it('before failing a call, because the program may then exit', async (t) => {
     const { dir, member } = await filled(t);
     fs.rmSync(dir, { recursive: true });
     await assert.rejects(async () => {
@@ -147,7 +147,7 @@ describe('a lone member without its files saves a backup', { concurrency: 3 }, (
     assert.equal(fs.existsSync(dir), false);
   });
 
-  it('among the temporary files, if a test removes the parent just before close()', async (t) => {
+  it('in the temporary directory, if the parent directory is removed just before close()', async (t) => {
     const { dir, member } = await filled(t);
     fs.rmSync(path.dirname(dir), { recursive: true });
     await member.close({ timeoutMs: 0 });
@@ -155,7 +155,7 @@ describe('a lone member without its files saves a backup', { concurrency: 3 }, (
     assert.equal(fs.existsSync(path.dirname(dir)), false);
   });
 
-  it('if a stop makes no progress in writing them again', async (t) => {
+  it('if rewriting the files stalls during shutdown', async (t) => {
     const { dir, member } = await filled(t);
     fs.rmSync(path.join(dir, 'identity.json'));
     fs.mkdirSync(path.join(dir, 'identity.json.tmp'));
