@@ -18,7 +18,7 @@ function emptied(...names: readonly string[]): string {
   return dir;
 }
 
-test('the files of file managers stop neither a first start nor a restore', async (t) => {
+test('files created by file managers block neither a first start nor a restore', async (t) => {
   for (const folder of ['wal', 'snapshots']) emptied('first', folder);
   const first = await open({ dir: emptied('first') });
   t.after(() => first.close());
@@ -35,7 +35,7 @@ test('the files of file managers stop neither a first start nor a restore', asyn
   assert.equal(String((await second.kv.get('a'))?.value), 'b');
 });
 
-test('a wait for the lock file of another host name is explained once', async (t) => {
+test("waiting for another host's lock file emits a single warning", async (t) => {
   const dir = emptied('renamed');
   const claim = { pid: 7, startTime: '', boot: '', host: 'at-the-office', isLocal: false, isHeld: true };
   writeFileSync(path.join(dir, 'lock-7-1'), JSON.stringify(claim));

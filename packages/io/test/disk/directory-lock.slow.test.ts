@@ -135,7 +135,7 @@ function currentBoot(): string {
 }
 
 describe('data directory lock', () => {
-  test('nobody waits for a claim that was withdrawn after the directory was listed, unless it was only revoked', () =>
+  test('the owner of a vanished lock file counts as dead, unless the file was only revoked', () =>
     withFolder(async (folder) => {
       const [name, own] = [`lock-${process.pid}-7`, describeThisProcess(folder, true)];
       assert.equal((await checkLockOwner(folder, name, own)).state, 'dead');
@@ -153,7 +153,7 @@ describe('data directory lock', () => {
       await lockAndRelease(folder);
     }));
 
-  test('[D2] a second process is refused, by the holder\u2019s pid, until the first gives it up', () =>
+  test("[D2] a second process is refused with the holder's pid until the lock is released", () =>
     withFolder((folder) =>
       withHolder(folder, [], async (holder) => {
         await assert.rejects(lockDirectory(folder), refusedFor(holder.child.pid));
@@ -173,7 +173,7 @@ describe('data directory lock', () => {
     }),
   );
 
-  test('a claim that cannot be removed, as on a read-only disk, does not keep its holder from ending', () =>
+  test('a lock file that cannot be removed does not keep its holder from exiting', () =>
     withFolder(async (folder) => {
       const lock = await lockDirectory(folder);
       const [claim = ''] = fs.readdirSync(folder).filter((name) => !name.endsWith('.held'));
@@ -184,7 +184,7 @@ describe('data directory lock', () => {
       assert.deepEqual(fs.readdirSync(folder), [claim]);
     }));
 
-  test('[D2] a directory with a long path is locked alike', () =>
+  test('[D2] a directory with a long path can be locked too', () =>
     withFolder(async (root) => {
       const folder = join(root, 'a'.repeat(100), 'b'.repeat(100));
       fs.mkdirSync(folder, { recursive: true });
@@ -194,7 +194,7 @@ describe('data directory lock', () => {
       await lockAndRelease(folder);
     }));
 
-  test('[D2] a container is refused while another one has the directory', { skip: containerSkip }, () =>
+  test('[D2] a container is refused while another container holds the lock', { skip: containerSkip }, () =>
     withFolder((folder) =>
       withHolder(folder, CONTAINER, async () => {
         // The lock holder and this second process run in separate containers, so both have process id 1.
@@ -204,7 +204,7 @@ describe('data directory lock', () => {
     ),
   );
 
-  test('[D2] a thread has it for itself, and gives it up by its end, however that comes', (t) =>
+  test('[D2] a thread holds the lock exclusively and releases it however it exits', (t) =>
     withFolder(async (folder) => {
       const script = `
         const { parentPort, workerData } = require('node:worker_threads');
@@ -229,7 +229,7 @@ describe('data directory lock', () => {
       }
     }));
 
-  test('[D2] of many processes that come at once, at most one gets it', () =>
+  test('[D2] at most one of many concurrent processes acquires the lock', () =>
     withFolder(async (folder) => {
       const holders = Array.from({ length: 4 }, () => new Holder(folder));
       try {
@@ -241,15 +241,15 @@ describe('data directory lock', () => {
     }));
 });
 
-describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, () => {
-  test('[D2] that of a process that runs is respected', () =>
+describe('data directory lock: lock files from version 0.1.0', { skip: linuxSkip }, () => {
+  test("[D2] a running process's lock is respected", () =>
     withFolder(async (folder) => {
       const pid = process.ppid;
       oldClaim(folder, { pid, startTime: startTimeOf(pid), boot: currentBoot() });
       await assert.rejects(lockDirectory(folder), refusedFor(pid));
     }));
 
-  test('that of an earlier boot is taken over at once', SOON, () =>
+  test('a lock from an earlier boot is taken over immediately', SOON, () =>
     withFolder(async (folder) => {
       const pid = process.ppid;
       oldClaim(folder, { pid, startTime: startTimeOf(pid), boot: 'an earlier one' });
@@ -258,7 +258,7 @@ describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, ()
     }),
   );
 
-  test('[D2] that of a process which is not to be seen counts while its log is written to', (t) =>
+  test('[D2] the lock of a process that is not visible is respected while its log is being written', (t) =>
     withFolder(async (folder) => {
       const claim = { pid: process.ppid, startTime: '1', boot: currentBoot() };
       oldClaim(folder, claim);
@@ -279,7 +279,7 @@ describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, ()
       assert.deepEqual(fs.readdirSync(folder), ['wal']);
     }));
 
-  test('[D2] version 0.1.0 finds the fields that it looks for', () =>
+  test('[D2] new lock files contain the fields that version 0.1.0 reads', () =>
     withFolder(async (folder) => {
       const lock = await lockDirectory(folder);
       const name = fs.readdirSync(folder).find((one) => /^lock-\d+-\d*$/.test(one)) as string;
@@ -296,7 +296,7 @@ describe('data directory lock: a holder on another machine', () => {
   const far = { pid: 1, startTime: '7', boot: 'that machine\u2019s', host: 'far', isLocal: false, isHeld: true };
   const NAME = 'lock-1-4711';
 
-  test('[D2] is respected while it renews its claim, and only then', (t) =>
+  test('[D2] keeps the lock only as long as it renews it', (t) =>
     withFolder(async (folder) => {
       const claim = join(folder, NAME);
       fs.writeFileSync(claim, JSON.stringify(far));
@@ -314,7 +314,7 @@ describe('data directory lock: a holder on another machine', () => {
       assert.deepEqual(fs.readdirSync(folder), []);
     }));
 
-  test('[D2] hears of it when its claim is taken away', () =>
+  test('[D2] is notified when its lock is taken away', () =>
     withFolder((folder) =>
       withHolder(folder, [], async (holder) => {
         for (const name of fs.readdirSync(folder)) fs.unlinkSync(join(folder, name));
@@ -323,7 +323,7 @@ describe('data directory lock: a holder on another machine', () => {
       }),
     ));
 
-  test('[D2] writes nothing after it stood still, if its claim is gone', () =>
+  test('[D2] writes nothing after a pause during which it lost the lock', () =>
     withFolder(async (folder) => {
       const takeoverTimeoutMs = 40;
       const lost: DiskError[] = [];
@@ -348,7 +348,7 @@ describe('data directory lock: a holder on another machine', () => {
       lock.release();
     }));
 
-  test('[D2] a process that stood still while it took the directory leaves the log of the next holder alone', () =>
+  test("[D2] a process that paused during a takeover does not touch the next holder's log", () =>
     withFolder(async (folder) => {
       const taken = join(folder, `${NAME}.taken`);
       fs.writeFileSync(taken, JSON.stringify(far));

@@ -70,7 +70,7 @@ function recover(disk: FileDisk): RecoveredWal {
 }
 
 describe('file disk', () => {
-  test('a large removed file frees its space step by step', { skip: WITHOUT_NAMELESS_FILES }, async () => {
+  test('removing a large file frees its space incrementally', { skip: WITHOUT_NAMELESS_FILES }, async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root);
@@ -113,7 +113,7 @@ describe('file disk', () => {
     }
   });
 
-  test('an error thrown by a completion reaches `escaped`, and the disk goes on', async () => {
+  test('an error thrown by a completion callback reaches `escaped`, and the disk keeps working', async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root);
@@ -132,7 +132,7 @@ describe('file disk', () => {
     }
   });
 
-  test('a short write is done at once only if that is allowed and the disk was quick', {
+  test('a short write runs synchronously only if that is allowed and the disk has been fast', {
     skip: WITHOUT_SYNCED_WRITES,
   }, async () => {
     const root = temporaryFolder();
@@ -164,7 +164,7 @@ describe('file disk', () => {
     }
   });
 
-  test('a write in the main thread that fails calls back later', { skip: WITHOUT_SYNCED_WRITES }, async () => {
+  test('a failed write on the main thread calls back asynchronously', { skip: WITHOUT_SYNCED_WRITES }, async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root, QUICK);
@@ -188,7 +188,7 @@ describe('file disk', () => {
     }
   });
 
-  test('a disk counts as quick after some quick writes, and no longer after a slow one', () => {
+  test('a disk counts as fast after several fast writes, until a slow one occurs', () => {
     const pace = new AverageWriteLatency();
     const writesUntilQuick = (): number => {
       let writes = 0;
@@ -207,7 +207,7 @@ describe('file disk', () => {
     assert.equal(pace.isQuick, false);
   });
 
-  test('created files take up their space on the disk', async () => {
+  test('disk space is allocated when a file is created', async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root);
@@ -220,7 +220,7 @@ describe('file disk', () => {
     }
   });
 
-  test('a log and an identity work on real files, across restarts and many segments', async () => {
+  test('the log and the identity work on real files, across restarts and many segments', async () => {
     const root = temporaryFolder();
     try {
       const identity = { clusterId: 1, memberId: 2, name: 'one', instance: 'x' };
@@ -259,7 +259,7 @@ describe('file disk', () => {
     }
   });
 
-  test('with more files than are kept open, each keeps its content', async () => {
+  test('files keep their content when there are more than the open-file limit', async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root);
@@ -278,7 +278,7 @@ describe('file disk', () => {
     }
   });
 
-  test('errors of the system get the codes of the seam', () => {
+  test('system errors are mapped to DiskError codes', () => {
     const codes = { ENOSPC: 'full', EDQUOT: 'full', ENOENT: 'not-found', EACCES: 'denied', EROFS: 'denied', EIO: 'io' };
     for (const [system, code] of Object.entries(codes)) {
       const error = toDiskError('write', 'wal/x', Object.assign(new Error('because'), { code: system }));
@@ -328,7 +328,7 @@ describe('node platform', () => {
     assert.ok(first.every((byte) => byte === 1));
   });
 
-  test('text with characters of more than one byte is refused, whatever its length', () => {
+  test('text with non-Latin-1 characters is rejected, whatever its length', () => {
     for (const text of ['\u0100', `${'a'.repeat(100)}\u0100`]) {
       assert.throws(() => nodePlatform.writeLatin1(text, new Uint8Array(200), 0), RangeError);
     }

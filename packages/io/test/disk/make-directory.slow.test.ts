@@ -26,7 +26,7 @@ describe('makeFolder()', () => {
   });
   after(() => rmSync(root, { recursive: true, force: true }));
 
-  test('makes missing parents, and leaves an existing directory unchanged', async () => {
+  test('creates missing parents and leaves an existing directory unchanged', async () => {
     const deep = path.join(root, 'a', 'b', 'c');
     for (const folder of [deep, deep, `${root}/d/e/`, `${root}/f/../g`]) await makeFolder(folder);
     await Promise.all([makeFolder(`${root}/h/i`), makeFolder(`${root}/h/i`), makeFolder(`${root}/h/j`)]);
@@ -46,7 +46,7 @@ describe('makeFolder()', () => {
     await assert.rejects(makeFolder(link), { code: 'EEXIST', path: link });
   });
 
-  test('fails at once where no directory can be made', { skip: procSkip }, async () => {
+  test('fails immediately where no directory can be created', { skip: procSkip }, async () => {
     for (const folder of ['/proc/nothing', '/proc/nothing/below', '/proc/self/nothing/../..']) {
       const message = /mkdir '\/proc\/(?:self\/)?nothing'/;
       await assert.rejects(makeFolder(folder), { code: 'ENOENT', message });

@@ -91,7 +91,7 @@ const withoutNull = (original: Call): Call => {
   };
 };
 
-diskContract('files, without null for no error', async () => {
+diskContract('files, with callbacks that get undefined instead of null on success', async () => {
   const restore = replace(CALLS, withoutNull);
   const root = temporaryFolder();
   const disk = new FileDisk(root);
@@ -106,7 +106,7 @@ diskContract('files, without null for no error', async () => {
 });
 
 describe('a disk on other systems', () => {
-  test('a member starts and writes if callbacks get undefined for no error', () =>
+  test('a member starts and writes if callbacks get undefined instead of null on success', () =>
     withFolder(async (dir) => {
       const restore = replace(CALLS, withoutNull);
       try {
@@ -118,7 +118,7 @@ describe('a disk on other systems', () => {
       }
     }));
 
-  test('on Windows, files that a virus scanner has open are renamed, opened and removed a moment later', () =>
+  test('on Windows, operations on files held open by a virus scanner are retried', () =>
     onWindows(() =>
       withDisk(async (disk) => {
         for (const code of ['EPERM', 'EACCES', 'EBUSY']) {
@@ -134,7 +134,7 @@ describe('a disk on other systems', () => {
       }),
     ));
 
-  test('a short lack of file handles only delays an operation', () =>
+  test('a brief shortage of file handles only delays an operation', () =>
     withDisk(async (disk) => {
       for (const code of ['EMFILE', 'ENFILE']) {
         const restore = replace(['open'], (original) => failing(code, 2)(original));
@@ -148,7 +148,7 @@ describe('a disk on other systems', () => {
       }
     }));
 
-  test('on other systems such an error is reported at once', () =>
+  test('outside Windows, a file-in-use error is reported immediately', () =>
     withDisk(async (disk) => {
       const restore = replace(['rename'], failing('EPERM', 1));
       try {
@@ -159,7 +159,7 @@ describe('a disk on other systems', () => {
       }
     }));
 
-  test('an error names the file system that cannot make a directory durable, with advice', () =>
+  test('a file system that cannot sync directories causes an error with advice', () =>
     withFolder(async (dir) => {
       const restore = replace(['fsync'], failing('EINVAL', Number.POSITIVE_INFINITY));
       try {
@@ -210,7 +210,7 @@ describe('a disk on other systems', () => {
       }
     }));
 
-  test('a removed file with another name keeps its content', () =>
+  test('removing a file keeps the content of its other hard links', () =>
     withDisk(async (disk, folder) => {
       const sizeBytes = 9 * 1024 * 1024;
       assert.equal(await finish((done) => disk.create('log', sizeBytes, done)), undefined);

@@ -62,7 +62,7 @@ class Claims implements ForeignLockFiles {
 }
 
 describe('the holder of a shared directory', () => {
-  test('is in doubt when its claim was not renewed for half the time after which another process takes the directory', () => {
+  test('considers its lock possibly lost after half the takeover timeout without a renewal', () => {
     const held = new Held();
     held.nowMs = TAKEOVER_TIMEOUT_MS / 2;
     assert.equal(held.folder.mayBeLost, false);
@@ -72,7 +72,7 @@ describe('the holder of a shared directory', () => {
     assert.equal(held.folder.mayBeLost, false);
   });
 
-  test('[D2] learns once that its claim is gone, and stays in doubt', () => {
+  test('[D2] is notified once that its lock is gone, and never regains it', () => {
     const held = new Held();
     held.isThere = false;
     const answers: (string | undefined)[] = [];
@@ -85,8 +85,8 @@ describe('the holder of a shared directory', () => {
   });
 });
 
-describe('a process that wants a shared directory', () => {
-  test('takes the claims when none has changed for long enough', () => {
+describe('a process taking over a shared directory', () => {
+  test('revokes the existing locks once none has been renewed for long enough', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     assert.equal(takeover.poll(TAKEOVER_TIMEOUT_MS - 1), undefined);
@@ -94,7 +94,7 @@ describe('a process that wants a shared directory', () => {
     assert.deepEqual([...claims.taken.keys()], ['a', 'b']);
   });
 
-  test('[D2] gives up when a claim changes', () => {
+  test('[D2] gives up when a lock file changes', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.signs.set('b', '2');
@@ -102,7 +102,7 @@ describe('a process that wants a shared directory', () => {
     assert.equal(claims.taken.size, 0);
   });
 
-  test('[D2] gives every claim back if one was renewed at the last moment', () => {
+  test('[D2] restores every lock file if one was renewed at the last moment', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.onTake = (claim) => {
@@ -112,7 +112,7 @@ describe('a process that wants a shared directory', () => {
     assert.deepEqual([...claims.signs.keys()], ['a', 'b']);
   });
 
-  test('ignores a claim that its holder has released meanwhile', () => {
+  test('ignores a lock that its holder has since released', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.signs.delete('a');

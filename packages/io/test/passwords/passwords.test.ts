@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import { hashPassword, verifyPassword } from '../../src/passwords/passwords.js';
 
-test('a bcrypt hash admits its password only, and is computed in another thread', async () => {
+test('a bcrypt hash matches only its own password and is computed in another thread', async () => {
   for (const password of ['', 'pässword', 'a\0b', 'x'.repeat(72)]) {
     const hash = await hashPassword(password, 4);
     assert.match(hash, /^\$2a\$04\$.{53}$/);
@@ -14,13 +14,13 @@ test('a bcrypt hash admits its password only, and is computed in another thread'
   assert.equal(require.cache[require.resolve('bcryptjs')], undefined);
 });
 
-test('a password that bcrypt would cut short is hashed with scrypt', async () => {
+test('a password that bcrypt would truncate is hashed with scrypt', async () => {
   const hash = await hashPassword('x'.repeat(73), 4);
   assert.match(hash, /^scrypt\$/);
   assert.equal(await verifyPassword('x'.repeat(72), hash), false);
 });
 
-test('a malformed hash, or one that would take days, admits nobody', async () => {
+test('a malformed or excessively expensive hash matches no password', async () => {
   const hash = await hashPassword('a', 4);
   for (const other of [hash.replace('$04$', '$31$'), hash.replace('$04$', '$00$'), hash.slice(0, -1), `${hash}x`]) {
     assert.equal(await verifyPassword('a', other), false);

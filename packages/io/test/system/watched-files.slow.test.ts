@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
 import { WatchedFiles } from '../../src/system/watched-files.js';
 
-test('a file that is written, renamed, or behind a link that Kubernetes swaps, is noticed', async (t) => {
+test('the file watcher detects writes, renames and Kubernetes symlink swaps', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-watched-'));
   const file = (...names: readonly string[]): string => path.join(dir, ...names);
   const fill = (version: string): void => {
@@ -44,7 +44,7 @@ test('a file that is written, renamed, or behind a link that Kubernetes swaps, i
   }
 });
 
-test('a log in the same directory does not hold back the notice', async (t) => {
+test('a busy log file in the same directory does not postpone the change notification', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-watched-'));
   let isNoticed = false;
   const watched = new WatchedFiles([path.join(dir, 'settings.env')], () => (isNoticed = true));

@@ -38,12 +38,12 @@ function silent(port: number, head: readonly number[]): Promise<Socket> {
   return new Promise((resolve) => socket.once('close', () => resolve(socket)).resume());
 }
 
-test('GHSA-6vch-q96h-7gc3: a client that does not finish its handshake is closed, also while it waits for a place', async (t) => {
+test('GHSA-6vch-q96h-7gc3: a client with an unfinished handshake is disconnected, even while queued', async (t) => {
   const [port] = await accepting(t, 1, 100);
   await Promise.all([silent(port, []), silent(port, [0x16, 3, 1]), silent(port, [0x16, 3, 1, 0, 200])]);
 });
 
-test('clients beyond the places wait, and all of them are served', async (t) => {
+test('clients beyond the handshake limit are queued, and all are served', async (t) => {
   const [port, ca] = await accepting(t, 2, 5_000);
   const greetings = Array.from({ length: 20 }, async () => {
     const socket = connectSecurely({ port, host: '127.0.0.1', ca: ca.pair.cert });
@@ -54,7 +54,7 @@ test('clients beyond the places wait, and all of them are served', async (t) => 
   assert.deepEqual(new Set(await Promise.all(greetings)), new Set(['hello']));
 });
 
-test('GHSA-5x4g-q5rc-36jp: a cipher suite without forward secrecy is refused by its name', async (t) => {
+test('GHSA-5x4g-q5rc-36jp: a cipher suite without forward secrecy is rejected and named in the error', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('a', 'server');
   for (const name of ['TLS_RSA_WITH_AES_128_CBC_SHA', 'TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA']) {
@@ -63,7 +63,7 @@ test('GHSA-5x4g-q5rc-36jp: a cipher suite without forward secrecy is refused by 
   }
 });
 
-test('a report passes once a minute', () => {
+test('the log rate limiter allows each message once per minute', () => {
   let nowMs = 0;
   const reports = new LogRateLimiter(() => nowMs);
   assert.deepEqual([reports.allows('a'), reports.allows('a'), reports.allows('b')], [true, false, true]);

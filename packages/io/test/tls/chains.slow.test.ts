@@ -78,7 +78,7 @@ function sending({ cert, key }: KeyPair, ...chain: readonly TestCa[]): KeyPair {
 const REVOKED = 'its certificate is revoked';
 const UNKNOWN = /^its certificate is not valid: its CA is not in the CA file/;
 
-test('an intermediate alone in the CA file admits its own clients, and not those of a sister CA', async (t) => {
+test('a CA file with only an intermediate accepts its clients, but not those of a sibling CA', async (t) => {
   const root = new TestCa(t, 'root');
   const [ours, sister] = [new TestCa(t, 'ours', root), new TestCa(t, 'sister', root)];
   const visit = await port(t, { caFile: ours.caFile });
@@ -87,7 +87,7 @@ test('an intermediate alone in the CA file admits its own clients, and not those
   assert.match(await visit(sending(sister.issue('eve', 'client'), sister, root)), UNKNOWN);
 });
 
-test('a leaf in the CA file admits itself alone', async (t) => {
+test('a leaf certificate in the CA file accepts only that certificate', async (t) => {
   const ca = new TestCa(t);
   const anna = ca.issue('anna', 'client');
   const visit = await port(t, { caFile: anna.certFile });
@@ -95,7 +95,7 @@ test('a leaf in the CA file admits itself alone', async (t) => {
   assert.match(await visit(ca.issue('eve', 'client')), UNKNOWN);
 });
 
-test('a member is recognised under intermediates in any order, and a sister CA makes no member', async (t) => {
+test("a member's chain is accepted in any order, and a sibling CA cannot certify members", async (t) => {
   const root = new TestCa(t, 'root');
   const [ofMembers, sister] = [new TestCa(t, 'members', root), new TestCa(t, 'sister', root)];
   const upper = new TestCa(t, 'upper', ofMembers);
@@ -107,7 +107,7 @@ test('a member is recognised under intermediates in any order, and a sister CA m
   assert.equal(await visit(sending(sister.issue('n3', 'server'), sister)), 'user n3');
 });
 
-test('a certificate that only names the CA of members as its issuer makes no member', async (t) => {
+test("a certificate that merely names the peer CA as its issuer is not accepted as a member's", async (t) => {
   const [clients, members] = [new TestCa(t, 'clients'), new TestCa(t, 'members')];
   const visit = await port(t, { caFile: clients.caFile }, { caFile: members.caFile });
   // The link has the name and the key of the clients' CA, and its signer has merely the name of the members' CA.
@@ -122,7 +122,7 @@ test('a certificate that only names the CA of members as its issuer makes no mem
   assert.equal(await visit({ key, cert: cert + link.cert }), 'user anna');
 });
 
-test('a revoked intermediate takes its clients with it, also as the CA file', async (t) => {
+test('revoking an intermediate rejects its clients, even if it is in the CA file', async (t) => {
   const root = new TestCa(t, 'root');
   const issuing = new TestCa(t, 'issuing', root);
   const crlFile = root.write('list', root.revoke({ certFile: issuing.caFile }));
@@ -133,7 +133,7 @@ test('a revoked intermediate takes its clients with it, also as the CA file', as
   assert.equal(await (await port(t, { caFile: issuing.caFile, crlFile }))(anna), REVOKED);
 });
 
-test('a revoked member does not pass as a user', async (t) => {
+test('a revoked member certificate is not accepted as a user certificate', async (t) => {
   const root = new TestCa(t, 'root');
   const issuing = new TestCa(t, 'issuing', root);
   const member = issuing.issue('root', 'server');
@@ -158,7 +158,7 @@ function numbered(ca: TestCa, name: string): IssuedFiles {
   return openssl(ca, name, ['-newkey', 'ed25519', '-subj', `/CN=${name}`, '-set_serial', '0x1000']);
 }
 
-test('a serial number that two CAs use is revoked only at the CA of the list', async (t) => {
+test('a serial number shared by two CAs is revoked only for the CA that issued the CRL', async (t) => {
   const [one, other] = [new TestCa(t, 'one'), new TestCa(t, 'other')];
   const [anna, bob, carol] = [numbered(one, 'anna'), numbered(other, 'bob'), other.issue('carol', 'client')];
   const caFile = one.write('both', one.pair.cert + other.pair.cert);
@@ -168,7 +168,7 @@ test('a serial number that two CAs use is revoked only at the CA of the list', a
   assert.equal(await (await port(t, { caFile, crlFile: one.write('next', one.revoke(carol)) }))(carol), REVOKED);
 });
 
-test('an expired certificate does not get in by resuming its session', async (t) => {
+test('an expired certificate cannot reconnect through session resumption', async (t) => {
   const ca = new TestCa(t);
   const visit = await port(t, { caFile: ca.caFile });
   const brief = makeCertificate({ commonName: 'anna', use: 'client', days: 3 / 86_400 }, ca.pair);
@@ -187,7 +187,7 @@ test('an expired certificate does not get in by resuming its session', async (t)
   ]);
 });
 
-test('a client whose certificate is only for servers is refused in plain words', async (t) => {
+test('a client with a server-only certificate is rejected with a clear reason', async (t) => {
   const ca = new TestCa(t);
   const unfit = openssl(ca, 'web', ['-newkey', 'ed25519', '-subj', '/CN=web'], ['extendedKeyUsage=serverAuth']);
   assert.match(
@@ -200,7 +200,7 @@ test('a client whose certificate is only for servers is refused in plain words',
   ]);
 });
 
-test('a dialled connection needs only an intermediate as its CA, and ends when a list that did not exist revokes it', async (t) => {
+test('an outgoing connection can trust just an intermediate, and closes when a new CRL revokes it', async (t) => {
   const root = new TestCa(t, 'root');
   const [ours, sister] = [new TestCa(t, 'ours', root), new TestCa(t, 'sister', root)];
   const credentials = await load(t, { caFile: ours.caFile, optionalCrlFile: path.join(ours.dir, 'list') });
@@ -224,7 +224,7 @@ test('a dialled connection needs only an intermediate as its CA, and ends when a
   await assert.rejects(once(transport.dial(address), 'data'), { message: REVOKED });
 });
 
-test('a wildcard certificate may come from the first name of a line in the hosts file', async (t) => {
+test("a wildcard certificate matches the source address's canonical name in the hosts file", async (t) => {
   // reverse() returns only the aliases of such a line.
   t.mock.method(dns, 'reverse', () => Promise.resolve(['m0']));
   t.mock.method(dns, 'lookupService', () => Promise.resolve({ hostname: 'm0.kv.test', service: '0' }));

@@ -10,7 +10,7 @@ import { makeCertificate } from '../../src/tls/make-certificate.js';
 
 const PEM = { type: 'pkcs8', format: 'pem' } as const;
 
-test('an unusable file is named with its cause', async (t) => {
+test('the error for an unusable TLS file names the file and the cause', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile, cert, key } = ca.issue('a', 'server');
   const privateKey = createPrivateKey(key);
@@ -41,7 +41,7 @@ test('an unusable file is named with its cause', async (t) => {
   }
 });
 
-test('a key of another type than the certificate is refused at a start, and leaves the old pair at a reload', async (t) => {
+test('a key whose type does not match the certificate is rejected at startup and on reload', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile, key } = ca.issue('a', 'server');
   const credentials = await TlsCredentials.load({ certFile, keyFile });
@@ -58,7 +58,7 @@ function authority(days: number): string {
   return makeCertificate({ commonName: `CA ${days}`, use: 'ca', days }).cert;
 }
 
-test('the expiry of a CA is watched, except that of a leftover that has expired already', async (t) => {
+test('CA expiry is monitored, ignoring leftover CAs that have already expired', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('a', 'server');
   const soon = authority(1);

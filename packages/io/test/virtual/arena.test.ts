@@ -8,7 +8,7 @@ import { MemoryFile } from '../../src/virtual/memory-file.js';
 
 const BLOCK_BYTES = 1024 * 1024;
 
-test('released memory is reused, and not before', () => {
+test('memory is reused only after it is released', () => {
   const [first, second] = [new Arena(), new Arena()];
   const bytes = first.allocate(100).fill(1);
   const others = second.allocate(100).fill(2);

@@ -94,7 +94,7 @@ test('a growing file keeps its content, before and after a crash', () => {
   );
 });
 
-test('a truncated file has no old content after its end once that is durable, also when it grows again', () => {
+test('a durable truncation discards the old content, even if the file grows again', () => {
   const cut = resize.map((step): readonly Step[] => [step, { do: 'sync' }]);
   const others = fc.oneof(write, read, sync, crash).map((step): readonly Step[] => [step]);
   const steps = fc.array(fc.oneof(cut, others), { maxLength: 20, size: 'max' });
