@@ -95,11 +95,13 @@ export function authorizeAndServe<Handlers, Response>(
 ): MaybePromise<Response> {
   const { access, sender, rule, purpose } = incoming;
   if (typeof access === 'function') return access();
+
   // A backup contains all secrets, so even an open gate first catches up with the leader, in case the user was deleted.
   if (purpose === undefined || (access.gate.isOpen && purpose !== 'backup')) {
     const verdict = authorize(access, sender, rule, incoming.request);
     return typeof verdict === 'string' ? recheckAndServe(access, incoming, verdict) : incoming.serve(verdict);
   }
+
   return new Promise<Result<undefined>>((resolve) => access.gate.pass(purpose, resolve)).then((passed) =>
     passed.ok
       ? recheckAndServe(access, incoming, authorize(access, sender, rule, incoming.request))
@@ -125,6 +127,7 @@ function authorize<Handlers>(
     ? undefined
     : access.callers.identify(sender, isChecked ? undefined : (sender.address ?? ''));
   if (typeof caller === 'string') return caller;
+
   const handlers = access.handlersOf(caller);
   return rule.refusalOf(handlers.door, request) ?? handlers;
 }
@@ -145,6 +148,7 @@ async function recheckAndServe<Handlers, Response>(
     if (!read.ok) return incoming.refuse({ outcome: 'unavailable', failure: read });
     verdict = authorize(access, sender, rule, incoming.request);
   }
+
   if (verdict === 'unchecked') {
     const checked = await access.callers
       .check(sender.authorization ?? '', sender.address ?? '', rule.isLimited, () => !sender.isCancelled)
@@ -152,6 +156,7 @@ async function recheckAndServe<Handlers, Response>(
     if (checked.outcome !== 'ok' && checked.outcome !== 'disabled') return incoming.refuse(checked);
     verdict = authorize(access, sender, rule, incoming.request, true);
   }
+
   return typeof verdict === 'string' ? incoming.refuse({ outcome: 'denied', code: verdict }) : incoming.serve(verdict);
 }
 

@@ -114,6 +114,7 @@ function loggablePartOf(request: unknown): unknown {
     const items = request.map(loggablePartOf);
     return items.some((item) => item !== undefined) ? items : undefined;
   }
+
   if (typeof request !== 'object' || request === null) return undefined;
   const { ignoreLease } = request as { readonly ignoreLease?: unknown };
   return objectOf(

@@ -198,6 +198,7 @@ export class AuditLog implements Audit {
       const lines = this.#bufferedLines.length;
       const reported = this.#unreportedLostLines;
       this.#batchBeganMs = performance.now();
+
       try {
         const target = this.#target;
         await (typeof target === 'string' ? append(target, this.#takeBatch()) : target(this.#takeBatch()));
@@ -209,6 +210,7 @@ export class AuditLog implements Audit {
         this.#isFailing = true;
       }
     }
+
     this.#writing = undefined;
   }
 

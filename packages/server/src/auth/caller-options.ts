@@ -35,6 +35,7 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
   );
   const unknown = [...given.keys()].find((name) => !JWT_OPTION_NAMES.includes(name));
   if (unknown !== undefined) throw new Error(`unknown option ${unknown}; allowed: ${JWT_OPTION_NAMES.join(', ')}`);
+
   const method = given.get('sign-method') ?? '';
   const keyOf = async (name: string): Promise<Uint8Array | undefined> => {
     const file = given.get(name);
@@ -43,9 +44,11 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
     // A shared secret is the file's exact bytes, as in etcd.
     return /^(?:[RPE]S|EdDSA)/.test(method) ? pemOf(bytes, file) : bytes;
   };
+
   const ttl = given.get('ttl');
   const ttlMs = ttl === undefined ? JWT_TTL_MS : parseDurationMs(ttl);
   if (ttlMs === undefined || ttlMs <= 0) throw new Error(`invalid ttl=${ttl}: expected a duration such as 10m`);
+
   const options = {
     method,
     publicKey: await keyOf('pub-key'),

@@ -136,6 +136,7 @@ export class Callers {
       // A certificate without a name leaves the caller anonymous.
       return certificateName ? { user: toStoredName(certificateName), revision: undefined } : undefined;
     }
+
     const { auth } = this.#permissions();
     // Fast path: gRPC clients send a bare token, and searching for a space is cheaper than the two regular expressions.
     const hasScheme = authorization.includes(' ');
@@ -145,12 +146,14 @@ export class Callers {
       if (basic === undefined || !this.#passwords.isCached(user, basic.password, address)) return 'unchecked';
       return { user, revision: undefined, passwordRevision: auth.users.get(user)?.passwordRevision };
     }
+
     const token = hasScheme ? authorization.replace(BEARER, '') : authorization;
     if (this.#loggedOut.size > 0 && this.#loggedOut.get(signedPartOf(token))) return 'invalid';
     if (this.#jwt !== undefined) {
       const claims = this.#jwt.read(token);
       return claims === undefined ? 'invalid' : { user: toStoredName(claims.username), revision: claims.revision };
     }
+
     const user = this.#tokens.userOf(auth, token);
     if (user === undefined) return 'invalid';
     const { tokenKey, users } = auth;

@@ -77,6 +77,7 @@ export class Jwt {
         `unknown signing method ${method}: expected EdDSA, or RS, PS, ES or HS followed by 256, 384 or 512`,
       );
     }
+
     this.#method = method;
     this.#ttlMs = ttlMs;
     this.#audience = audience;
@@ -84,6 +85,7 @@ export class Jwt {
     this.#signer = method.startsWith('HS')
       ? sharedSecret(method, privateKey ?? publicKey)
       : keyPair(method, publicKey, privateKey);
+
     const { sign: signed, isValid } = this.#signer;
     if (signed !== undefined && !isValid('probe', signed('probe'))) {
       throw new Error('the public key does not match the private key');
@@ -133,16 +135,19 @@ export class Jwt {
     const [header = '', body = '', signature = '', rest] = token.split('.');
     // Nothing unsigned is parsed, because an unauthenticated caller's JSON may be long and deep.
     if (rest !== undefined || !this.#isSigned(token, `${header}.${body}`, signature)) return undefined;
+
     const { alg, crit } = decodeJsonObject(header) ?? {};
     if (alg !== this.#method || crit !== undefined) return undefined;
     const given = decodeJsonObject(body) ?? {};
     if (!this.#isMeantForUs(given)) return undefined;
+
     const { username, revision, exp, nbf = 0 } = given;
     const isWhole = Number.isSafeInteger(revision) && (revision as number) >= 0;
     if (typeof username !== 'string' || !isWhole || typeof exp !== 'number' || typeof nbf !== 'number') {
       return undefined;
     }
     if (nbf * 1000 > Date.now() || exp * 1000 <= Date.now()) return undefined;
+
     const claims = { username, revision: revision as number, exp };
     this.#verifiedTokens.set(token, claims, username);
     return claims;
@@ -169,6 +174,7 @@ function sharedSecret(method: string, secret: Uint8Array | undefined): Signer {
       `${method} requires a secret, and a public key would let anyone sign tokens: use a signing method that matches the key`,
     );
   }
+
   const signed = (text: string): Buffer =>
     createHmac(`sha${method.slice(2)}`, secret)
       .update(text)
@@ -185,6 +191,7 @@ function keyPair(method: string, publicPem: Uint8Array | undefined, privatePem: 
   const publicKey =
     publicPem === undefined ? privateKey && createPublicKey(privateKey) : createPublicKey(Buffer.from(publicPem));
   if (publicKey === undefined) throw new Error(`${method} requires a public or private key`);
+
   const kind = method.startsWith('ES') ? 'ec' : method === 'EdDSA' ? 'ed25519' : 'rsa';
   if (publicKey.asymmetricKeyType !== kind) {
     throw new Error(`${method} requires a key of type ${kind}, but got ${publicKey.asymmetricKeyType}`);
@@ -193,6 +200,7 @@ function keyPair(method: string, publicPem: Uint8Array | undefined, privatePem: 
   if (kind === 'ec' && curve !== CURVES[method]) {
     throw new Error(`${method} requires a key on curve ${CURVES[method]}, but got ${curve}`);
   }
+
   const hash = method === 'EdDSA' ? null : `sha${method.slice(2)}`;
   const keyed = (key: KeyObject, saltLength: number): Parameters<typeof sign>[2] => ({
     key,

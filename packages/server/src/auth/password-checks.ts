@@ -158,6 +158,7 @@ export class PasswordChecks {
     const group = last?.digest === digest ? last : new AttemptGroup(digest, last);
     this.#queueTails.set(key, group);
     group.attempts += 1;
+
     try {
       if (group.previousEnded !== undefined) await group.previousEnded;
       group.previousEnded = undefined;
@@ -176,19 +177,23 @@ export class PasswordChecks {
       waitMs ||= this.#failures.waitMs(user, host);
       return waitMs > 0;
     };
+
     if (isThrottled()) return { outcome: 'wait', waitMs };
     if (this.#auth().isEnabled && this.#wrongGuesses.get(this.#guessKey(user, host, digest))) {
       return { outcome: 'refused' };
     }
+
     const pauseMs = this.#cachedDigest(user) === digest ? 0 : this.#failures.pauseMs(host);
     // Attempts of disconnected clients must not delay the queue.
     if (pauseMs > 0 && isWanted?.() === false) throw new PasswordsBusyError('the caller cancelled the request');
     if (pauseMs > 0) await delay(pauseMs);
+
     for (;;) {
       const { isEnabled, users } = this.#auth();
       if (!isEnabled) return { outcome: 'disabled' };
       if (isThrottled()) return { outcome: 'wait', waitMs };
       if (this.#cachedDigest(user) === digest) return { outcome: 'ok' };
+
       const hash = users.get(user)?.passwordHash;
       const shouldHash = (): boolean => !isThrottled() && isWanted?.() !== false;
       const isRight = await this.#hash(password, digest, hash, host, shouldHash).catch((error: unknown) => {
@@ -198,9 +203,11 @@ export class PasswordChecks {
         if ((this.#cachedDigest(user) ?? digest) !== digest) this.#failures.recordFailure(user, host);
         throw error;
       });
+
       if (isThrottled()) return { outcome: 'wait', waitMs };
       // The user's password may have been changed during the hash.
       if (this.#auth().users.get(user)?.passwordHash !== hash) continue;
+
       if (isRight) {
         this.#failures.recordSuccess(user, host);
         this.#remember(user, digest, hash);
@@ -234,6 +241,7 @@ export class PasswordChecks {
     const running = this.#pendingHashes.get(key);
     running?.isWantedChecks.push(isWanted);
     if (running !== undefined) return running.isRight;
+
     const isWantedChecks = [isWanted];
     const shouldHash = (): boolean => isWantedChecks.some((one) => one());
     const isRight = verifyPassword(password, hash, shouldHash, host).finally(() => this.#pendingHashes.delete(key));

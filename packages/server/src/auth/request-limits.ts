@@ -80,6 +80,7 @@ export class RequestLimits {
    */
   refuseFor(credentials: PresentedCredentials, address: string): number | undefined {
     if (this.isOff) return undefined;
+
     const nowMs = this.#nowMs();
     const host = hostOf(address);
     const caller =
@@ -87,6 +88,7 @@ export class RequestLimits {
     // Count a request against a user only after the password is verified. Otherwise anyone could exhaust that user's
     // limit.
     const user = typeof caller === 'object' ? caller.user : undefined;
+
     const ofAddressMs = this.#addresses?.waitMs(host, nowMs) ?? 0;
     const ofUserMs = user === undefined ? 0 : (this.#users?.waitMs(user, nowMs) ?? 0);
     if (ofAddressMs > 0) this.refused.address += 1;

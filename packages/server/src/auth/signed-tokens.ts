@@ -78,6 +78,7 @@ export class SignedTokens {
       if (this.#key === undefined || Buffer.compare(auth.tokenKey, this.#key) !== 0) this.#verifiedTokens.clear();
       this.#key = auth.tokenKey;
     }
+
     const known = this.#verifiedTokens.get(token) ?? this.#read(auth, token);
     if (known === undefined) return undefined;
     const nowMs = this.#nowMs();
@@ -87,6 +88,7 @@ export class SignedTokens {
       this.#verifiedTokens.delete(token);
       return undefined;
     }
+
     if (isUse) known.usedMs = Math.max(known.usedMs, nowMs);
     return known.user;
   }
@@ -94,15 +96,18 @@ export class SignedTokens {
   #read({ tokenKey }: AuthState, token: string): VerifiedToken | undefined {
     const [text = '', signed = '', rest] = token.split('.');
     if (rest !== undefined) return undefined;
+
     const expected = signature(tokenKey, text);
     const given = Buffer.from(signed, 'base64url');
     if (hasExtraCharacters(signed, given) || given.length !== expected.length || !timingSafeEqual(given, expected)) {
       return undefined;
     }
+
     const [user, passwordRevision, usedMs, , clusterId] = JSON.parse(
       Buffer.from(text, 'base64url').toString(),
     ) as TokenClaims;
     if (clusterId !== undefined && clusterId !== this.#clusterId()) return undefined;
+
     const known = { user, passwordRevision, usedMs };
     this.#verifiedTokens.set(token, known, user);
     return known;

@@ -116,6 +116,7 @@ export class Budget implements BudgetPools {
           `too many requests and watches: this member's heap allows ${limit} bytes${refusalSuffix(isForUnauthenticated)}`,
         ),
     });
+
     this.requests = new Pool(requestsMax, {
       headroom: 0,
       unauthenticatedMax: unauthenticatedLimitOf,
@@ -124,6 +125,7 @@ export class Budget implements BudgetPools {
           `too many requests under way: QUORATE_HTTP_REQUESTS_MAX allows ${limit}${refusalSuffix(isForUnauthenticated)}`,
         ),
     });
+
     this.connections = new Pool(
       Math.min(connectionsMax, Math.floor((CONNECTIONS_FACTOR * bytesMax) / COSTS.connection)),
       {
@@ -135,11 +137,13 @@ export class Budget implements BudgetPools {
           ),
       },
     );
+
     this.#probes = new Pool(PROBE_BYTES_MAX, {
       headroom: 0,
       unauthenticatedMax: (limit) => limit,
       refusal: (limit) => `too many probes: this member allows ${limit} bytes for them`,
     });
+
     this.unread = new UnreadResponses(options.unreadBytesMax ?? Math.floor(bytesMax / 2), (reason) =>
       this.#reportFull(reason),
     );

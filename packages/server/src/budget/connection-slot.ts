@@ -50,12 +50,14 @@ export class ConnectionSlot implements AllocationHolder {
       this.#identify = undefined;
       this.#pool.move(this.#allocation, identity);
     }
+
     if (this.#allocation.amount === 0) {
       if (identity.isUnauthenticated) return undefined;
       const refusal = this.#pool.resize(this.#allocation, 1);
       if (refusal !== undefined) return refusal;
       this.#leaveOverflowQueue();
     }
+
     if (this.#allocation.state !== 'standing') this.#allocation.enter('standing');
     return undefined;
   }

@@ -107,6 +107,7 @@ export class Allocation extends Link {
       this.newer = this;
       return;
     }
+
     if (state === 'waiting') this.sinceMs = performance.now();
     const ring = this.account[state];
     this.older = ring.older;
@@ -245,12 +246,14 @@ export class Pool {
     ) {
       return false;
     }
+
     const stalledMs = performance.now() - STALLED_MS;
     let pendingRelease = 0;
     while (!this.#fits(allocation, more)) {
       // Evicted requests may free their memory only later. Count it as free now, so that no more are evicted than
       // necessary.
       if (this.#fits(allocation, more - pendingRelease)) return this.#fitsHeadroom(account, more);
+
       const isCapped = this.#exceedsUnauthenticatedMax(allocation, more);
       const candidates = this.#evictionCandidates(account, more, isCapped);
       let victim = firstOf(candidates, (candidate) => stalledOf(candidate, stalledMs, allocation));
@@ -259,6 +262,7 @@ export class Pool {
         2 * (account.used + more);
       const mayExceed = (isSmall || allocation.holder.isShared) && this.#fitsHeadroom(account, more);
       if (victim === undefined && !isCapped && mayExceed) return true;
+
       // A pool that is mostly full of requests will soon have capacity again, so no watch is evicted.
       const mayEndWatch = account.isForWatches && 2 * this.#usedByWatches > this.limit;
       victim ??= firstOf(candidates, (candidate) =>
@@ -273,6 +277,7 @@ export class Pool {
       // address.
       if (victim === undefined) return mayExceed;
       if (this.reidentify(victim)) continue;
+
       assertMayEvict(account, victim, stalledMs);
       this.evictions += 1;
       victim.holder.evict(this.#reason(isCapped));

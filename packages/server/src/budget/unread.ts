@@ -111,6 +111,7 @@ export class UnreadResponses {
     };
     const backlog = account.backlogs.get(reader) ?? { bytes: 0, lastProgressMs: performance.now() };
     const more = bytes - backlog.bytes;
+
     // The responses of writes do not wait for capacity, so they need a bound of their own.
     if (this.used > 2 * this.limit) {
       const [floor, held] =
@@ -119,6 +120,7 @@ export class UnreadResponses {
         process.nextTick(() => backlog.bytes >= floor && this.#drop(reader));
       }
     }
+
     account.smallBacklogBytes += bytesIfSmall(bytes) - bytesIfSmall(backlog.bytes);
     if (more <= 0) backlog.lastProgressMs = performance.now();
     backlog.bytes = bytes;
@@ -129,6 +131,7 @@ export class UnreadResponses {
     if (account.backlogs.size === 0 && Math.abs(account.bytes) >= 1) {
       assertionFailed(`[G1] an account without responses has ${account.bytes} unread bytes`);
     }
+
     if (account.bytes === 0 && account.waiting.size === 0) this.#accounts.delete(name);
     else this.#accounts.set(name, account);
     // A stream whose backlog has drained may now belong in a queue with a higher priority.

@@ -8,6 +8,7 @@ type MemberBackupStatus = Pick<MemberStatus, 'name' | 'role' | 'backup'>;
 export function backupProblems(views: readonly MemberBackupStatus[]): readonly Problem[] {
   const backups = views.flatMap(({ backup }) => backup ?? []);
   if (backups.length === 0) return [];
+
   const without = views.filter(({ backup }) => backup === undefined).map(({ name }) => name);
   const problems = backups.flatMap(({ url, state, problem, warning }) => [
     ...(problem === undefined ? [] : [{ title: `backup to ${url} is ${state}`, remedy: problem }]),
@@ -20,6 +21,7 @@ export function backupProblems(views: readonly MemberBackupStatus[]): readonly P
         'nothing is uploaded while such a member is the leader; use the same QUORATE_BACKUP_* settings on all members',
     });
   }
+
   return [...new Map(problems.map((one) => [`${one.title} ${one.remedy}`, one])).values()];
 }
 

@@ -16,6 +16,7 @@ export function checkProblems({ result, members, differing, stopped }: CheckStat
     const remedy = 'start or remove any member that is down, then run `quorate check`';
     return [{ title: `${silent.join(', ')} could not be checked`, remedy }];
   }
+
   return members
     .filter(({ id }) => differing.includes(id))
     .map((member) => ({

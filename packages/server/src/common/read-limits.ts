@@ -24,17 +24,20 @@ export function readLimitOf(door: Pick<ServedDoor, 'store'>, bytesMax: number): 
     const measure = (operation: Operation): void => {
       if (operation.kind === 'txn') for (const nested of [...operation.success, ...operation.failure]) measure(nested);
       if (operation.kind !== 'range' || operation.countOnly) return;
+
       // A sorted read looks at its whole range, whatever its limit.
       const limit = operation.sortTarget === 'key' ? operation.limit : 0;
       const walk = door.store().walkRange({ ...operation, limit, sortOrder: 'none', sortTarget: 'key' });
       // The range is invalid. Leave the error to the actual read.
       if ('kind' in walk) return;
+
       while (!walk.isDone) {
         for (const { key, value } of nextSlice(walk)) {
           keys += 1;
           keyBytes += key.length;
           bytes += key.length + value.length;
         }
+
         if (keys <= KEYS_MAX && bytes <= bytesMax && keyBytes <= keys * KEY_BYTES_MAX + LONG_KEYS_BYTES_MAX) continue;
         const message =
           `the stored records are too large to show; the limit is ${KEYS_MAX} keys averaging ${KEY_BYTES_MAX} ` +
@@ -42,6 +45,7 @@ export function readLimitOf(door: Pick<ServedDoor, 'store'>, bytesMax: number): 
         throw new StoreError('answer-too-large', 'invalid', message);
       }
     };
+
     measure(read);
   };
 }

@@ -26,6 +26,7 @@ export function revisionAtTime(
       'this cluster has no dates of revisions yet; they are recorded from cluster version 6, once all members run release 0.6.0';
     return { error: 'no-dates', message };
   }
+
   const revision = dates.revisionAt(dateMs, latest);
   // Revision timestamps never decrease, so a clock that was ahead also affects the changes made after its correction.
   const nextMs = revision === undefined ? earliestMs : revision < latest ? dates.dateOf(revision + 1) : undefined;
@@ -33,6 +34,7 @@ export function revisionAtTime(
     const message = `changes are dated ${new Date(nextMs).toISOString()}, which is in the future, so a member's clock is or was wrong`;
     return { error: 'wrong-clock', message };
   }
+
   // If the next change's timestamp is suspect, the change may be older than it says, and so precede `dateMs`.
   const doubt = revision === undefined || nextMs === undefined ? undefined : dates.doubtOf(nextMs);
   if (doubt !== undefined) {
@@ -42,12 +44,14 @@ export function revisionAtTime(
       `it showed ${from} when changes were already dated ${until}`;
     return { error: 'wrong-clock', message };
   }
+
   const force = forces.find((one) => dateMs - (dateMs % 1000) < one.timeMs && (revision ?? -1) >= one.revision);
   if (force !== undefined) {
     const date = new Date(force.timeMs).toISOString();
     const message = `the history has revision ${revision} for that time, but may lack writes from before ${date}, when a new cluster was forced`;
     return { error: 'forced', message };
   }
+
   if (revision !== undefined) return { revision };
   const message = `the history does not reach back to that time; it begins at ${new Date(earliestMs).toISOString()}`;
   return { error: 'compacted', message, earliestMs };

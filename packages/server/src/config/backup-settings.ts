@@ -155,6 +155,7 @@ export function checkBackupRelations(
     }
     return;
   }
+
   if (config.debug === true) warnings.push('QUORATE_BACKUP_URL is ignored: a member with SERVICE_DEBUG has no log');
   if (backupUrl.startsWith('s3:') && backupKeyFile === undefined) {
     errors.push(
@@ -165,6 +166,7 @@ export function checkBackupRelations(
       'the backup is not encrypted, and whoever can read it can also sign tokens: set QUORATE_BACKUP_KEY_FILE to a file with keys, or to none',
     );
   }
+
   if ((id === undefined) !== (secret === undefined)) {
     errors.push('set both QUORATE_BACKUP_S3_ACCESS_KEY_ID and QUORATE_BACKUP_S3_SECRET_ACCESS_KEY, or neither');
   }

@@ -58,10 +58,12 @@ export function reportMistypedSecuritySettings(
     file.values.has(name) ||
     file.overriding?.values.has(name) === true ||
     textOf(name) !== '';
+
   const unset = SECURITY_VARIABLES.filter((name) => ![name, `${name}_FILE`, name.replace(/_FILE$/, '')].some(isSet));
   const meantBy = (variable: string, value: string): string | undefined =>
     misspeltAs(variable, unset) ??
     (isSetByUser(variable) ? intendedSecuritySetting(variable, value, textOf) : undefined);
+
   for (const [variable, value = ''] of Object.entries(env)) {
     const meant = value === '' ? undefined : unset.find((name) => lettersOf(name) === lettersOf(variable));
     if (meant !== undefined) {
@@ -69,14 +71,17 @@ export function reportMistypedSecuritySettings(
         `environment: ${meant} is not set, but a variable that differs only in case or punctuation is: correct its name`,
       );
     }
+
     const misspelt = value === '' || meant !== undefined ? undefined : meantBy(variable, value);
     if (misspelt !== undefined) {
       errors.push(`environment: ${misspelledMessage(misspelt)} ${/^\w*/.exec(variable)?.[0]}`);
     }
+
     // The variable may hold the text on purpose, as a package manager's list of scripts does.
     const held = VARIABLES.includes(variable) ? undefined : findAssignedName(value, unset);
     if (held !== undefined) warnings.push(`environment: ${held}= is part of another variable's value, and is not set`);
   }
+
   for (const { path, values } of file.overriding === undefined ? [file] : [file, file.overriding]) {
     for (const [variable, { line, readings }] of values) {
       const misspelt =

@@ -53,6 +53,7 @@ export function parseEnvFile(content: string): EnvFile {
   const [errors, warnings]: [string[], string[]] = [[], []];
   const comments = new Map<number, string>();
   const lines = content.replace(/^\uFEFF/, '').split(/\r\n?|\n/);
+
   for (let index = 0; index < lines.length; index += 1) {
     const line = index + 1;
     const written = lines[index] as string;
@@ -70,12 +71,14 @@ export function parseEnvFile(content: string): EnvFile {
         errors.push(`line ${line}${assignment}; allowed: ${ALLOWED}`);
         continue;
       }
+
       const { name, value, lineCount, comment } = assignment;
       const problem = problemOf(assignment);
       const earlier = SECURITY_VARIABLES.includes(name) ? values.get(name) : undefined;
       if (earlier !== undefined) warnings.push(`line ${earlier.line} is ignored: line ${line} sets ${name} too`);
       if (problem !== undefined) errors.push(`line ${line}: ${problem}`);
       else values.set(name, value);
+
       if (problem === undefined && SETTING_PREFIX.test(name) && settingOf(name) === undefined) {
         warnings.push(`line ${line} ${unknownVariableMessage(name)}`);
       }
@@ -84,15 +87,18 @@ export function parseEnvFile(content: string): EnvFile {
           `line ${line}: ${valueOf(name)} seems to include another variable: put quotes around it if that is meant`,
         );
       }
+
       index += lineCount - 1;
       comments.set(index + 1, comment);
     }
   }
+
   const unset = SECURITY_VARIABLES.filter((name) => !values.has(name) && !values.has(name.toLowerCase()));
   for (const [line, comment] of comments) {
     const name = findAssignedName(comment, unset);
     if (name !== undefined) warnings.push(`line ${line}: ${name}= is part of a comment, and is not set by this file`);
   }
+
   return { values: Object.fromEntries(values), errors, warnings };
 }
 
@@ -101,6 +107,7 @@ function assignmentAt(lines: readonly string[], index: number): Assignment | str
   const line = index + 1;
   const [, name, text = ''] = ASSIGNMENT.exec(lines[index] as string) ?? [];
   if (name === undefined) return ' is malformed';
+
   if (!/^["'`]/.test(text)) {
     const value: EnvValue = {
       line,
@@ -109,6 +116,7 @@ function assignmentAt(lines: readonly string[], index: number): Assignment | str
     };
     return { name, value, isQuoted: false, lineCount: 1, comment: /#.*/.exec(text)?.[0] ?? '' };
   }
+
   const [whole, quote = '', quoted = '', comment = ''] = QUOTED.exec([text, ...lines.slice(line)].join('\n')) ?? [];
   if (whole === undefined) return `: ${valueOf(name)} begins with ${text[0]} but does not end with a matching quote`;
   const value = { line, readings: interpretQuoted(quote, quoted) };

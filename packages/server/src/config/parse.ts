@@ -64,8 +64,10 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const given = (key: SettingKey): RawValue | undefined => find(settings[key].name, sources.flags[key], sources, file);
   const applied = withoutUnusedPeerDefault(sources, file);
   const isFileWhole = errors.length === 0;
+
   reportUnknown(sources.env, { errors, warnings });
   reportMistypedSecuritySettings(sources, file, { errors, warnings });
+
   const values: Partial<Record<SettingKey, unknown>> = {};
   const entries: ConfigEntry[] = [];
   const unexpanded: string[] = [];
@@ -76,11 +78,13 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
     if (setting.secret && found && isUnexpanded(setting.name, found, { errors, warnings })) {
       unexpanded.push(setting.name);
     }
+
     const used = found && interpretationMatchingDisk(key, found, values, sources);
     const isTerminalLog = key === 'logFormat' && found === undefined && sources.isTerminal === true;
     const unset = isTerminalLog ? 'text' : setting.default;
     const value = found === undefined ? unset : (used ?? valueOf(setting, found, errors, warnings));
     if (found !== undefined && value === undefined) continue;
+
     values[key] = value;
     entries.push({
       key,
@@ -91,6 +95,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
       secret: setting.secret,
     });
   }
+
   // Report missing settings only if the env file had no errors, because a setting that seems missing may be on a
   // malformed line.
   if (isFileWhole) errors.push(...missingSettings(values));
@@ -101,6 +106,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
     const written = [...file.values].map(([name, { readings }]) => [name, readings.at(-1)] as const);
     checkIgnoredMemberLists([...Object.entries(sources.env), ...written], derived, errors, warnings);
   }
+
   if (errors.length > 0) return { ok: false, errors, warnings };
   return {
     ok: true,
@@ -163,10 +169,12 @@ export function withSettingsFile(config: Config, readFile: ConfigSources['readFi
   const errors: string[] = [];
   const warnings: string[] = [];
   if (config.settingsFile === undefined) return { ok: true, config, entries: [], warnings };
+
   const file = readEnvFile({ readFile, envFile: config.settingsFile }, settings.settingsFile.name, {
     errors,
     warnings,
   });
+
   const values: Partial<Record<SettingKey, unknown>> = {};
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
@@ -177,6 +185,7 @@ export function withSettingsFile(config: Config, readFile: ConfigSources['readFi
       else warnings.push(`${file.path}: ${found.variable} is ignored: it needs \`quorate serve\``);
     }
   }
+
   if (errors.length > 0) return { ok: false, errors, warnings };
   return { ok: true, config: { ...config, ...values } as Config, entries: [], warnings };
 }
@@ -212,6 +221,7 @@ function derive(
     const entry = entries[index];
     if (entry !== undefined) entries[index] = { ...entry, value: value === '' ? undefined : value, origin };
   };
+
   const server = config.serverAddress === undefined ? undefined : parseAddress(config.serverAddress);
   if (server !== undefined && config.advertiseAddress === undefined && 'advertiseAddress' in values) {
     const peerHost = reachableHost(config, server.host);
@@ -225,15 +235,18 @@ function derive(
       );
     }
   }
+
   const raft = config.raftAddress === undefined ? undefined : parseAddress(config.raftAddress);
   if (raft !== undefined && config.raftAdvertiseAddress === undefined && 'raftAdvertiseAddress' in values) {
     fill('raftAdvertiseAddress', formatAddress(raft), `from ${settings.raftAddress.name}`);
   }
+
   const certAuth = entries.find((entry) => entry.key === 'tlsClientCertAuth');
   if (config.rootCertificate === true && certAuth?.origin === 'default') {
     values.tlsClientCertAuth = true;
     entries[entries.indexOf(certAuth)] = { ...certAuth, value: 'true', origin: 'from QUORATE_ROOT_CERTIFICATE' };
   }
+
   const advertised = config.raftAdvertiseAddress === undefined ? undefined : parseAddress(config.raftAdvertiseAddress);
   if (advertised !== undefined && isUnspecified(advertised)) {
     errors.push(
@@ -241,6 +254,7 @@ function derive(
         'which other members cannot connect to; set QUORATE_PEER_ADVERTISE to a host:port that they can reach',
     );
   }
+
   return config;
 }
 

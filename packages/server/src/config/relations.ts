@@ -33,6 +33,7 @@ export function checkRelations(config: Partial<Config>, errors: string[], warnin
         `QUORATE_HEARTBEAT_INTERVAL, which is ${formatDurationMs(heartbeatIntervalMs)}`,
     );
   }
+
   if (keyBytesMax !== undefined && valueBytesMax !== undefined && bodyBytesMax !== undefined) {
     const least = JSON_BYTES_PER_BYTE_MAX * (keyBytesMax + valueBytesMax) + BODY_OVERHEAD_BYTES;
     if (bodyBytesMax < least) {
@@ -45,9 +46,11 @@ export function checkRelations(config: Partial<Config>, errors: string[], warnin
   if (config.quotaBytes !== undefined && config.quotaBytes < LIKELY_QUOTA_BYTES_MIN) {
     warnings.push(`QUORATE_QUOTA is only ${config.quotaBytes} bytes: add a unit if you mean more, as in 64MiB`);
   }
+
   checkTlsRelations(config, errors, warnings);
   checkRootRelations(config, errors, warnings);
   checkBackupRelations(config, errors, warnings);
+
   if (config.debug === true) return;
   checkBootstrap(config, errors);
   if (config.raftAddress !== undefined && config.raftAddress === config.serverAddress) {

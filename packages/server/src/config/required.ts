@@ -51,6 +51,7 @@ export function checkIgnoredMemberLists(
     const { host = word, port } = parseAddress(word) ?? {};
     return host === raftNodeId || (own !== undefined && port === own.port && (host === own.host || isUnspecified(own)));
   };
+
   const advice =
     "give --peer-listen, --bootstrap-expect and --join, or run quorate-etcd with etcd's settings. To run alone, remove the variable";
   for (const [name, text = ''] of variables) {

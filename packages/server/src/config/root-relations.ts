@@ -14,6 +14,7 @@ export function checkRootRelations(config: Partial<Config>, errors: string[], wa
       `QUORATE_ROOT_PASSWORD is too short: it must be at least ${passwordBytesMin} bytes (QUORATE_PASSWORD_MIN)`,
     );
   }
+
   if (config.rootCertificate === true && (tlsDir ?? config.tlsCaFile) === undefined) {
     errors.push('QUORATE_ROOT_CERTIFICATE requires a client CA: set QUORATE_TLS_DIR or QUORATE_TLS_CA_FILE');
   }
@@ -22,6 +23,7 @@ export function checkRootRelations(config: Partial<Config>, errors: string[], wa
       'QUORATE_ROOT_CERTIFICATE requires client certificate authentication: remove QUORATE_TLS_CLIENT_CERT_AUTH=false',
     );
   }
+
   const haveCertificates = (tlsDir ?? (config.tlsCertFile && config.peerTlsCaFile)) !== undefined;
   if (!haveCertificates && config.joinToken === undefined && (config.raftJoinAddresses ?? []).length > 0) {
     warnings.push(

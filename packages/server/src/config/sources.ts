@@ -54,15 +54,18 @@ const FLAGS: ReadonlyMap<string, string> = new Map(Object.values(settings).map((
 export function readFiles(sources: ConfigSources, problems: Problems): Files {
   const file = readEnvFile(sources, '--env-file', problems);
   problems.warnings.push(...environmentAliasWarnings(sources.env));
+
   const joined = mergedVariableErrors(sources.env);
   problems.errors.push(...joined);
   // Stop here: the settings file's path may have swallowed a secret's assignment, and an error about the file would
   // print it.
   if (joined.length > 0) return file;
+
   const { name } = settings.settingsFile;
   const found = find(name, sources.flags.settingsFile, sources, file);
   const envFile = found && readValue(settings.settingsFile, found).value;
   if (envFile === undefined) return file;
+
   const { path, values } = readEnvFile({ ...sources, envFile }, name, problems);
   if (values.has(name)) problems.warnings.push(`${path}: ${name} is ignored: a settings file cannot name another one`);
   return { ...file, overriding: { path, values: new Map([...values].filter(([variable]) => variable !== name)) } };
@@ -85,6 +88,7 @@ export function readEnvFile(
     if (sources.envFile !== undefined && errors.length === 0) errors.push(`${label} ${path}: no such file`);
     return { path, values: new Map() };
   }
+
   const { values: written, errors: wrongLines, warnings: oddLines } = parseEnvFile(content);
   // Warn of an empty file, which a failed `command > file` leaves. A file with only comments is fine: the Helm chart
   // ships one.
@@ -93,6 +97,7 @@ export function readEnvFile(
   }
   for (const problem of wrongLines) errors.push(`${path} ${problem}`);
   for (const problem of oddLines) warnings.push(`${path} ${problem}`);
+
   const values = new Map(Object.entries(written));
   // Also accept lower-case variable names. Only Quorate reads this env file, so such a name cannot be meant for another
   // program.
@@ -100,6 +105,7 @@ export function readEnvFile(
     const capital = name.toUpperCase();
     if (!values.has(capital)) values.set(capital, value);
   }
+
   warnings.push(...aliasConflictWarnings(path, (name) => values.get(name)?.readings.at(-1)));
   return { path, values };
 }
@@ -116,10 +122,12 @@ export function findValue(
   const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(key, setting, text));
   const preferred = resolveAliasConflict(setting, given, findIn(file, name), problems.warnings);
   if (preferred !== undefined) return preferred;
+
   const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
   const isSecuritySetting = setting.secret || SECURITY_VARIABLES.includes(name);
   if (isSecuritySetting && given === undefined && named === undefined) reportEmpty(setting, sources, file, problems);
   if (named === undefined) return given;
+
   const path = named.readings.at(-1) ?? '';
   try {
     if (given !== undefined) throw new Error(`${name} is also set (${locationOf(given)}); set only one of the two`);
@@ -144,13 +152,16 @@ export function find(
   isAsWritten: (text: string) => boolean = () => false,
 ): RawValue | undefined {
   if (flag !== undefined) return { readings: [flag], origin: `flag --${FLAGS.get(name)}` };
+
   const { overriding } = file;
   if (overriding?.values.has(name) || overriding?.values.has(newerNameOf(name))) return findIn(overriding, name);
+
   const variable = effectiveVariable(name, sources.env[name] !== undefined);
   const text = sources.env[variable] ?? '';
   const line = stripBomAndLineEnd(text);
   const readings = isAsWritten(line) ? [line] : interpretVariable(text);
   if (readings.at(-1) !== '') return { readings, variable, origin: 'environment' };
+
   return findIn(file, name);
 }
 

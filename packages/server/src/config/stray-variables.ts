@@ -39,6 +39,7 @@ export function strayDirectoryErrors(
 ): readonly string[] {
   const isImage = Object.entries(IMAGE_DEFAULTS).some(([variable, text]) => env[variable] === text);
   if (!isImage || dir === undefined || name === undefined || isFlagOrOlder('raftStoreDir', find)) return [];
+
   const imageDir = IMAGE_DEFAULTS[settings.raftStoreDir.variable] ?? '';
   if (memberIn(imageDir) !== name || memberIn(dir) !== undefined) return [];
   return [

@@ -98,18 +98,21 @@ export async function* decodeLines(source: AsyncIterable<Uint8Array>): AsyncGene
     // Any line may begin with a byte order mark, because people concatenate files.
     return bytes.toString().replace(/^\ufeff|\r$/g, '');
   };
+
   for await (const piece of asUtf8(source)) {
     let from = 0;
     for (let end = piece.indexOf(LINE_FEED); end !== -1; end = piece.indexOf(LINE_FEED, from)) {
       yield lineOf(piece.subarray(from, end));
       from = end + 1;
     }
+
     if (from < piece.length) begun.push(piece.subarray(from));
     begunBytes += piece.length - from;
     if (begunBytes > LINE_BYTES_MAX) {
       throw new TextFileError(`has more than ${LINE_BYTES_MAX} bytes in line ${number + 1}`);
     }
   }
+
   if (begun.length > 0) yield lineOf(Buffer.alloc(0));
 }
 

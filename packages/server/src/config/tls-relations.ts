@@ -4,9 +4,11 @@ import type { TlsConfig } from './tls-settings.js';
 export function checkTlsRelations(config: Partial<TlsConfig>, errors: string[], warnings: string[]): void {
   checkPair('QUORATE_TLS', [config.tlsCertFile, config.tlsKeyFile], errors);
   checkPair('QUORATE_PEER_TLS', [config.peerTlsCertFile, config.peerTlsKeyFile], errors);
+
   const { tlsDir, tlsAuto, tlsMinVersion = '1.2', tlsMaxVersion = '1.3', tlsCipherSuites = [] } = config;
   const hasCertificate = tlsDir !== undefined || config.tlsCertFile !== undefined;
   const hasPeerCertificate = tlsDir !== undefined || config.peerTlsCertFile !== undefined;
+
   const needs = (name: string, isSet: boolean, has: boolean, wanted: string): void => {
     if (isSet && !has) errors.push(`${name} has no effect without a certificate: set ${wanted} too`);
   };
@@ -25,9 +27,11 @@ export function checkTlsRelations(config: Partial<TlsConfig>, errors: string[], 
     hasPeerCertificate,
     'QUORATE_PEER_TLS_CERT_FILE',
   );
+
   if (tlsAuto === true && (hasCertificate || hasPeerCertificate)) {
     errors.push('QUORATE_TLS_AUTO generates its own certificates and cannot be combined with certificate files');
   }
+
   if (config.peerTlsCertFile !== undefined && tlsDir === undefined && config.peerTlsCaFile === undefined) {
     warnings.push('QUORATE_PEER_TLS_CA_FILE is not set: connections are encrypted, but anybody may pass for a member');
   }
@@ -37,6 +41,7 @@ export function checkTlsRelations(config: Partial<TlsConfig>, errors: string[], 
     );
   }
   warnOfAuthorities(config, warnings);
+
   if (tlsMinVersion > tlsMaxVersion) {
     errors.push(`QUORATE_TLS_MIN_VERSION ${tlsMinVersion} is above QUORATE_TLS_MAX_VERSION ${tlsMaxVersion}`);
   }
@@ -57,10 +62,12 @@ function warnOfAuthorities(config: Partial<TlsConfig>, warnings: string[]): void
       );
     }
   }
+
   if (tlsDir !== undefined) return;
   if (config.tlsClientCertAuth === true && tlsCaFile === undefined) {
     warnings.push('QUORATE_TLS_CA_FILE is not set: a certificate from any public CA can name a user');
   }
+
   for (const [prefix, name, list = [], ca] of [
     ['QUORATE_TLS', 'HOSTS', config.tlsAllowedHosts, tlsCaFile],
     ['QUORATE_PEER_TLS', 'HOSTS', config.peerTlsAllowedHosts, peerTlsCaFile],

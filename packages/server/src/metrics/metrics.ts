@@ -133,6 +133,7 @@ export class Metrics {
       ...metricsOf(REQUEST_ROWS, () => this.requests),
       ...metricsOf(SCRAPE_ROWS, () => this.#scrapes),
     );
+
     this.#hasProcess = options.process !== false;
     if (!this.#hasProcess) return;
     const reader = new ProcessReader();
@@ -203,6 +204,7 @@ export class Metrics {
       const member = this.#member();
       this.#reading = member && { metrics: member.metrics(), status: member.cluster.status() };
       const processText = await this.#registry.metrics();
+
       const texts = [];
       let sinceMs = performance.now();
       const separated = this.#metrics.map((metric) => () => `${metric()}\n`);
@@ -212,6 +214,7 @@ export class Metrics {
         await new Promise(setImmediate);
         sinceMs = performance.now();
       }
+
       const text = [...texts, processText].join('');
       this.#scrapes.successes += 1;
       return text;

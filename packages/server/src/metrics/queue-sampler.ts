@@ -100,12 +100,14 @@ async function listQueues(door: ServedDoor): Promise<{ readonly names: readonly 
     );
   const names: string[] = [];
   if ('kind' in walk) return { names, count: 0 };
+
   try {
     for (let steps = 1; !walk.isDone; steps++) {
       if (steps % SLICE_STEPS === 0) {
         walk.retain(true);
         await nextTurn();
       }
+
       if (!walk.step() || walk.keyBytes > QUEUES_PREFIX.length + NAME_BYTES_MAX + 1) continue;
       const name = queueIn(Buffer.from(walk.key, 'latin1'));
       if (name !== undefined) names.push(name);
@@ -120,6 +122,7 @@ async function countAll(door: ServedDoor, names: readonly string[]): Promise<Rea
   const checkRead = readLimitOf(door, READ_BYTES_MAX);
   const backend = new LocalBackend(door, { clock: systemClock, name: 'metrics', checkRead });
   const store = new LocalStore(backend);
+
   const counts = new Map<string, QueueCounts>();
   try {
     for (const name of names) {

@@ -63,6 +63,7 @@ export class LiveSettings {
       this.#refuse(result.errors, isExplicit);
       return;
     }
+
     const changed = settingKeys.filter((key) => textOf(key, result.config) !== textOf(key, this.#config));
     const live = changed.filter((key) => RELOADABLE_KEYS.includes(key));
     try {
@@ -71,9 +72,11 @@ export class LiveSettings {
       this.#refuse([messageOf(error)], isExplicit);
       return;
     }
+
     const { hasFailed } = this;
     this.hasFailed = false;
     this.restartNeeded = changed.filter((key) => !live.includes(key)).map((key) => settings[key].name);
+
     if (!this.#haveProblemsChanged([...result.warnings, ...this.restartNeeded]) && !isExplicit && !hasFailed) return;
     for (const warning of result.warnings) this.#log.warn(warning);
     if (this.restartNeeded.length > 0) {

@@ -51,6 +51,7 @@ export class ServerSettings implements Reconfigurable {
   reconfigure(config: Config, changes: SettingChanges): void {
     const { users, traffic, http, limits, openAudit } = this.#components;
     const entry = { user: undefined, address: '', call: 'Settings', about: changes, outcome: 'ok' };
+
     // The audit log comes first, because only its file can fail. The old and the new file both get the line.
     if (config.auditLog !== this.#config.auditLog) {
       const next = openAudit(config);
@@ -58,11 +59,13 @@ export class ServerSettings implements Reconfigurable {
       users.audit.switchTo(next);
     }
     users.audit.record(entry);
+
     users.requestLimits.configure(ratesOf(config));
     traffic.configure(config);
     http.bodyBytesMax = config.bodyBytesMax;
     http.requestsMax = config.requestsMax;
     Object.assign(limits, limitsOf(config));
+
     if (config.quotaBytes !== this.#config.quotaBytes) this.#warnOfQuota(config);
     this.#config = config;
     this.#applyMemberLimits();

@@ -62,12 +62,14 @@ export class AbsentMemberRemover {
     this.#lastCheckMs = nowMs;
     if (status.role !== 'leader' || wasPaused) this.#lastActivity.clear();
     if (status.role !== 'leader') return;
+
     const { peerAcknowledgements } = this.#member.metrics();
     for (const { id } of status.members) {
       const count = peerAcknowledgements?.[id];
       const known = this.#lastActivity.get(id);
       if (known === undefined || known.count !== count) this.#lastActivity.set(id, { count, atMs: nowMs });
     }
+
     if (status.members.length > this.#membersMin && !this.#isRemoving) this.#removeOne(status, nowMs);
   }
 
@@ -77,6 +79,7 @@ export class AbsentMemberRemover {
     const spare = members.filter(({ id, voter }) => id !== own && (hasSpareVoter || !voter));
     const absent = spare.find(({ id }) => nowMs - (this.#lastActivity.get(id)?.atMs ?? nowMs) >= afterMs);
     if (absent === undefined) return;
+
     const about = { name: absent.name, id: memberIdText(absent.id), afterMs };
     this.#isRemoving = true;
     this.#member.cluster

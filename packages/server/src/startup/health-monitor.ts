@@ -105,6 +105,7 @@ export class HealthMonitor {
       syncs,
       term: status.term,
     };
+
     this.#checkQuota(status);
     this.#checkDisk(status, sample);
     this.#checkLeader(status, sample);
@@ -147,6 +148,7 @@ export class HealthMonitor {
       const count = acknowledgements[id];
       const known = this.#followers.get(id);
       const about = { name, id: memberIdText(id), peerAddress };
+
       if (known === undefined || known.count !== count) {
         this.#followers.set(id, { count, sinceMs: atMs, isLogged: false });
         if (known?.isLogged === true) this.#log.info(about, 'a member answers again');
@@ -168,11 +170,13 @@ export class HealthMonitor {
       this.#noLeaderWarnedAtMs = -Infinity;
       return;
     }
+
     const since = (this.#leaderlessSince ??= this.#lastSample ?? sample);
     const lastedMs = sample.atMs - since.atMs;
     // A member that has heard from nobody since its start probably has a wrong address, and its operator is watching.
     const limitMs = Object.values(sample.bytesReceived).some((bytes) => bytes > 0) ? NO_LEADER_MS : SILENT_MS;
     if (lastedMs < limitMs || sample.atMs - this.#noLeaderWarnedAtMs < REPEAT_MS) return;
+
     this.#noLeaderWarnedAtMs = sample.atMs;
     void this.#diagnoseNoLeader(status, since, sample);
   }
@@ -182,6 +186,7 @@ export class HealthMonitor {
     const responses = await Promise.all(othersOf(status).map(({ clientAddress }) => this.#fetchStatus(clientAddress)));
     // Skip the warning if a leader was elected while the status requests were in flight.
     if (this.#leaderlessSince !== since) return;
+
     // A stale DNS name may lead to a member of another cluster.
     const statusWithLeader = responses.find(
       (response) => response?.clusterId === status.clusterId && response.leaderId !== 0,
@@ -190,6 +195,7 @@ export class HealthMonitor {
       this.#logIsolation(status, statusWithLeader);
       return;
     }
+
     // Members send to each other at least once in two election timeouts, which can be longer than the time since the
     // last check.
     const earlier = 2 * this.#options.electionMs > CHECK_INTERVAL_MS ? since.bytesReceived : previous;
@@ -199,6 +205,7 @@ export class HealthMonitor {
     const unheard = running
       .filter(({ id }) => id !== status.id && sample.bytesReceived[id] === earlier?.[id])
       .map(displayName);
+
     // A member that has just joined learns the list of members from the leader.
     if (status.members.length === 0 || (unheard.length > 0 && isMajority(running.length, status.members))) {
       const { peerAddress } = this.#options;
@@ -206,6 +213,7 @@ export class HealthMonitor {
       this.#log.warn({ unheard, peerAddress, advice }, 'no leader has reached this member');
       return;
     }
+
     // Count a member as reachable only if bytes have arrived from it since the last check. This test works without a
     // leader, because every reachable member sends messages during an election.
     const answering = status.members.filter(({ id }) => sample.bytesReceived[id] !== previous?.[id]).map(displayName);
@@ -217,6 +225,7 @@ export class HealthMonitor {
         : isMajority(answering.length + 1, status.members)
           ? "the members can reach each other but cannot elect a leader: check the other members' logs and disk speed"
           : LOST_MAJORITY;
+
     const seconds = Math.round((sample.atMs - since.atMs) / 1000);
     const seen = { seconds, elections: sample.term - since.term, answering, syncMs };
     this.#log.warn({ ...seen, advice }, 'no leader: nothing can be written');
@@ -227,6 +236,7 @@ export class HealthMonitor {
     const { peerAddress } = this.#options;
     const leader = memberIdText(leaderId);
     const known = members.find(({ id }) => id === own)?.peerAddress;
+
     if (known === undefined) {
       this.#log.error({ leader }, 'this member was removed from its cluster: it can come back with an empty directory');
     } else if (known === peerAddress) {

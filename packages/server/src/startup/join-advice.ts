@@ -29,6 +29,7 @@ export function joinAdvice(
   const unreached = addresses.filter(
     (_, at) => probeResults[at]?.kind === 'absent' || probeResults[at]?.kind === 'silent',
   );
+
   const peerPorts = unreached.filter((address) => portOf(address) === portOf(peerAddress));
   if (peerPorts.length > 0) {
     return (
@@ -36,6 +37,7 @@ export function joinAdvice(
       `but ${peerPorts[0]} uses the same port number as this member's peer port`
     );
   }
+
   if (probeResults.some(({ isTlsMismatch }) => isTlsMismatch)) {
     return (
       'start all members with --tls-dir, using files from a single `quorate certificates` run that lists every ' +
@@ -46,6 +48,7 @@ export function joinAdvice(
     return LEADERLESS_ADVICE;
   }
   if (has('member')) return undefined;
+
   if (unreached.length > 0) {
     const own =
       has('self') || addresses.length !== expect ? '' : 'this member has not yet found itself at any join address; ';
@@ -59,6 +62,7 @@ export function joinAdvice(
       : `start that member, or correct --join${listen}`;
     return `${own}no member responds at ${unreached.join(', ')}: ${cure}`;
   }
+
   if (found || probeResults.some((probeResult) => probeResult.kind === 'empty' && probeResult.isCandidate)) {
     return undefined;
   }

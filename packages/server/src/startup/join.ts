@@ -145,6 +145,7 @@ async function joinWithRetries(
   const planAfter = plannerOf(request, options);
   let deadlineMs = begunMs + (bootstrapSizeOf(options) === undefined ? options.timeoutMs : Number.POSITIVE_INFINITY);
   const restore = new RestoreGuard(options);
+
   for (let round = 1; ; round += 1) {
     for (const [position, address] of addresses.entries()) {
       const leftMs = Math.max(ATTEMPT_TIMEOUT_MIN_MS, deadlineMs - performance.now());
@@ -157,24 +158,29 @@ async function joinWithRetries(
       if (attempt.kind === 'refused') throw new JoinError(`joining was refused: ${attempt.reason}`);
       responses[position] = attempt;
     }
+
     const reasons = reasonsOf(responses);
     const waitedMs = performance.now() - begunMs;
     const verdict = mayBootstrap(planAfter(responses, waitedMs), request.formerId !== undefined);
     const mustWait = verdict.kind === 'go' && (await restore.mustWait(responses));
+
     if (verdict.kind === 'go' && !mustWait) {
       const { founders: initialMembers, mayClusterExist: isDoubtful = false } = verdict.value;
       // The members of a local cluster are started by hand, so the first one is usually alone.
       const isLocal = [request.peerAddress, ...addresses].every(isLoopback);
       if (isDoubtful && isLocal) log.info({ addresses }, 'bootstrapping a new cluster, which the others can join');
       else if (isDoubtful) log.warn({ addresses, reasons }, LONE_BOOTSTRAP_WARNING);
+
       if (initialMembers === undefined) return { found: 'alone' };
       options.onBootstrap?.(initialMembers);
       return { found: staticClusterOf(initialMembers) };
     }
+
     progress.waitsFor = verdict.kind === 'go' ? RESTORE_NEEDS_ALL : verdict.reason;
     restore.warnIfStuck(responses, waitedMs);
     if (round === 1 && verdict.kind !== 'go') log.info({ addresses, reasons }, verdict.reason);
     else log.debug({ round, reasons }, 'still waiting to join a cluster');
+
     if (mustWait || (options.readBackup !== undefined && responses.some(mayBeRestoring))) {
       deadlineMs = Math.max(deadlineMs, performance.now() + options.timeoutMs);
     }
@@ -186,6 +192,7 @@ async function joinWithRetries(
         `could not join within SERVICE_RAFT_TIMEOUT: ${cause}${advice === undefined ? '' : `; ${advice}`}`,
       );
     }
+
     const pauseMs = jittered(backoffMs(round - 1, BACK_OFF_FIRST_MS, BACK_OFF_MAX_MS, BACK_OFF_FACTOR), Math.random());
     // The pause ends with the wait for the others. Otherwise the reminder could warn just before the bootstrap.
     const waitLeftMs = waitedMs < WAIT_FOR_OTHERS_MS ? WAIT_FOR_OTHERS_MS - waitedMs : leftMs;
@@ -252,12 +259,14 @@ function plannerOf(
   let onlyJoins = !found && expect === undefined;
   const lastCallMs = Math.min(waitForOthersMs, timeoutMs / 2);
   let probeResults: readonly ProbeResult[] = [];
+
   return (round, waitedMs) => {
     if (size === undefined && mustWithdraw(self, round)) {
       onlyJoins = true;
       options.onWithdrawal?.();
     }
     if (onlyJoins) return { kind: 'join-only' };
+
     probeResults = mergeProbeResults(probeResults, round, size !== undefined);
     if (size === undefined) return { kind: 'alone', findings: probeResults, isLastCall: waitedMs >= lastCallMs };
     return { kind: 'together', size, self, findings: probeResults };
@@ -274,16 +283,19 @@ async function requestJoin(
   const { signal, security, token } = options;
   const common = { address, timeoutMs, security, ...(signal === undefined ? {} : { signal }) };
   const size = bootstrapSizeOf(options);
+
   // After an unclear response, check `/livez`. A bootstrap ignores silent addresses that are listed after those of the
   // initial members, so a slow member of an existing cluster must not count as silent.
   const classifyUnclear = async (reason: string): Promise<Attempt> =>
     size !== undefined && (await isAlive(common)) ? await member(reason) : { kind: 'silent', reason };
+
   // Fetch the bootstrap list from the member's status. A member without a leader may block the join request until it
   // times out, while it waits for this very member.
   const member = async (reason: string): Promise<Attempt> => {
     const status = await fetchMemberStatus({ ...common, token });
     return { kind: 'member', reason, founders: readBootstrapList(status?.founders) };
   };
+
   try {
     const response = await send({
       ...common,
@@ -298,6 +310,7 @@ async function requestJoin(
         former_id: formerId?.toString(),
       },
     });
+
     const attempt = classifyResponse(address, response.status, response.body, instance);
     if (attempt.kind === 'silent') return await classifyUnclear(attempt.reason);
     return attempt.kind === 'member' && size !== undefined ? await member(attempt.reason) : attempt;
@@ -339,6 +352,7 @@ function classifyResponse(address: string, status: number, body: string, instanc
     }
     return { kind: 'refused', reason: `${address}: this is not a Quorate member` };
   }
+
   const { error: code, message } = response ?? {};
   const reason = `${address}: ${typeof message === 'string' ? message : `HTTP ${status}`}`;
   if (code === 'no-cluster') {
@@ -351,6 +365,7 @@ function classifyResponse(address: string, status: number, body: string, instanc
       isCandidate: response?.['isCandidate'] === true,
     };
   }
+
   if (typeof code !== 'string' || typeof message !== 'string') {
     return { kind: REJECTION_STATUSES.has(status) ? 'member' : 'silent', reason };
   }

@@ -27,6 +27,7 @@ export async function listenForClients(
     setting,
     serverAddress,
   );
+
   for (const address of etcdOptions?.clientAddresses ?? []) {
     await withListenAdvice(http.listen(address, tls.offerAt(address)), '--listen-client-urls', address);
   }

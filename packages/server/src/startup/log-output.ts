@@ -111,6 +111,7 @@ export class LineOutput {
         });
         return;
       }
+
       if (!this.#writeNow()) {
         this.#isBusy = true;
         setTimeout(() => this.#resume(), RETRY_MS).unref();
@@ -142,6 +143,7 @@ export class LineOutput {
     if (error?.code === 'EAGAIN') return false;
     const first = this.#pendingWrites[0] ?? { bytes: LINE_BREAK };
     const { bytes: line, done } = first;
+
     if (error === null && this.#isCutOff) {
       this.#isCutOff = false;
       return true;
@@ -152,9 +154,11 @@ export class LineOutput {
       this.#isPartlyWritten = true;
       return true;
     }
+
     this.#pendingWrites.shift();
     if (done === undefined) this.#waitingBytes -= line.length;
     done?.(error);
+
     if (error === null) this.#reportLost();
     else {
       if (done === undefined) this.#linesLost += 1;

@@ -93,7 +93,8 @@ export function appendToLog(lines: Buffer): Promise<void> {
 }
 
 /**
- * Formats a JSON log line as text, such as `07:12:45.123 INFO  listening address=localhost:8888`. Stack traces go on the following lines.
+ * Formats a JSON log line as text, such as `07:12:45.123 INFO  listening address=localhost:8888`.
+ * Stack traces go on the following lines.
  */
 export function textLine(line: string): string {
   const { time, level, msg, err, ...fields } = JSON.parse(line) as Record<string, unknown>;

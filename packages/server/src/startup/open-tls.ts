@@ -36,8 +36,10 @@ export async function openTls(
   const { clients, members, selfSigned: own } = plan;
   const isPlain = clients === undefined && members === undefined && own?.clients !== true && own?.members !== true;
   if (isPlain) return WITHOUT_TLS;
+
   // Imported lazily, because loading node:tls takes several milliseconds.
   const { ServerTls: Opened } = await import('../tls/server-tls.js');
+
   const {
     raftStoreDir: dir = '.',
     serverAddress,
@@ -47,6 +49,7 @@ export async function openTls(
   } = config;
   const addresses = [advertiseAddress, serverAddress, raftAdvertiseAddress, raftAddress].map(parseAddress);
   const hosts = addresses.flatMap((address) => (address === undefined || isUnspecified(address) ? [] : address.host));
+
   // Self-signed certificates create the data directory before the member does.
   if (own?.clients || own?.members) await refuseTilde(dir);
   const tls = await Opened.open(plan, {
@@ -63,6 +66,7 @@ export async function openTls(
       audit?.record({ user: undefined, address: remote, call: 'TLS connection', outcome: reason });
     },
   }).catch((error: Error) => Promise.reject(withSettingName(error, plan, config, etcdOptions !== undefined)));
+
   for (const reason of tls.clients?.keyUsageProblems('serverAuth') ?? []) {
     log.warn({ port: 'clients', reason }, 'certificate-unfit');
   }

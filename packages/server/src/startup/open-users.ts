@@ -33,6 +33,7 @@ export async function openUsers(
     options,
     () => member()?.door.header.clusterId ?? 0,
   );
+
   return {
     callers,
     requestLimits: new RequestLimits(callers, ratesOf(config)),

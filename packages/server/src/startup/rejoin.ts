@@ -46,6 +46,7 @@ export function setAside(given: string, log: Log): void {
 /** Does nothing unless setAside() has begun in this data directory. */
 export function completeSettingAside(given: string, log: Log): void {
   if (!existsSync(`${given}/${LEAVING_FILE}`)) return;
+
   const dir = realpathSync.native(given);
   const [beside, inside] = archiveDirsFor(dir);
   let kept = beside;
@@ -58,6 +59,7 @@ export function completeSettingAside(given: string, log: Log): void {
     kept = inside;
     moveData(dir, inside);
   }
+
   renameSync(path.join(dir, LEAVING_FILE), path.join(dir, FORMER_IDENTITY_FILE));
   syncDirectory(dir);
   log.warn(

@@ -38,12 +38,14 @@ export interface ClientPorts {
 export async function secureStart(member: Member, config: Config, ports: ClientPorts, log: Log): Promise<void> {
   const stopped = new AbortController();
   void member.stopped.then(() => stopped.abort());
+
   while (!stopped.signal.aborted) {
     try {
       await member.ready();
       if (member.door.rights().auth.isEnabled) return;
       // If root has disabled authentication, it stays disabled.
       if (!ports.gate.awaitsAuth) return declaresRoot(config) ? log.warn(STAYS_DISABLED) : warnIfOpen(ports, log);
+
       refuseUnexpanded(config, ['rootPassword']);
       await declareRoot(member, config.rootPassword, config.raftTimeoutMs);
       return log.info('authentication is enabled, with the user root');

@@ -45,6 +45,7 @@ export async function startServer(
   const memberRef: MemberRef = {};
   const users = await openUsers(whole, log, () => memberRef.member, etcdOptions?.bcryptCost);
   const tls = await openTls(whole, log, etcdOptions, users.audit);
+
   try {
     return await startWith({ tls, users, memberRef }, whole, modules, etcdOptions);
   } catch (error) {
@@ -69,6 +70,7 @@ async function startWith(
     etcdOptions,
   );
   live?.attach(reloadable, config);
+
   const callers = new ForeignClusterTracker();
   let boundAddress: Address;
   try {
@@ -87,6 +89,7 @@ async function startWith(
     await closeHttp(http, 0);
     throw error;
   }
+
   const { member } = memberRef;
   api.attach(member, bootstrapMembers(config, member));
   api.health.lacksJoinAddress =
@@ -94,10 +97,12 @@ async function startWith(
   etcd.attach(member);
   if (live !== undefined) reloadable.attach(member);
   announceReady(member, secure(member, config, { api, tls, users, log }, addresses), log, startedAtMs);
+
   const access = { security: tls.calls, token: config.joinToken };
   const detector = startSplitBrainDetector(member, config, { api, tls, callers, access, log });
   metrics.addCluster(detector);
   void member.stopped.then(() => tls.close());
+
   const server = new Server(
     config,
     log,
@@ -144,6 +149,7 @@ function startSplitBrainDetector(
 ): SplitBrainDetector {
   const hasCredentials = joinToken !== undefined || tls.members?.requiresCertificate === true;
   const isShutOut = (): boolean => !hasCredentials && member.door.rights().auth.isEnabled;
+
   const dir = debug ? undefined : raftStoreDir;
   const { health } = api;
   const detector = new SplitBrainDetector({ member, dir, addresses, callers, access, isShutOut, health, log });
@@ -171,6 +177,7 @@ function announceReady(member: Member, secured: Promise<void>, log: Log, started
     log.info({ leaderId }, AWAITING_SNAPSHOT_MESSAGE);
     clearInterval(reminder);
   }, REMINDER_MS).unref();
+
   const ready = member.ready().finally(() => clearInterval(reminder));
   Promise.all([ready, secured]).then(
     () => {

@@ -116,6 +116,7 @@ export class SplitBrainDetector {
     // Refused requests would only fill the other members' audit logs.
     const statuses = await statusesAt(isAlone || !isShutOut() ? addresses : [], access);
     if (this.#isClosed) return 0;
+
     const own = member.cluster.status();
     const others = statuses.filter((status) => status !== undefined);
     const second = secondCluster(own, others, callers.clusterId, this.#marker.otherCluster?.clusterId);
@@ -125,6 +126,7 @@ export class SplitBrainDetector {
     // Serving clients again also needs two checks in a row, because the other cluster may only be restarting a member.
     const isPause = this.#hadToRefuseClients && !mustYield && this.#reported?.mustYield === true;
     this.#hadToRefuseClients = mustYield;
+
     if (isNew) return CONFIRM_MS;
     if (!isPause) {
       this.#report(second);
@@ -133,6 +135,7 @@ export class SplitBrainDetector {
       if (!mustYield) this.#marker.record(undefined);
       else if (servedDoor(member.door).behind === undefined) this.#marker.record(second);
     }
+
     this.#hasSeenConflict ||= second !== undefined;
     return isAlone || this.#hasSeenConflict || own.leaderId === 0 ? FAST_CHECK_INTERVAL_MS : CHECK_INTERVAL_MS;
   }

@@ -39,6 +39,7 @@ export class SplitBrainMarker {
     const isSaved = otherCluster?.clusterId === this.#otherCluster?.clusterId && !this.#isUnsaved;
     this.#otherCluster = otherCluster;
     if (isSaved || this.#file === undefined) return;
+
     try {
       if (otherCluster === undefined) rmSync(this.#file, { force: true });
       else write(this.#file, otherCluster);

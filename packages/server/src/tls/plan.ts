@@ -68,6 +68,7 @@ export function tlsPlan(config: Config): TlsPlan {
     maxVersion: `TLSv${config.tlsMaxVersion}`,
     cipherSuites: config.tlsCipherSuites,
   } as const;
+
   const clients = filesOf({
     certFile: config.tlsCertFile ?? inFolder(TLS_DIR_FILES.certificate(raftNodeId)),
     keyFile: config.tlsKeyFile ?? inFolder(TLS_DIR_FILES.key(raftNodeId)),
@@ -82,6 +83,7 @@ export function tlsPlan(config: Config): TlsPlan {
     crlFile: config.peerTlsCrlFile,
     optionalCrlFile: inFolder(TLS_DIR_FILES.revokedMembers),
   });
+
   return {
     clients: clients && {
       ...clients,

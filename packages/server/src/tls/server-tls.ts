@@ -121,6 +121,7 @@ export class ServerTls {
         rejectUnauthorized: clients.options.verifyServers ?? true,
       };
     }, this.#port?.plain === 'allowed');
+
     return {
       ...calls,
       connect: (host, port) => {

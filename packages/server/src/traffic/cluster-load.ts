@@ -36,6 +36,7 @@ export async function measureCluster(reports: LoadSource, milliseconds: number, 
   const others = members
     .map((one) => one.id)
     .filter((one) => (reports.versionWith(one) ?? 0) >= SINCE.trafficReports && one !== self);
+
   const results = new Map<number, Load | undefined>();
   /** Returns the other members that were asked. */
   const askAll = (load: LoadRequest): readonly number[] => {
@@ -43,11 +44,13 @@ export async function measureCluster(reports: LoadSource, milliseconds: number, 
     results.set(self, reports.own(request).server?.load);
     return others.filter((other) => reports.ask(other, request));
   };
+
   const begunMs = performance.now();
   askAll({ id, depth });
   await delay(milliseconds, undefined, { ref: false });
   const seconds = Math.round(performance.now() - begunMs) / 1000;
   await collect(reports, id, askAll({ id }), results);
+
   const loads = [...results.values()].filter((load) => load !== undefined);
   const total = noLoad();
   for (const load of loads) addTo(total, load.total);
@@ -56,6 +59,7 @@ export async function measureCluster(reports: LoadSource, milliseconds: number, 
     for (const row of loads.flatMap(rowsOf)) table.add(row.name, row);
     return table.largest(ROWS_REPORTED).map(rounded);
   };
+
   return {
     seconds,
     total: rounded(total),
@@ -86,6 +90,7 @@ function collect(
       stop();
       resolve();
     };
+
     const timer = setTimeout(end, asked.length === 0 ? 0 : RESULT_TIMEOUT_MS);
     const stop = reports.onReport((from, { server }) => {
       if (server?.load?.id !== id) return;

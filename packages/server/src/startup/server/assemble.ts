@@ -58,11 +58,13 @@ export function assemble(
   const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while answering a request');
   metrics.addQueues(new QueueSampler(() => memberRef.member?.door, onFault));
   metrics.addCertificates(tls);
+
   const admission = new Admission({
     token: config.joinToken,
     haveCertificates: tls.members?.requiresCertificate === true,
   });
   metrics.addUsers(users);
+
   const traffic = new Traffic(users.callers, log, config);
   const limits = limitsOf(config);
   const api = new HttpApi(undefined, {
@@ -77,11 +79,13 @@ export function assemble(
   metrics.addDiagnosis({ slow: traffic.slow, diskHang: () => api.health.diskHang(), settings: live });
   metrics.addHealth(api.health);
   users.callers.isYielding = () => api.health.misplaced !== undefined;
+
   const settings = etcdSettingsOf(config, etcdOptions?.settings);
   const observe: HttpServerOptions['observe'] = (method, path, status, seconds) =>
     metrics.requests.observe(method, path, status, seconds);
   const budget = budgetOf(config, users, log);
   metrics.addBudget(budget);
+
   const etcd = new EtcdEndpoint({
     settings,
     budget,
@@ -92,6 +96,7 @@ export function assemble(
     onFault,
   });
   metrics.addCalls(etcd);
+
   const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
   const page = new PageRoute({ config, users, member, addresses, api, offersSample, onFault });
   const http = new HttpServer(api, {
@@ -108,6 +113,7 @@ export function assemble(
     onForeign: auditForbiddenOrigins(users.audit),
     onFault,
   });
+
   const parts = { log, users, traffic, http, limits, quotaBytes: etcdOptions?.member.quotaBytes };
   const reloadable = new ServerSettings(config, { ...parts, openAudit: (changed) => openAudit(changed, log) });
   return { api, http, etcd, page, metrics, reloadable, addresses, onFault };

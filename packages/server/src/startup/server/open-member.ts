@@ -91,15 +91,18 @@ export async function openMember(
   const { log, onFault } = modules;
   const signal = modules.signal ?? new AbortController().signal;
   signal.throwIfAborted();
+
   const clientAddress = clientAddressOf(config, boundAddress, tls, log);
   if (config.debug) {
     log.warn('SERVICE_DEBUG: running without Raft; all data is lost when this process ends');
     return modules.openStandalone({ name: config.raftNodeId ?? 'debug', clientAddress, onFault });
   }
+
   const { raftStoreDir, raftNodeId, raftAddress = '', raftAdvertiseAddress, raftJoinAddresses: addresses } = config;
   if (raftStoreDir === undefined || raftNodeId === undefined) {
     throw new Error('a configuration without Raft requires SERVICE_DEBUG');
   }
+
   const { expect, raftTimeoutMs: timeoutMs, joinToken: token } = config;
   const { calls: security } = tls;
   const found = mayBootstrapAlone(config);
@@ -111,6 +114,7 @@ export async function openMember(
     const plan = { found, expect, onBootstrap, readBackup, addresses, timeoutMs, log, signal, security, token };
     return announceAndJoin(request, plan, api, checkRescued());
   };
+
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
   const callbacks: HostCallbacks = { clientCertificate: () => tls.clients?.expiry, isStopping: () => api.isStopping };
   const member = await modules.openMember({
@@ -143,6 +147,7 @@ export async function openMember(
     signal,
     place: { ...(config.quotaBytes !== undefined && { quotaBytes: config.quotaBytes }), ...etcdOptions?.member },
   });
+
   if (runsAlone(config)) await requireSoleMember(member);
   return member;
 }

@@ -80,14 +80,17 @@ export class Server implements RunningServer {
     const timeoutMs = this.#config.shutdownTimeoutMs;
     const leftMs = (): number => Math.max(0, timeoutMs - (performance.now() - startedAtMs));
     const { api, http, etcd, page, splitBrainDetector, users } = this.#services;
+
     splitBrainDetector.close();
     page.close();
     api.beginStop();
+
     // Close gRPC first: its connections share the HTTP listeners, which cannot finish closing while connections are
     // open.
     const etcdClosed = etcd.close(timeoutMs / 2);
     const drained = Promise.all([http.drain(Math.min(LINGER_MS, timeoutMs / 4)), etcdClosed]);
     await waitAtMost(timeoutMs / 2, drained);
+
     await this.member.close({ timeoutMs: leftMs() });
     const clean = await waitAtMost(leftMs(), drained);
     if (!clean) {
@@ -95,6 +98,7 @@ export class Server implements RunningServer {
       http.destroyConnections();
       await drained;
     }
+
     await users.audit.close();
     this.#log.info({ tookMs: Math.round(performance.now() - startedAtMs) }, 'stopped');
   }
