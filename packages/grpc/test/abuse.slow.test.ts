@@ -47,7 +47,7 @@ const SMALL_BUDGETS: GrpcServerOptions = {
   idleFramesPerSecond: 500,
 };
 
-describe('abuse', () => {
+describe('protection against abusive clients', () => {
   let server: EchoServer;
   let clock: TestClock;
   const clients: RawClient[] = [];
@@ -78,7 +78,7 @@ describe('abuse', () => {
     await server.close();
   });
 
-  it('rapid reset: calls that are cancelled at once are limited', async () => {
+  it('limits rapid resets (calls that are cancelled immediately)', async () => {
     await start();
     const one = await client();
     for (let id = 1; id < 2 * 1500; id += 2) one.send(headers(id, requestFields('Hold')), resetStream(id, 8));
@@ -87,21 +87,21 @@ describe('abuse', () => {
     assert.equal(server.grpc.stats().calls, 0);
   });
 
-  it('mistakes that make the server reset calls have the same limit', async () => {
+  it('counts resets caused by client errors towards the rapid reset limit', async () => {
     await start();
     const one = await client();
     for (let id = 1; id < 2 * 1500; id += 2) one.send(headers(id, requestFields('Hold')), windowUpdate(id, 0));
     await endsCalmly(one);
   });
 
-  it('malformed requests have the same limit', async () => {
+  it('counts malformed requests towards the rapid reset limit', async () => {
     await start();
     const one = await client();
     for (let id = 1; id < 2 * 1500; id += 2) one.send(headers(id, [['a', 'b']]));
     await endsCalmly(one);
   });
 
-  it('CONTINUATION without end is limited in bytes', async () => {
+  it('limits the total size of CONTINUATION frames', async () => {
     await start();
     const one = await client();
     one.send(frame(FrameType.headers, 0, 1, literalFields(requestFields())));
@@ -109,7 +109,7 @@ describe('abuse', () => {
     await endsCalmly(one);
   });
 
-  it('CONTINUATION without end is limited in frames', async () => {
+  it('limits the number of CONTINUATION frames', async () => {
     await start();
     const one = await client();
     one.send(frame(FrameType.headers, 0, 1, literalFields(requestFields())));
@@ -117,7 +117,7 @@ describe('abuse', () => {
     await endsCalmly(one);
   });
 
-  it('a compressed header bomb is refused and not kept', async () => {
+  it('rejects a compressed header bomb without retaining it', async () => {
     await start();
     const one = await client();
     const large = Buffer.from(literalFields([['x-bomb', 'b'.repeat(3000)]]));
@@ -133,7 +133,7 @@ describe('abuse', () => {
     assert.equal(await one.outcome(201), '200 "hi" 0');
   });
 
-  it('a gzip bomb is refused', async () => {
+  it('rejects a gzip bomb', async () => {
     await start();
     const one = await client();
     const bomb = gzipSync(Buffer.alloc(50_000_000));
@@ -145,7 +145,7 @@ describe('abuse', () => {
     assert.equal(await one.outcome(1), '200 8 grpc: received message after decompression larger than max 2097152');
   });
 
-  it('pings that come too often end the connection', async () => {
+  it('closes a connection that pings too often', async () => {
     await start();
     const one = await client();
     for (let count = 0; count < 5; count++) one.send(ping());
@@ -154,7 +154,7 @@ describe('abuse', () => {
     await endsCalmly(one);
   });
 
-  it('pings between the messages of a stream are allowed', async () => {
+  it('allows pings between stream messages', async () => {
     await start();
     const one = await client();
     one.send(headers(1, requestFields('Open')));
@@ -168,7 +168,7 @@ describe('abuse', () => {
     assert.equal(one.isClosed, false);
   });
 
-  it('pings between responses are allowed', async () => {
+  it('allows pings between responses', async () => {
     await start();
     const one = await client();
     for (let id = 1; id < 40; id += 2) {
@@ -192,7 +192,7 @@ describe('abuse', () => {
     ['GOAWAY', frame(FrameType.goAway, 0, 0, Buffer.alloc(8))],
   ];
   for (const [name, bytes] of floods) {
-    it(`a flood of ${name} ends the connection`, async () => {
+    it(`closes the connection on a flood of ${name}`, async () => {
       await start();
       const one = await client();
       one.send(headers(1, requestFields('Hold')), unaryCall(3));
@@ -201,7 +201,7 @@ describe('abuse', () => {
     });
   }
 
-  it('a client that reads nothing is not read from either', async () => {
+  it('stops reading from a client that does not read its responses', async () => {
     await start({ socketQueueBytesMax: 100_000, socketQueueBytesHigh: 50_000, keepAliveTimeoutMs: 200 });
     const one = await client([4, 0x7fffffff]);
     one.send(windowUpdate(0, 0x7fff0000 - 65_535));
@@ -221,7 +221,7 @@ describe('abuse', () => {
     assert.ok(server.grpc.stats().callsStarted < 10_000);
   });
 
-  it('incomplete messages are bounded over all calls of a connection', async () => {
+  it('limits incomplete messages across all calls on a connection', async () => {
     await start({ heldBytesMax: 4_194_304, callWindowBytes: 2_000_000, connectionWindowBytes: 1_000_000 });
     const one = await client();
     const begin = Buffer.concat([Buffer.of(0), u32(2_000_000), Buffer.alloc(16_000)]);
@@ -238,7 +238,7 @@ describe('abuse', () => {
     await Promise.all(outcomes);
   });
 
-  it('a paused call holds no more than its window', async () => {
+  it('buffers at most one flow-control window for a paused call', async () => {
     await start({ callWindowBytes: 50_000 });
     const one = await client();
     one.send(headers(1, requestFields('Open')));
@@ -251,7 +251,7 @@ describe('abuse', () => {
     assert.deepEqual(server.events, ['cancel protocol']);
   });
 
-  it("the connection's window is given back as DATA comes, whoever takes it", async () => {
+  it('replenishes the connection window as DATA arrives, even if no handler consumes it', async () => {
     await start({ connectionWindowBytes: 65_535, callWindowBytes: 1_000_000 });
     const one = await client();
     one.send(headers(1, requestFields('Open')));
@@ -260,7 +260,7 @@ describe('abuse', () => {
     one.close();
   });
 
-  it('more calls at a time than allowed are refused, unharmed', async () => {
+  it('refuses calls over the concurrency limit without affecting other calls', async () => {
     await start({ callsPerConnectionMax: 3 });
     const one = await client();
     for (let id = 1; id <= 7; id += 2) one.send(headers(id, requestFields('Hold')), data(id, message('')));
@@ -271,7 +271,7 @@ describe('abuse', () => {
     assert.equal(await one.outcome(9), '200 "hi" 0');
   });
 
-  it('more connections than allowed are closed', async () => {
+  it('closes connections over the connection limit', async () => {
     await start({ connectionsMax: 2 });
     const [one, two, three] = [await client(), await client(), await client()];
     await three.closed();
@@ -282,7 +282,7 @@ describe('abuse', () => {
     assert.equal(server.grpc.stats().connectionsRefused, 1);
   });
 
-  it('a connection that never begins is closed', async () => {
+  it('closes a connection that never completes the HTTP/2 handshake', async () => {
     await start({ handshakeMs: HANDSHAKE_MS });
     const one = await RawClient.bare(server.port);
     clients.push(one);
@@ -291,7 +291,7 @@ describe('abuse', () => {
     await one.closed();
   });
 
-  it('a call that was answered is closed even if its client goes on sending', async () => {
+  it('closes a completed call even if the client keeps sending', async () => {
     await start();
     const one = await client();
     one.send(headers(1), data(1, message('hi'), 0));

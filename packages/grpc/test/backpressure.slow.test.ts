@@ -43,7 +43,7 @@ describe('backpressure on responses', () => {
     assert.equal(server.grpc.stats().bytesWaiting, 0);
   });
 
-  it('large responses are made one after the other, as the client takes them, and none is refused', async () => {
+  it('large responses are built one at a time as the client reads, and none is rejected', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect([4, WIDE]);
     const ids = Array.from({ length: 100 }, (_, index) => 2 * index + 1);
@@ -60,7 +60,7 @@ describe('backpressure on responses', () => {
     assert.equal(await client.outcome(1001), '200 "small" 0');
   });
 
-  it('a response in parts is made while the client reads it, and ends with a client that does not', async () => {
+  it('a chunked response is built as the client reads, and aborted if the client stops', async () => {
     await start({ lingerMs: 10_000, unreadMs: 200 });
     const client = await connect([4, 1_000_000]);
     client.send(windowUpdate(0, WIDE), unaryCall(1, '5000000', 'Parts'), unaryCall(3, '5000000', 'Parts'));
@@ -73,7 +73,7 @@ describe('backpressure on responses', () => {
     assert.deepEqual(server.events, ['gave up']);
   });
 
-  it('a response that its client leaves alone does not hold up the others of the connection', async () => {
+  it('an unread response does not block other responses on the connection', async () => {
     await start();
     const client = await connect(NO_WINDOW);
     client.send(large(1, 200_000), large(3, 50), windowUpdate(3, 1000));
@@ -85,7 +85,7 @@ describe('backpressure on responses', () => {
     assert.equal(received(client, 1), 200_005);
   });
 
-  it('a call that is cancelled while it waits comes to its end without a response', async () => {
+  it('no response is built for a call that is cancelled while waiting', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect(NO_WINDOW);
     client.send(large(1, 200_000));
@@ -95,7 +95,7 @@ describe('backpressure on responses', () => {
     assert.deepEqual(server.events, ['made', 'gave up']);
   });
 
-  it('a call is resumed once, even if it ends before it has answered', async () => {
+  it('a call is resumed only once, even if it ends before responding', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect(NO_WINDOW);
     client.send(large(1, 200_000));
@@ -107,7 +107,7 @@ describe('backpressure on responses', () => {
     assert.deepEqual(server.events, ['made', 'told']);
   });
 
-  it('an unread response is dropped in time, but not a stream in both directions', async () => {
+  it('an unread response times out, except on a bidirectional stream', async () => {
     await start({ unreadMs: 60 });
     const client = await connect(NO_WINDOW);
     client.send(headers(1, requestFields('Open')));
@@ -126,7 +126,7 @@ describe('backpressure on responses', () => {
     await until(() => received(client, 1) === 1005);
   });
 
-  it('one message on many streams takes the memory of one, and no call is dropped for it', async () => {
+  it('a message sent on many streams is buffered once, and causes no dropped calls', async () => {
     await start({ serverQueueBytesMax: 3_000_000 });
     const shared = Buffer.alloc(1_400_000);
     const others: RawClient[] = [];
@@ -149,7 +149,7 @@ describe('backpressure on responses', () => {
     assert.deepEqual([...new Set(server.events)], ['made']);
   });
 
-  it('where too much waits, those end that have not read for longest', async () => {
+  it('when the send queue overflows, the longest-stalled calls are aborted', async () => {
     await start({ serverQueueBytesMax: 1_000_000, queueBytesMax: 10_000_000 });
     const first = await connect(NO_WINDOW);
     first.send(large(1, 600_000));
@@ -163,7 +163,7 @@ describe('backpressure on responses', () => {
     assert.equal(received(second, 1), 600_005);
   });
 
-  it('where too much waits on all connections together, further large responses are made later, and none is refused', async () => {
+  it('when the server-wide send queue is full, large responses are delayed, not rejected', async () => {
     await start({ serverQueueBytesMax: 1_000_000 });
     const others: RawClient[] = [];
     for (let count = 0; count < 10; count++) others.push(await connect([4, WIDE]));
@@ -182,7 +182,7 @@ describe('backpressure on responses', () => {
     }
   });
 
-  it('streams wait while their connection has more to send than it can, and all go on', async () => {
+  it('streams pause while their connection is congested, and all resume afterwards', async () => {
     await start({ lingerMs: 10_000, queueBytesMax: 12_500 });
     const client = await connect([4, WIDE]);
     const streams = 300;
@@ -207,7 +207,7 @@ describe('backpressure on responses', () => {
     assert.equal(server.grpc.stats().calls, streams);
   });
 
-  it('messages of a client that does not read the responses to them wait', async (t) => {
+  it('incoming messages are paused while the client does not read the responses', async (t) => {
     // A waiting response counts with its whole block of the Buffer pool. A block of 64 KiB would hold all 100.
     const { poolSize } = Buffer;
     t.after(() => (Buffer.poolSize = poolSize));

@@ -12,8 +12,8 @@ function callOf(id: number): ServerCall {
 
 const streamId = fc.integer({ min: 0, max: 40 }).map((n) => 2 * n + 1);
 
-describe('the table of calls', () => {
-  it('holds what a Map would hold, whichever calls begin and end', () => {
+describe('the call table', () => {
+  it('behaves like a Map for any sequence of insertions and removals', () => {
     // Mix small consecutive stream ids with ids that are far apart.
     const id = fc.oneof(
       streamId,
@@ -46,8 +46,8 @@ describe('the table of calls', () => {
   });
 });
 
-describe('the queue of calls', () => {
-  it('is a Set: first come, first served, and what has left is linked to nothing', () => {
+describe('the call queue', () => {
+  it('behaves like an insertion-ordered Set, and unlinks removed calls', () => {
     const step = fc.record({ isEnd: fc.boolean(), at: fc.integer({ min: 0, max: 7 }) });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {

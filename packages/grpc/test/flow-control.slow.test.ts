@@ -41,7 +41,7 @@ describe('flow control', () => {
     await until(() => client.frames.filter((one) => one.type === FrameType.ping).length > answered);
   }
 
-  it("sends no more than a stream's window, and the rest byte by byte as it grows", async () => {
+  it('respects the stream window, and sends the rest as the window grows', async () => {
     client = await RawClient.connect(server.port, [4, 3]);
     client.send(unaryCall(1, 'hello'));
     await settled();
@@ -55,7 +55,7 @@ describe('flow control', () => {
     await until(() => client.frames.filter((one) => one.type === FrameType.headers).length === 2);
   });
 
-  it("sends no more than the connection's window, to all streams in turn", async () => {
+  it('respects the connection window, and shares it fairly between streams', async () => {
     client = await RawClient.connect(server.port, [4, 1_000_000]);
     for (const id of [1, 3, 5]) client.send(headers(id, requestFields('Open')));
     await until(() => server.open.length === 3);
@@ -68,7 +68,7 @@ describe('flow control', () => {
     assert.ok(Math.max(...counts) - Math.min(...counts) <= 16_384);
   });
 
-  it('a smaller initial window makes windows negative, and they must grow above 0 again', async () => {
+  it('pauses a stream while a reduced initial window leaves its window negative', async () => {
     client = await RawClient.connect(server.port, [4, 20]);
     client.send(headers(1, requestFields('Open')));
     await until(() => server.open.length === 1);
@@ -90,7 +90,7 @@ describe('flow control', () => {
     assert.equal(received(1), 100);
   });
 
-  it('a call whose client does not read costs others nothing', async () => {
+  it('does not let a stalled call block other calls', async () => {
     client = await RawClient.connect(server.port, [4, 0]);
     client.send(unaryCall(1, 'waits'));
     client.send(headers(3), windowUpdate(3, 100), data(3, message('goes')));
@@ -98,7 +98,7 @@ describe('flow control', () => {
     assert.equal(received(1), 0);
   });
 
-  it('tells a handler when to stop and when to go on', async () => {
+  it('signals a handler to pause and resume sending', async () => {
     client = await RawClient.connect(server.port, [4, 100_000]);
     client.send(headers(1, requestFields('Open')));
     await until(() => server.open.length === 1);
@@ -121,7 +121,7 @@ describe('flow control', () => {
     assert.equal(call.bytesQueued, 0);
   });
 
-  it('sends a message in two parts, of which the first may be used again at once and the second shared', async () => {
+  it('lets the sender of a two-part message reuse the head buffer and share the body', async () => {
     client = await RawClient.connect(server.port, [4, 0]);
     client.send(headers(1, requestFields('Open')), headers(3, requestFields('Open')), windowUpdate(3, 100_000));
     await until(() => server.open.length === 2);
@@ -146,7 +146,7 @@ describe('flow control', () => {
     for (const call of server.open) assert.equal(call.bytesQueued, 0);
   });
 
-  it('takes larger messages than the windows, and gives the windows back', async () => {
+  it('accepts messages larger than the windows, and replenishes the windows', async () => {
     client = await RawClient.connect(server.port);
     const large = message(Buffer.alloc(1_500_000, 'm'));
     client.send(headers(1, requestFields('Sum')));
@@ -164,7 +164,7 @@ describe('flow control', () => {
     assert.equal(await client.outcome(1), '200 "1500000" 0');
   });
 
-  it('pauses and resumes what comes in', async () => {
+  it('pauses and resumes incoming messages', async () => {
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Open')));
     await until(() => server.open.length === 1);

@@ -75,7 +75,7 @@ async function over(url: string, options: Parameters<typeof connect>[1]): Promis
   }
 }
 
-describe('foreign clients', () => {
+describe('the server with third-party clients', () => {
   let server: EchoServer;
   let folder: string;
   let bodyFile: string;
@@ -90,17 +90,17 @@ describe('foreign clients', () => {
     await rm(folder, { recursive: true, force: true });
   });
 
-  it("answers Node's http2", () => over(`http://127.0.0.1:${server.port}`, {}));
+  it('serves node:http2', () => over(`http://127.0.0.1:${server.port}`, {}));
 
-  it("answers Node's http2 without a header table, and with small windows", () =>
+  it('serves node:http2 with no header table and small windows', () =>
     over(`http://127.0.0.1:${server.port}`, {
       settings: { headerTableSize: 0, initialWindowSize: 1000, maxFrameSize: 16_384 },
     }));
 
-  it("answers Node's http2 with a smaller header table", () =>
+  it('serves node:http2 with a reduced header table', () =>
     over(`http://127.0.0.1:${server.port}`, { settings: { headerTableSize: 1000 } }));
 
-  it('answers over TLS', async () => {
+  it('serves calls over TLS', async () => {
     const listener = createServer(
       { key: TEST_KEY, cert: TEST_CERTIFICATE, ALPNProtocols: ['h2'] },
       (socket: TLSSocket) => server.grpc.accept(socket),
@@ -111,7 +111,7 @@ describe('foreign clients', () => {
     listener.close();
   });
 
-  it('answers nghttp', async (t) => {
+  it('serves nghttp', async (t) => {
     if (!optionalTool(t, 'nghttp')) return;
     const url = `http://127.0.0.1:${server.port}/test.Echo/Unary`;
     const { stdout } = await run('nghttp', [
@@ -132,7 +132,7 @@ describe('foreign clients', () => {
     assert.match(text, /hello/);
   });
 
-  it('answers h2load, every call of thousands', async (t) => {
+  it('serves thousands of h2load calls without a failure', async (t) => {
     if (!optionalTool(t, 'h2load')) return;
     const url = `http://127.0.0.1:${server.port}/test.Echo/Unary`;
     const before = server.grpc.stats().callsStarted;
@@ -156,7 +156,7 @@ describe('foreign clients', () => {
     assert.equal(server.grpc.stats().callsStarted - before, 20_000);
   });
 
-  it('answers etcdctl, which is a client of grpc-go', async (t) => {
+  it('serves etcdctl, a grpc-go client', async (t) => {
     if (!optionalTool(t, 'etcdctl')) return;
     const grpc = new GrpcServer();
     // The hex string encodes RangeResponse { kvs: [{ key: "k", value: "v" }], count: 1 }.

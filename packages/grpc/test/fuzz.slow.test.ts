@@ -5,7 +5,7 @@ import { recordTraffic } from './fuzz/recording.js';
 
 const FRAMES = 30_000;
 
-it('mutated traffic of real clients never brings the server down', async (t) => {
+it('mutated traffic from real clients never crashes the server', async (t) => {
   const fuzzer = new Fuzzer(await recordTraffic());
   let seed = Number(process.env['FUZZ_SEED'] ?? 1);
   for (; fuzzer.result.frames < FRAMES; seed++) {

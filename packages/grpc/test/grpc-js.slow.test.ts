@@ -13,7 +13,7 @@ interface Outcome {
   readonly reply: Buffer | undefined;
 }
 
-describe('with @grpc/grpc-js', () => {
+describe('the server with @grpc/grpc-js', () => {
   let server: EchoServer;
   let client: Client;
 
@@ -35,7 +35,7 @@ describe('with @grpc/grpc-js', () => {
     });
   }
 
-  it('answers unary calls of every size', async () => {
+  it('serves unary calls of every size', async () => {
     for (const bytes of [0, 1, 100, 16_379, 16_380, 70_000, 1_000_000]) {
       const request = Buffer.alloc(bytes, 'x');
       const { error, reply } = await unary('Unary', request);
@@ -44,7 +44,7 @@ describe('with @grpc/grpc-js', () => {
     }
   });
 
-  it('answers many calls at a time', async () => {
+  it('serves many concurrent calls', async () => {
     const outcomes = await Promise.all(
       Array.from({ length: 500 }, (_, index) => unary('Unary', Buffer.from(`${index}`))),
     );
@@ -54,14 +54,14 @@ describe('with @grpc/grpc-js', () => {
     );
   });
 
-  it('takes long metadata', async () => {
+  it('accepts large metadata', async () => {
     const metadata = new Metadata();
     metadata.set('first', 'x'.repeat(60_000));
     const { error, reply } = await unary('Metadata', Buffer.alloc(0), metadata);
     assert.deepEqual([error, String(reply)], [null, '/test.Echo/Metadata']);
   });
 
-  it('carries a status with its text and trailing metadata', async () => {
+  it('returns a status with its message and trailing metadata', async () => {
     const { error } = await unary('Fail', Buffer.from('9|grün % "quoted"\nline'));
     assert.equal(error?.code, status.FAILED_PRECONDITION);
     assert.equal(error.details, 'grün % "quoted"\nline');
@@ -69,7 +69,7 @@ describe('with @grpc/grpc-js', () => {
     assert.deepEqual(error.metadata.get('detail-bin'), [Buffer.from([0, 1, 2, 255])]);
   });
 
-  it('carries metadata both ways, bytes included', async () => {
+  it('passes text and binary metadata in both directions', async () => {
     const metadata = new Metadata();
     metadata.set('first', 'hello');
     metadata.set('bytes-bin', Buffer.from([250, 0, 1]));
@@ -86,7 +86,7 @@ describe('with @grpc/grpc-js', () => {
     assert.deepEqual(trailers.get('last'), ['trailer']);
   });
 
-  it('says which method or service it does not know, as grpc-go does', async () => {
+  it('names an unknown method or service in the error, as grpc-go does', async () => {
     const method = await unary('Nothing', Buffer.alloc(0));
     assert.equal(method.error?.code, status.UNIMPLEMENTED);
     assert.equal(method.error.details, 'unknown method Nothing for service test.Echo');
@@ -102,7 +102,7 @@ describe('with @grpc/grpc-js', () => {
     assert.equal(error.details, 'grpc: received message larger than max (2097153 vs. 2097152)');
   });
 
-  it('ends a call whose deadline has passed, and tells its handler', async () => {
+  it('ends a call at its deadline and notifies the handler', async () => {
     server.events.length = 0;
     const { error } = await unary('Hold', Buffer.alloc(0), new Metadata(), 60);
     assert.equal(error?.code, status.DEADLINE_EXCEEDED);
@@ -111,7 +111,7 @@ describe('with @grpc/grpc-js', () => {
     assert.equal(server.held.at(-1)?.isCancelled, true);
   });
 
-  it('tells a handler that its client has cancelled', async () => {
+  it('notifies the handler when the client cancels', async () => {
     server.events.length = 0;
     const before = server.held.length;
     const call = client.makeUnaryRequest('/test.Echo/Hold', same, asIs, Buffer.alloc(0), () => undefined);
@@ -121,7 +121,7 @@ describe('with @grpc/grpc-js', () => {
     assert.deepEqual(server.events, ['cancel client']);
   });
 
-  it('streams from the server', async () => {
+  it('supports server streaming', async () => {
     const call = client.makeServerStreamRequest('/test.Echo/Repeat', same, asIs, Buffer.from('again'));
     const replies: string[] = [];
     for await (const reply of call) replies.push(String(reply));
@@ -131,7 +131,7 @@ describe('with @grpc/grpc-js', () => {
     );
   });
 
-  it('streams from the client', async () => {
+  it('supports client streaming', async () => {
     const reply = await new Promise<Buffer | undefined>((resolve, reject) => {
       const call = client.makeClientStreamRequest('/test.Echo/Sum', same, asIs, (error, value) => {
         if (error === null) resolve(value);
@@ -143,7 +143,7 @@ describe('with @grpc/grpc-js', () => {
     assert.equal(String(reply), '500000');
   });
 
-  it('streams both ways at a time', async () => {
+  it('supports bidirectional streaming', async () => {
     const call = client.makeBidiStreamRequest('/test.Echo/Chat', same, asIs);
     const replies: string[] = [];
     const ended = new Promise<void>((resolve) => call.on('end', resolve));
@@ -157,7 +157,7 @@ describe('with @grpc/grpc-js', () => {
     assert.deepEqual(replies, ['0', '1', '2']);
   });
 
-  it('ends the call of a handler that throws, and goes on', async () => {
+  it('fails a call whose handler throws, and keeps serving', async () => {
     server.events.length = 0;
     const { error } = await unary('Throw', Buffer.alloc(0));
     assert.equal(error?.code, status.INTERNAL);

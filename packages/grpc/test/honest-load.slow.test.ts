@@ -23,7 +23,7 @@ const CALLS = 4000;
 /** The ids of a client's first streams. */
 const ids = (count: number): number[] => Array.from({ length: count }, (_, index) => 2 * index + 1);
 
-describe('honest load', () => {
+describe('legitimate heavy load', () => {
   let server: EchoServer;
   const clients: RawClient[] = [];
 
@@ -43,7 +43,7 @@ describe('honest load', () => {
     await server.close();
   });
 
-  it('a client that gives up many calls together loses only these calls', async () => {
+  it('a client can cancel many calls at once without losing its connection', async () => {
     const client = await start({ cancelBurst: 100, cancelsPerSecond: 1 });
     client.send(...ids(CALLS).map((id) => Buffer.concat([headers(id, requestFields('Hold')), data(id, message(''))])));
     await until(() => server.held.length === CALLS);
@@ -56,7 +56,7 @@ describe('honest load', () => {
     assert.equal(server.grpc.stats().callsCancelled, CALLS);
   });
 
-  it('a client may give up calls that the server has just ended for the same reason', async () => {
+  it('cancelling calls that just timed out on the server does not count as abuse', async () => {
     const client = await start({ idleFrameBurst: 100, idleFramesPerSecond: 1 });
     const hold = requestFields('Hold', ['grpc-timeout', '5m']);
     client.send(...ids(CALLS).map((id) => Buffer.concat([headers(id, hold), data(id, message(''))])));
@@ -66,7 +66,7 @@ describe('honest load', () => {
     assert.equal(await client.outcome(2 * CALLS + 1), '200 "hi" 0');
   });
 
-  it('settings do not look at streams that have nothing to send', async (t) => {
+  it('a SETTINGS frame does not trigger a scan of idle streams', async (t) => {
     const client = await start();
     client.send(...ids(1000).map((id) => headers(id, requestFields('Open'))));
     await until(() => server.open.length === 1000);

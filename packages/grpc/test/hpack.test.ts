@@ -41,7 +41,7 @@ const THIRD = [
 ];
 
 describe('HPACK', () => {
-  it('decodes the requests of C.3', () => {
+  it('decodes the example requests in RFC 7541 C.3', () => {
     const decoder = new HpackDecoder(10_000);
     assert.deepEqual(decode(decoder, '8286 8441 0f77 7777 2e65 7861 6d70 6c65 2e63 6f6d'), REQUEST);
     assert.deepEqual(decode(decoder, '8286 84be 5808 6e6f 2d63 6163 6865'), SECOND);
@@ -51,7 +51,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('decodes the requests of C.4, with Huffman coding', () => {
+  it('decodes the Huffman-coded example requests in RFC 7541 C.4', () => {
     const decoder = new HpackDecoder(10_000);
     assert.deepEqual(decode(decoder, '8286 8441 8cf1 e3c2 e5f2 3a6b a0ab 90f4 ff'), REQUEST);
     assert.deepEqual(decode(decoder, '8286 84be 5886 a8eb 1064 9cbf'), SECOND);
@@ -67,7 +67,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('evicts the oldest entries, and forgets all for one that is too large', () => {
+  it('evicts the oldest entries, and clears the table for an oversized entry', () => {
     const decoder = new HpackDecoder(100_000);
     const bytes = 2000;
     decode(decoder, added('a', 'x'.repeat(bytes)) + added('b', 'y'.repeat(bytes)));
@@ -79,7 +79,7 @@ describe('HPACK', () => {
     assert.throws(() => decode(decoder, 'be'), /not in the table/);
   });
 
-  it('keeps what fits into the limit, counts all, and stays in step', () => {
+  it('truncates an oversized header list, but counts its size and keeps the table in sync', () => {
     const decoder = new HpackDecoder(100);
     assert.deepEqual(decode(decoder, '8286 8441 0f77 7777 2e65 7861 6d70 6c65 2e63 6f6d'), REQUEST.slice(0, 4));
     assert.equal(decoder.isTooLarge, true);
@@ -88,7 +88,7 @@ describe('HPACK', () => {
     assert.equal(decoder.isTooLarge, false);
   });
 
-  it('fails only with a compression error, whatever the bytes', () => {
+  it('throws only compression errors on arbitrary input', () => {
     fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ minLength: 1, maxLength: 60 }), { minLength: 1, maxLength: 4 }),
@@ -109,7 +109,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('decodes what it has encoded as literals', () => {
+  it('round-trips fields encoded as literals', () => {
     const text = fc.string({
       unit: fc.integer({ min: 0, max: 255 }).map((code) => String.fromCharCode(code)),
       maxLength: 300,
@@ -122,7 +122,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('encodes responses that a decoder understands in whatever order they come', () => {
+  it('encodes responses that can be decoded in any order', () => {
     const step = fc.constantFrom('head', 'ok', 'both', 'fields', 'shrink');
     fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
@@ -144,7 +144,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('recognises a block by its bytes only while the table is the same', () => {
+  it('reuses a cached header block only while the table is unchanged', () => {
     const cache = new BlockCache<string>();
     const block = Buffer.from('xxabcyy');
     assert.equal(cache.find(block, 2, 5, 0), undefined);

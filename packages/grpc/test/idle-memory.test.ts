@@ -18,7 +18,7 @@ function usesPool(work: () => void): boolean {
   return Buffer.allocUnsafe(8).byteOffset !== before.byteOffset + 8;
 }
 
-it('the decoder of a connection, half a frame and half a header block are outside the pool', () => {
+it('HPACK decoders, partial frames and partial header blocks do not use the Buffer pool', () => {
   const half = frame(FrameType.data, 0, 1, Buffer.alloc(200)).subarray(0, 100);
   assert.ok(usesPool(() => Buffer.from(half)));
   assert.ok(!usesPool(() => new HpackDecoder(8192)));

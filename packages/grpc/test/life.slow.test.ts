@@ -27,7 +27,7 @@ function healthFields(method: string): Fields {
   return requestFields().map(([name, value]) => [name, name === ':path' ? `/grpc.health.v1.Health/${method}` : value]);
 }
 
-describe("a connection's life", () => {
+describe('connection lifecycle', () => {
   let server: EchoServer;
   let client: RawClient;
   afterEach(async () => {
@@ -35,7 +35,7 @@ describe("a connection's life", () => {
     await server.close();
   });
 
-  it('pings a silent client, and goes on when the response comes', async (t) => {
+  it('pings an idle client, and keeps the connection if it responds', async (t) => {
     const clock = new TestClock(t);
     server = await startEchoServer({ keepAliveIntervalMs: 1000, keepAliveTimeoutMs: 1000 });
     client = await RawClient.connect(server.port);
@@ -53,7 +53,7 @@ describe("a connection's life", () => {
     assert.equal(await client.outcome(1), '200 "hi" 0');
   });
 
-  it('gives up a client that gives no sign of life', async (t) => {
+  it('disconnects an unresponsive client', async (t) => {
     const clock = new TestClock(t);
     server = await startEchoServer({ keepAliveIntervalMs: 1000, keepAliveTimeoutMs: 1000 });
     client = await RawClient.connect(server.port);
@@ -66,7 +66,7 @@ describe("a connection's life", () => {
     assert.deepEqual(server.events, ['cancel connection']);
   });
 
-  it('stops gracefully: no new calls, those in flight end, then the connection', async () => {
+  it('shuts down gracefully: refuses new calls, finishes active ones, then closes', async () => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Hold')), data(1, message('')));
@@ -105,7 +105,7 @@ describe("a connection's life", () => {
     await client.closed();
   });
 
-  it('accepts no connection while it is closing', async () => {
+  it('refuses new connections during shutdown', async () => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     await client.next(FrameType.settings);
@@ -114,7 +114,7 @@ describe("a connection's life", () => {
     await late.closed();
   });
 
-  it('tells the handlers when their connection ends', async () => {
+  it('notifies handlers when their connection closes', async () => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Hold')), data(1, message('')), headers(3, requestFields('Open')));
@@ -127,7 +127,7 @@ describe("a connection's life", () => {
     assert.equal(server.open[0]?.send(Buffer.from('x')), false);
   });
 
-  it('a second response to a call is a mistake of its handler', async () => {
+  it('throws if a handler responds to a call twice', async () => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Hold')), data(1, message('')));
@@ -136,7 +136,7 @@ describe("a connection's life", () => {
     assert.throws(() => server.held[0]?.reply(Buffer.from('x')), /has already ended/);
   });
 
-  it('takes what was read from the socket before', async () => {
+  it('accepts a socket together with bytes that were already read from it', async () => {
     server = await startEchoServer();
     const grpc = new GrpcServer();
     registerEcho(grpc);
@@ -154,7 +154,7 @@ describe("a connection's life", () => {
     await grpc.close(0);
   });
 
-  it('takes a socket that was paused', async () => {
+  it('accepts a paused socket', async () => {
     server = await startEchoServer();
     const listener = createServer({ pauseOnConnect: true }, (socket: Socket) => server.grpc.accept(socket));
     await listening(listener);
@@ -164,7 +164,7 @@ describe("a connection's life", () => {
     listener.close();
   });
 
-  it('leaves a client the time to read its responses when the server stops', async (t) => {
+  it('gives a client time to read its responses during shutdown', async (t) => {
     const clock = new TestClock(t);
     server = await startEchoServer({ lingerMs: 40 });
     client = await RawClient.connect(server.port, [4, 0x7fffffff]);
@@ -185,7 +185,7 @@ describe("a connection's life", () => {
     await closed;
   });
 
-  it('writes all responses of a turn at once', async () => {
+  it('batches all responses from one event loop iteration into a single write', async () => {
     server = await startEchoServer();
     const grpc = new GrpcServer();
     registerEcho(grpc);
@@ -210,7 +210,7 @@ describe("a connection's life", () => {
     await grpc.close(0);
   });
 
-  it('reports health, and changes of it to those who watch', async () => {
+  it('reports health, and notifies watchers when it changes', async () => {
     server = await startEchoServer();
     const grpc = new GrpcServer();
     const health = new HealthService(grpc);

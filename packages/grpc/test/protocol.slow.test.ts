@@ -71,7 +71,7 @@ describe('the protocol', () => {
     await client.closed();
   });
 
-  it('takes a connection byte by byte', async () => {
+  it('accepts input that arrives one byte at a time', async () => {
     const client = await RawClient.bare(server.port);
     client.socket.setNoDelay(true);
     for (const byte of Buffer.concat([CLIENT_PREFACE, settings(), headers(1), data(1, message('hi'))])) {
@@ -82,7 +82,7 @@ describe('the protocol', () => {
     client.close();
   });
 
-  it('acknowledges settings and says its own first', async () => {
+  it("sends its own SETTINGS before acknowledging the client's", async () => {
     const client = await RawClient.connect(server.port, [4, 1000]);
     client.send(ping());
     await client.next(FrameType.ping);

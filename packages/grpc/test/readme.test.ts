@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 const PACKAGE = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const run = promisify(execFile);
 
-test('its example runs and prints what it says', async () => {
+test('the README example runs and prints the documented output', async () => {
   const code = /```js\n([^`]*(?:`[^`\n]+`[^`]*)*)```/.exec(readFileSync(path.join(PACKAGE, 'README.md'), 'utf8'))?.[1];
   assert.ok(code !== undefined, 'there is an example');
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-grpc-readme-'));

@@ -34,7 +34,7 @@ async function clientOf(t: TestContext, grpc: GrpcServer): Promise<RawClient> {
 }
 
 for (const [name, frames] of Object.entries(BURSTS)) {
-  test(`${name} take turns, in their order`, async (t) => {
+  test(`${name} are processed in order, yielding to the event loop`, async (t) => {
     const events: unknown[] = [];
     const work = (request: Uint8Array): void => {
       events.push(request.at(-1));
@@ -54,7 +54,7 @@ for (const [name, frames] of Object.entries(BURSTS)) {
   });
 }
 
-test('a spent turn takes only a few bytes from a connection, however small its pieces are', () => {
+test('an exhausted time slice admits only a few more bytes per connection, even in tiny chunks', () => {
   const line = new Turns();
   const [flood, probe] = [{}, {}];
   assert.ok(line.admits(flood, 65_536));
@@ -63,7 +63,7 @@ test('a spent turn takes only a few bytes from a connection, however small its p
   assert.ok(line.admits(probe, 200));
 });
 
-test('calls in tiny frames take turns too', async (t) => {
+test('calls sent in tiny frames yield to the event loop', async (t) => {
   const events: string[] = [];
   const grpc = new GrpcServer({});
   grpc.unary('/test.Echo/Unary', () => {
@@ -80,7 +80,7 @@ test('calls in tiny frames take turns too', async (t) => {
   assert.equal(events.join(), 'call,other work,'.repeat(3).slice(0, -1));
 });
 
-test("a stream's small messages take turns once they have spent one", async (t) => {
+test('a stream of small messages yields to other work once its time slice is used up', async (t) => {
   const events: string[] = [];
   const grpc = new GrpcServer({});
   grpc.bidi('/test.Echo/Chat', (call) =>

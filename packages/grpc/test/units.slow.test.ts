@@ -11,7 +11,7 @@ import { GrpcServer } from '../src/index.js';
 import { until } from './support/until.js';
 
 describe('limits', () => {
-  it('that make no sense are refused', () => {
+  it('rejects invalid limits', () => {
     assert.throws(() => new GrpcServer({ messageBytesMax: 0 }), RangeError);
     assert.throws(() => new GrpcServer({ callWindowBytes: 2 ** 31 }), RangeError);
     assert.throws(() => new GrpcServer({ connectionWindowBytes: 1000 }), RangeError);
@@ -20,7 +20,7 @@ describe('limits', () => {
 });
 
 describe('grpc-timeout', () => {
-  it('has a number of at most eight digits and a unit', () => {
+  it('accepts at most eight digits followed by a unit', () => {
     const values = ['1H', '2M', '3S', '4m', '5000u', '6000000n', '99999999m', '0S'];
     assert.deepEqual(values.map(parseTimeoutMs), [3_600_000, 120_000, 3000, 4, 5, 6, 99_999_999, 0]);
     for (const bad of ['', 'S', '1', '-1S', '1.5S', '123456789S', '1s', ' 1S']) {
@@ -30,7 +30,7 @@ describe('grpc-timeout', () => {
 });
 
 describe('metadata', () => {
-  it('reads texts and bytes, repeated and joined, and hides what belongs to the protocol', () => {
+  it('reads text, binary, repeated and joined values, and hides reserved headers', () => {
     const metadata = new Metadata([
       ':path',
       '/x',
@@ -61,7 +61,7 @@ describe('metadata', () => {
     );
   });
 
-  it('writes bytes as base64, and refuses what cannot be sent', () => {
+  it('encodes binary values as base64, and rejects invalid metadata', () => {
     assert.deepEqual(
       toHeaderFields([
         ['a', 'x'],
@@ -85,7 +85,7 @@ describe('metadata', () => {
     }
   });
 
-  it('encodes status messages, and cuts long ones', () => {
+  it('encodes status messages, and truncates long ones', () => {
     assert.equal(encodeStatusMessage('plain, "quoted" (text)'), 'plain, "quoted" (text)');
     assert.equal(encodeStatusMessage('100 %\né'), '100 %25%0A%C3%A9');
     assert.ok(encodeStatusMessage('x'.repeat(10_000)).length <= 4096);
@@ -93,7 +93,7 @@ describe('metadata', () => {
 });
 
 describe('methods', () => {
-  it('need a path of a service and a method, once', () => {
+  it('require a unique path of the form /service/method', () => {
     const table = new MethodTable();
     table.add('/a.B/C', { kind: 'unary', handler: () => undefined });
     assert.throws(() => table.add('/a.B/C', { kind: 'unary', handler: () => undefined }), TypeError);
@@ -108,7 +108,7 @@ function entry(deadlineMs: number, expire: () => void): DeadlineEntry {
 }
 
 describe('deadlines', () => {
-  it('come in order, not early, and not for those removed', async () => {
+  it('fire in order, never early, and not after removal', async () => {
     const wheel = new DeadlineWheel(() => performance.now());
     const expired: number[] = [];
     let early = 0;
@@ -139,7 +139,7 @@ describe('deadlines', () => {
     assert.equal(wheel.size, 0);
   });
 
-  it('a round later than the wheel has slots still come, by a clock that jumps', async () => {
+  it('fire beyond one rotation of the timer wheel, even if the clock jumps', async () => {
     let now = 0;
     const wheel = new DeadlineWheel(() => now);
     const expired: number[] = [];
@@ -158,7 +158,7 @@ describe('deadlines', () => {
 });
 
 describe('budgets', () => {
-  it('refill with time up to their burst', () => {
+  it('refill over time up to their burst size', () => {
     const budget = new TokenBucket(10, 1000, 0);
     assert.equal(budget.take(0, 10), true);
     assert.equal(budget.take(0, 1), false);
@@ -170,7 +170,7 @@ describe('budgets', () => {
     assert.equal(budget.take(1000, 3), true);
   });
 
-  it('pings: three too early are too many; a response forgives', () => {
+  it('reject the third early ping, and allow pings again after a response', () => {
     const rule = new PingPolicy(100);
     assert.deepEqual(
       [0, 10, 20, 30].map((ms) => rule.ping(ms, true)),
@@ -190,7 +190,7 @@ describe('budgets', () => {
 });
 
 describe('closed streams', () => {
-  it('the last ones are remembered', () => {
+  it('the most recently closed streams are remembered', () => {
     const closed = new ClosedStreams();
     assert.equal(closed.ending(1), StreamEnding.unknown);
     closed.add(1, StreamEnding.complete);
