@@ -181,14 +181,14 @@ describe('protection against abusive clients', () => {
 
   const floods: readonly (readonly [name: string, bytes: Uint8Array])[] = [
     ['SETTINGS', settings([4, 65_535])],
-    ['acknowledgements of SETTINGS', frame(FrameType.settings, Flag.ack, 0)],
+    ['SETTINGS acknowledgements', frame(FrameType.settings, Flag.ack, 0)],
     ['PRIORITY', frame(FrameType.priority, 0, 3, Buffer.alloc(5))],
     ['frames of unknown types', frame(0x42, 0, 0)],
     ['empty DATA', data(1, Buffer.alloc(0), 0)],
-    ['DATA of padding', data(1, Buffer.of(1, 0), Flag.padded)],
+    ['padding-only DATA', data(1, Buffer.of(1, 0), Flag.padded)],
     ['WINDOW_UPDATE', windowUpdate(1, 1)],
-    ['answers to no ping', frame(FrameType.ping, Flag.ack, 0, Buffer.alloc(8))],
-    ['RST_STREAM of streams that are gone', resetStream(3, 8)],
+    ['unsolicited PING acknowledgements', frame(FrameType.ping, Flag.ack, 0, Buffer.alloc(8))],
+    ['RST_STREAM on closed streams', resetStream(3, 8)],
     ['GOAWAY', frame(FrameType.goAway, 0, 0, Buffer.alloc(8))],
   ];
   for (const [name, bytes] of floods) {
