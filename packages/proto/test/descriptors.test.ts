@@ -15,7 +15,7 @@ import {
 } from '../src/index.js';
 import { MESSAGE_NAMES, MESSAGE_TABLE } from './arbitrary.js';
 
-test('fields are in the order of their numbers, which is the order on the wire', () => {
+test('fields are sorted by field number, as on the wire', () => {
   for (const [name, fields] of Object.entries(MESSAGE_TABLE)) {
     const numbers = Object.values(fields).map(({ number }) => number);
     assert.deepEqual(
@@ -27,7 +27,7 @@ test('fields are in the order of their numbers, which is the order on the wire',
   }
 });
 
-test('the gateway has every method except RangeStream, Dispatch and the health service, and two paths for some lease methods', () => {
+test('the gateway routes every method except RangeStream, Dispatch and health checks', () => {
   const without = [...METHODS_BY_PATH.values()]
     .filter(({ httpPaths }) => httpPaths.length === 0)
     .map(({ path }) => path);
@@ -45,11 +45,11 @@ test('the gateway has every method except RangeStream, Dispatch and the health s
   for (const path of paths) assert.match(path, /^\/v3\/[a-z/-]+$/);
 });
 
-test('CODECS has every message by its name', () => {
+test('CODECS lists every message by name', () => {
   for (const name of MESSAGE_NAMES) assert.equal(CODECS.get(name)?.name, name);
 });
 
-test('the type of a method has its messages and its kind', () => {
+test("a method's type includes its message types and its streaming kind", () => {
   const range: Method<RangeRequest, RangeResponse, 'unary'> = SERVICES['etcdserverpb.KV'].Range;
   assert.equal(range.request, RangeRequest);
   assert.equal(range.response, RangeResponse);

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ETCD_ERRORS, etcdErrorNameOf, GRPC_CODES, httpStatusOf } from '../src/index.js';
 
-test('every error is found by its text', () => {
+test('every etcd error can be looked up by its message', () => {
   for (const [name, { text }] of Object.entries(ETCD_ERRORS)) assert.equal(etcdErrorNameOf(text), name);
   assert.equal(etcdErrorNameOf('etcdserver: no such error'), undefined);
 });
 
-test('errors that clients react to have the text and the code of etcd', () => {
+test("errors that clients depend on have etcd's message and code", () => {
   assert.deepEqual(ETCD_ERRORS.Compacted, {
     grpcCode: 11,
     text: 'etcdserver: mvcc: required revision has been compacted',
@@ -26,7 +26,7 @@ test('errors without a code in etcd are UNKNOWN', () => {
   assert.deepEqual(ETCD_ERRORS.ElectionNotLeader, { grpcCode: 2, text: 'election: not leader' });
 });
 
-test("texts have etcd's prefix, except those from its libraries", () => {
+test("error messages have etcd's prefix, except those from etcd's libraries", () => {
   const bare = Object.values(ETCD_ERRORS).filter(({ text }) => !text.startsWith('etcdserver: '));
   assert.deepEqual(
     bare.map(({ text }) => text.replace(/[: ].*/, '')),
@@ -34,7 +34,7 @@ test("texts have etcd's prefix, except those from its libraries", () => {
   );
 });
 
-test('each gRPC code has the HTTP status of the gateway', () => {
+test("each gRPC code maps to the gateway's HTTP status", () => {
   const statuses = Object.fromEntries(Object.entries(GRPC_CODES).map(([name, code]) => [name, httpStatusOf(code)]));
   assert.deepEqual(statuses, {
     OK: 200,

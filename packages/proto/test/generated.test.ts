@@ -29,7 +29,7 @@ function merged(name: string, earlier: AnyMessage, later: AnyMessage): AnyMessag
   );
 }
 
-test('two encoded messages, one after the other, are read as one message with merged fields', () => {
+test('two concatenated messages decode as one message with merged fields', () => {
   for (const name of MESSAGE_NAMES) {
     const codec = CODECS.get(name) as Codec<AnyMessage>;
     fc.assert(

@@ -31,7 +31,7 @@ function isJson(text: string): boolean {
 const agrees = (text: string): void =>
   assert.equal(matchBrackets(text, 100) !== undefined, isJson(text), JSON.stringify(text));
 
-test('a text of any pieces is JSON exactly if JSON.parse takes it', () => {
+test('the JSON validator agrees with JSON.parse on random token sequences', () => {
   const property = fc.property(fc.array(pieces, { maxLength: 6 }), (some) => {
     for (const [before, after] of [
       ['', ''],
@@ -46,7 +46,7 @@ test('a text of any pieces is JSON exactly if JSON.parse takes it', () => {
   fc.assert(property, { numRuns: 4_000 });
 });
 
-test('so is a JSON text with one piece more, or one character less', () => {
+test('the JSON validator agrees with JSON.parse after a token is added or a character removed', () => {
   const property = fc.property(fc.json({ maxDepth: 3 }), fc.nat(), pieces, (text, place, piece) => {
     const at = place % (text.length + 1);
     for (const one of [text, text.slice(0, at) + piece + text.slice(at), text.slice(0, at) + text.slice(at + 1)]) {

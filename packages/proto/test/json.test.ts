@@ -52,7 +52,7 @@ test('a range response has proto names, strings for 64-bit integers, base64, and
   assert.equal(JSON.stringify(RangeResponse.toJson({ kvs: [] })), '{}');
 });
 
-test('toJson throws before it makes a text that is too long', () => {
+test('toJson throws before building output that exceeds the length limit', () => {
   const kvs = Array.from({ length: 100 }, (_, index) => ({
     key: text(`key ${index}`),
     value: new Uint8Array(index * 10),
@@ -67,7 +67,7 @@ test('toJson throws before it makes a text that is too long', () => {
   }
 });
 
-test('names have the spelling of the .proto files', () => {
+test('JSON field names are spelled as in the .proto files', () => {
   assert.deepEqual(LeaseGrantResponse.toJson({ ID: 7_587_848_943_239_472_601n, TTL: 300 }), {
     ID: '7587848943239472601',
     TTL: '300',
@@ -85,7 +85,7 @@ test('names have the spelling of the .proto files', () => {
   assert.deepEqual(UserAddOptions.toJson({ noPassword: true }), { no_password: true });
 });
 
-test('32-bit integers are numbers, enumerations are names or numbers, and members of oneofs are written even if they are 0', () => {
+test('JSON uses numbers for 32-bit integers, names for known enums, and keeps zero oneof fields', () => {
   assert.deepEqual(HashKVResponse.toJson({ hash: 4_294_967_295, hashRevision: 3 }), {
     hash: 4_294_967_295,
     hash_revision: '3',
@@ -100,7 +100,7 @@ test('32-bit integers are numbers, enumerations are names or numbers, and member
   });
 });
 
-test('requests may have proto names or camelCase, integers as numbers or strings, enumerations by name or number', () => {
+test('JSON requests accept either form of field names, integers and enums', () => {
   const expected = {
     ...RangeRequest.create(),
     key: text('a'),
@@ -178,7 +178,7 @@ test('an error for an invalid value names the field and its allowed values', () 
   );
 });
 
-test('an error has only the beginning of a long value', () => {
+test('a long value is truncated in an error message', () => {
   const digits = '1'.repeat(100_000);
   for (const json of [`{"TTL":${digits}}`, `{"TTL":"${digits}"}`, `{"TTL":"x${digits}"}`]) {
     assert.throws(
@@ -207,7 +207,7 @@ test('fractions, strings with exponents and integers out of range are invalid', 
   }
 });
 
-test('integers beyond 2^53 without quotation marks are exact', () => {
+test('unquoted integers above 2^53 are parsed exactly', () => {
   const request = LeaseGrantRequest.fromJson(
     parseJson('{"TTL": 10, "ID": 7587862094120235521, "x": 12345678901234567890123}'),
   );
@@ -244,19 +244,19 @@ test('parseJson does not change digits in strings, fractions and exponents', () 
   );
 });
 
-test('invalid JSON is refused, and an empty text is an empty message', () => {
+test('invalid JSON is rejected, and empty input parses as an empty message', () => {
   assert.throws(() => parseJson('{'), /^ProtoError: syntax error: /);
   assert.throws(() => parseJson('{"a":1234567890123456'), /^ProtoError: syntax error: /);
   assert.deepEqual(parseJson(' \n'), {});
 });
 
-test('messages that are nested too deep are refused', () => {
+test('messages that are nested too deeply are rejected', () => {
   let json: object = {};
   for (let depth = 0; depth < MAX_DEPTH; depth += 1) json = { success: [{ request_txn: json }] };
   refused(() => TxnRequest.fromJson(json), `messages are nested deeper than ${MAX_DEPTH}`);
 });
 
-test('base64 is written as Buffer does and read in both alphabets, with and without padding and line breaks', () => {
+test('base64 encoding matches Buffer, and decoding accepts all common variants', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       const standard = Buffer.from(bytes).toString('base64');
@@ -276,7 +276,7 @@ test('base64 is written as Buffer does and read in both alphabets, with and with
   }
 });
 
-test('JSON that is nested too deep is refused before it is parsed', (t) => {
+test('JSON that is nested too deeply is rejected before parsing', (t) => {
   const parse = t.mock.method(JSON, 'parse');
   const reason = 'syntax error: nested deeper than 10000';
   for (const text of ['['.repeat(3_000_000), `{"a":`.repeat(10_001), `{"k":"\\\\","x":${'['.repeat(10_000)}`]) {
@@ -299,7 +299,7 @@ test('endOfString skips escaped quotation marks', () => {
   assert.equal(endOfString('"open\\"', 0), 7);
 });
 
-test('a text in parts has the long byte strings of its message, and the length that its parts give', () => {
+test('toJsonParts does not copy long byte strings, and its part lengths add up to the total', () => {
   const kvs = [1, 4096, 4097, 100_000].map((length) => ({ value: new Uint8Array(length).fill(length) }));
   const parts = RangeResponse.toJsonParts({ kvs, count: 70_000 });
   const kept = parts.filter(({ isBase64 }) => isBase64).map(({ bytes }) => bytes);
@@ -317,7 +317,7 @@ test('a text in parts has the long byte strings of its message, and the length t
   assert.ok(RangeResponse.toJsonParts({ kvs: many }).every(({ bytes }) => bytes.length < 70_000));
 });
 
-test('JSON has fields that are never 0 in etcd even if they are 0', () => {
+test('fields that etcd always sets appear in JSON even when they are 0', () => {
   const { dbSize, dbSizeInUse, raftTerm } = StatusResponse.toJson(StatusResponse.create());
   assert.deepEqual([dbSize, dbSizeInUse, raftTerm], ['0', '0', undefined]);
   assert.deepEqual(HashKVResponse.toJson(HashKVResponse.create()), { hash: 0, compact_revision: '0' });

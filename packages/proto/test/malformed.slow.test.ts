@@ -29,7 +29,7 @@ const refused = (codec: Codec<unknown>, hex: string, reason: RegExp): void => {
   );
 };
 
-test('a message that ends within a field is refused', () => {
+test('a message truncated in the middle of a field is rejected', () => {
   for (const hex of ['0a', '0a 05 61', '18', '18 80', '0a ff ff ff ff 0f 61', '80', '39 00 00', '3d 00', '3a 7f']) {
     refused(PutRequest, hex, /^the message is truncated at byte \d+, in the middle of a field$/);
   }
@@ -48,7 +48,7 @@ test('a varint of more than ten bytes or 64 bits is refused', () => {
   refused(PutRequest, '18 80 80 80 80 80 80 80 80 80 80 00', /varint exceeds 64 bits/);
 });
 
-test('varints with more bytes than they need are read', () => {
+test('varints with redundant bytes are accepted', () => {
   assert.equal(PutRequest.decode(bytes('18 81 80 80 80 80 80 80 80 80 00')).lease, 1n);
   assert.equal(RangeRequest.decode(bytes('98 00 81 00')).limit, 1);
   assert.equal(RangeRequest.decode(bytes('18 ff ff ff ff ff ff ff ff ff 01')).limit, -1);
@@ -87,7 +87,7 @@ const field = (tag: number, inner: Uint8Array): Uint8Array => {
   return Uint8Array.of(tag, ...length, ...inner);
 };
 
-test('transactions nested up to the limit are read, deeper ones are refused', () => {
+test('transactions can be nested up to the depth limit, but no deeper', () => {
   let levels = TxnRequest.encode({});
   // Each nested transaction adds two levels of messages: a RequestOp and the TxnRequest inside it.
   for (let depth = 0; depth < MAX_DEPTH; depth += 2) {
@@ -111,7 +111,7 @@ test('an error does not affect the next message', () => {
   assert.equal(LeaseKeepAliveRequest.decode(LeaseKeepAliveRequest.encode({ ID: 5n })).ID, 5n);
 });
 
-test('packed and single enumerations are read', () => {
+test('both packed and unpacked enums are decoded', () => {
   assert.deepEqual(WatchCreateRequest.decode(bytes('28 01 28 00 2a 02 01 05')).filters, [
     'NODELETE',
     'NOPUT',
@@ -125,7 +125,7 @@ test('packed and single enumerations are read', () => {
   refused(WatchCreateRequest, '2a 01 80', /truncated/);
 });
 
-test('the last member of a oneof counts, and the same member twice is merged', () => {
+test('the last field of a oneof wins, and repeats of the same field are merged', () => {
   const put = RequestOp.encode({ requestPut: { key: Uint8Array.of(1), lease: 3n } });
   const range = RequestOp.encode({ requestRange: { limit: 2 } });
   const again = RequestOp.encode({ requestPut: { lease: 4n } });
@@ -138,7 +138,7 @@ test('the last member of a oneof counts, and the same member twice is merged', (
   });
 });
 
-test('byte fields are views into the input, also if the input is a part of a Buffer', () => {
+test('byte fields are views into the input, even if the input is a Buffer slice', () => {
   const input = Buffer.from([99, ...PutRequest.encode({ key: Uint8Array.of(1, 2) })]).subarray(1);
   const { key } = PutRequest.decode(input);
   assert.equal(key.buffer, input.buffer);
@@ -146,7 +146,7 @@ test('byte fields are views into the input, also if the input is a part of a Buf
   assert.deepEqual(key, Uint8Array.of(1, 2));
 });
 
-test('integers beyond 2^53 are rounded in numbers and exact in identifiers', () => {
+test('integers above 2^53 are rounded in number fields, but exact in id fields', () => {
   const most = bytes('10 ff ff ff ff ff ff ff ff 7f 30 ff ff ff ff ff ff ff ff 7f');
   const pair = KeyValue.decode(most);
   assert.equal(pair.createRevision, 2 ** 63);
@@ -169,7 +169,7 @@ function attempt(codec: Codec<unknown>, input: Uint8Array): void {
 
 for (const name of MESSAGE_NAMES) {
   const codec = CODECS.get(name) as Codec<unknown>;
-  test(`${name}: any bytes are read or refused with a ProtoError`, () => {
+  test(`${name}: arbitrary bytes either decode or throw a ProtoError`, () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (input) => attempt(codec, input)),
       { numRuns: 60 },
@@ -185,7 +185,7 @@ for (const name of MESSAGE_NAMES) {
   });
 }
 
-test('a message with any value in any field is refused, or is read as it was written', () => {
+test('a message with arbitrary field values either round-trips or is rejected', () => {
   for (const name of MESSAGE_NAMES) {
     const codec = CODECS.get(name) as Codec<unknown>;
     fc.assert(
@@ -204,7 +204,7 @@ test('a message with any value in any field is refused, or is read as it was wri
   }
 });
 
-test('a megabyte of the smallest nested messages is read', () => {
+test('a megabyte of minimal nested messages can be decoded', () => {
   const input = new Uint8Array(1_048_576);
   for (let at = 0; at < input.length; at += 2) input[at] = 0x12;
   assert.equal(TxnRequest.decode(input).success.length, input.length / 2);

@@ -10,7 +10,7 @@ function update(computation: Computation, present: string | undefined, operand: 
   return typeof value === 'string' ? `refused: ${value}` : Buffer.from(value).toString();
 }
 
-test('an increment adds whole numbers, and refuses everything else', () => {
+test('an increment adds integers, and rejects all other values', () => {
   assert.equal(update('increment', undefined, '5'), '5');
   assert.equal(update('increment', '41', '1'), '42');
   assert.equal(update('increment', '3', '-3'), '0');
@@ -23,7 +23,7 @@ test('an increment adds whole numbers, and refuses everything else', () => {
   assert.equal(update('increment', '9007199254740991', '1'), refused);
 });
 
-test('the examples of RFC 7396 give its results', () => {
+test('a merge produces the expected results for the examples in RFC 7396', () => {
   for (const [target, patch, result] of [
     ['{"a":"b"}', '{"a":"c"}', '{"a":"c"}'],
     ['{"a":"b"}', '{"b":"c"}', '{"a":"b","b":"c"}'],
@@ -45,7 +45,7 @@ test('the examples of RFC 7396 give its results', () => {
   }
 });
 
-test('a merge keeps the text of what it does not change', () => {
+test('a merge preserves the original text of unchanged values', () => {
   const stored = ' { "id" : 12345678901234567890 , "x" : [ 1.50, "}" ] , "\\u0061" : 1, "__proto__": {"é": 2} } ';
   assert.equal(
     update('merge', stored, '{"a":2,"__proto__":{"n":1e400}}'),
@@ -54,7 +54,7 @@ test('a merge keeps the text of what it does not change', () => {
   assert.equal(update('merge', undefined, '{"a":{"b":null}}'), '{"a":{}}');
 });
 
-test('a merge refuses what is no JSON, or nested too deep', () => {
+test('a merge rejects invalid or too deeply nested JSON', () => {
   for (const wrong of ['', '{', 'text', '{"a":1,}', '"\u0001"', `${'['.repeat(1001)}${']'.repeat(1001)}`, '\uFEFF{}']) {
     assert.equal(update('merge', wrong, '{}'), 'refused: not-json', wrong.slice(0, 9));
     assert.equal(update('merge', '{}', wrong), 'refused: not-json', wrong.slice(0, 9));
@@ -76,7 +76,7 @@ function mergePatch(target: unknown, patch: unknown): unknown {
   return Object.fromEntries(result);
 }
 
-test('a merge gives what the algorithm of RFC 7396 gives, with any white space', () => {
+test('a merge matches the RFC 7396 algorithm regardless of whitespace', () => {
   const anyJson = fc.oneof(
     fc.jsonValue({ maxDepth: 4 }),
     fc.dictionary(fc.constantFrom('a', 'b', 'c"'), fc.jsonValue()),

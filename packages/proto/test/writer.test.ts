@@ -54,7 +54,7 @@ test('a writer can contain several messages, each after its gRPC prefix', () => 
   );
 });
 
-test('a nested message is correct at every size at which its length takes another byte', () => {
+test('a nested message is encoded correctly at each size where its length prefix grows', () => {
   for (const around of [0, 100, 127, 128, 16_383, 16_384, 2_097_151, 2_097_152]) {
     for (let length = Math.max(0, around - 24); length < around + 4; length += 1) {
       const value = new Uint8Array(length).fill(length);
@@ -66,7 +66,7 @@ test('a nested message is correct at every size at which its length takes anothe
   }
 });
 
-test('later writes do not change taken bytes', () => {
+test('later writes do not modify bytes already taken from the writer', () => {
   const writer = new Writer();
   PutRequest.encodeInto(writer, { key: Uint8Array.of(1) });
   const taken = writer.take();
@@ -101,7 +101,7 @@ test('a message that cannot be encoded does not change the writer', () => {
   assert.throws(() => writer.truncate(before.length + 1), RangeError);
 });
 
-test('a message in parts has the same bytes, and its long byte strings are not copied', () => {
+test('encoding a message in parts yields the same bytes without copying long byte strings', () => {
   fc.assert(
     fc.property(
       fc.constantFrom(...MESSAGE_NAMES).chain((name) => fc.tuple(fc.constant(name), message(name))),
@@ -124,7 +124,7 @@ test('a message in parts has the same bytes, and its long byte strings are not c
   assert.ok(parts.reduce((bytes, part) => bytes + (part.buffer === value.buffer ? 0 : part.length), 0) < 30);
 });
 
-test('a message that cannot be encoded does not change a writer with references', () => {
+test('a failed encode leaves a writer that holds buffer references unchanged', () => {
   const writer = new Writer(1, 2);
   KeyValue.encodeInto(writer, { value: Uint8Array.of(1, 2, 3) });
   assert.throws(() => KeyValue.encodeInto(writer, { value: Uint8Array.of(4, 5, 6), lease: 2n ** 70n }), RangeError);
