@@ -74,7 +74,7 @@ test('a denied watch fails', async (t) => {
   await assert.rejects(watch('a'), { kind: 'denied' });
 });
 
-test('failed writes are not repeated, and the next write goes to another member', async (t) => {
+test('a failed write is not retried, and the next write goes to another member', async (t) => {
   const { network, store } = await setUp(t);
   network.intercept = (url) => {
     if (!url.includes('/second')) throw new TypeError('Failed to fetch');
@@ -99,7 +99,7 @@ test('watches share one request, and see each event once while others join', asy
   assert.equal(network.watches.size, 1);
 });
 
-test('an idle watch survives a compaction when others join, and a compacted watch fails alone', async (t) => {
+test('an idle watch survives compaction as others join, and only a compacted watch fails', async (t) => {
   const { store, watch, put } = await setUp(t);
   const idle = await watch('idle');
   await put('a');
@@ -135,7 +135,7 @@ test('idle watches survive many compactions, and a failed compaction check', asy
   for (const read of readers) assert.deepEqual(await read(), written);
 });
 
-test('a watch that waits for another request misses no write', async (t) => {
+test('a watch created while another watch request is pending misses no writes', async (t) => {
   const { network, store, watch, put } = await setUp(t);
   const held = new Promise<(response: Response) => void>((resolve) => {
     network.intercept = () => new Promise(resolve);

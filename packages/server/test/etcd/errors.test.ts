@@ -50,7 +50,7 @@ const EXPECTED: Readonly<Record<ErrorCode, readonly [code: keyof typeof GRPC_COD
 const OWN_REFUSALS: Record<string, string> = { 'answer-too-large': 'AnswerTooLarge', 'out-of-bounds': 'OutOfBounds' };
 
 for (const [code, [grpcCode, text]] of Object.entries(EXPECTED)) {
-  test(`${code} is told as "${text}"`, () => {
+  test(`${code} is reported as "${text}"`, () => {
     const error = new QuorateError(code as ErrorCode, 'rejected', 'message');
     const status = code === 'answer-too-large' && { httpStatus: 413 };
     const refusal = OWN_REFUSALS[code] ?? etcdErrorNameOf(text);
@@ -58,7 +58,7 @@ for (const [code, [grpcCode, text]] of Object.entries(EXPECTED)) {
   });
 }
 
-test('the client does not mistake an applied write with too large a response for a busy server', () => {
+test("the client does not mistake an applied write's oversized response for a busy server", () => {
   const { code, message } = errorFailure(
     new QuorateError('answer-too-large', 'unknown', 'applied, but its answer has 9'),
   );

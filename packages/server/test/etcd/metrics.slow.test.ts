@@ -20,7 +20,7 @@ import { Metrics } from '../../src/metrics/metrics.js';
 
 const same = (message: Buffer): Buffer => message;
 
-test('calls of both carriers are counted by method and code, and open watch streams', async (t) => {
+test('metrics count gRPC and JSON calls by method and code, as well as open watch streams', async (t) => {
   const server = await runEtcd(t);
   const metrics = new Metrics(() => server.member, { process: false });
   metrics.addCalls(server.etcd);
@@ -76,7 +76,7 @@ test('calls of both carriers are counted by method and code, and open watch stre
   ]);
 });
 
-test('a call that its deadline has ended is counted so', async (t) => {
+test('a call that times out is counted as DeadlineExceeded', async (t) => {
   const reads: (() => void)[] = [];
   const server = await runEtcd(t, {
     door: (door) => doorWith(door, { read: (consistency, done) => reads.push(() => door.read(consistency, done)) }),
@@ -111,7 +111,7 @@ test('a call that its deadline has ended is counted so', async (t) => {
   );
 });
 
-test('calls are counted by the version of their client, whose names cannot be many', async (t) => {
+test('calls are counted by client version, with a bounded number of label values', async (t) => {
   const server = await runEtcd(t);
   const metrics = new Metrics(() => server.member, { process: false });
   metrics.addCalls(server.etcd);
@@ -129,7 +129,7 @@ test('calls are counted by the version of their client, whose names cannot be ma
   );
 });
 
-test('cancelled calls of Lock and Campaign are counted', async (t) => {
+test('cancelled Lock and Campaign calls are counted', async (t) => {
   const server = await runEtcd(t);
   const metrics = new Metrics(() => server.member, { process: false });
   metrics.addCalls(server.etcd);
@@ -152,7 +152,7 @@ test('cancelled calls of Lock and Campaign are counted', async (t) => {
   assert.match(text, /grpc_method="Campaign",grpc_code="Canceled"} 1/);
 });
 
-test('calls for health are counted as all others', async (t) => {
+test('health checks are counted like other calls', async (t) => {
   const server = await runEtcd(t);
   const metrics = new Metrics(() => server.member, { process: false });
   metrics.addCalls(server.etcd);
@@ -169,7 +169,7 @@ test('calls for health are counted as all others', async (t) => {
   assert.match(text, /grpc_service="grpc.health.v1.Health",grpc_method="Watch",grpc_code="OK"} 0/);
 });
 
-test('a call begins and ends on the same clock, even if a test tool has replaced `performance`', async (t) => {
+test('call duration uses a single clock, even if a test tool replaces `performance`', async (t) => {
   const server = await runEtcd(t);
   const metrics = new Metrics(() => server.member, { process: false });
   metrics.addCalls(server.etcd);

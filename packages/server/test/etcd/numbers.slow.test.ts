@@ -35,7 +35,7 @@ const encoding = (door: MemberDoor): MemberDoor =>
     execute: (command, done) => door.execute(decodeCommand(nodePlatform, encodeCommand(nodePlatform, command)), done),
   });
 
-test('ranges: a limit or bound beyond every revision, alone and in a transaction that writes', async (t) => {
+test('a range accepts huge limits and revision bounds, including in a write transaction', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   await call(server, KV.Put, { key: A });
   const cases: [MessageInit<RangeRequest>, number][] = HUGE.flatMap((number): [MessageInit<RangeRequest>, number][] => [
@@ -63,7 +63,7 @@ test('ranges: a limit or bound beyond every revision, alone and in a transaction
   }
 });
 
-test('comparisons with a number beyond all others have the right result', async (t) => {
+test('comparisons with huge numbers return the correct result', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   await call(server, KV.Put, { key: A });
   for (const number of HUGE) {
@@ -85,7 +85,7 @@ test('comparisons with a number beyond all others have the right result', async 
   }
 });
 
-test('a compaction far ahead is of a future revision, and one far back has been', async (t) => {
+test('compacting at an extreme revision fails as a future or compacted revision', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   for (const revision of HUGE) {
     await assertEtcdError(call(server, KV.Compact, { revision }), revision > 0 ? 'FutureRevision' : 'Compacted');
@@ -94,7 +94,7 @@ test('a compaction far ahead is of a future revision, and one far back has been'
   assert.deepEqual([status, body.code], [400, 11]);
 });
 
-test('a watch from a revision far ahead is confirmed, and silent', async (t) => {
+test('a watch from a far-future revision is created, but receives no events', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   for (const startRevision of LARGE) {
@@ -111,7 +111,7 @@ test('a watch from a revision far ahead is confirmed, and silent', async (t) => 
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('leases and candidates: 64-bit ids are exact, and larger times and revisions equal none', async (t) => {
+test('leases and elections keep 64-bit ids exact, and reject huge TTLs and revisions', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   const ID = 2n ** 63n - 1n;
   await assertEtcdError(call(server, Lease.LeaseGrant, { ID, TTL: 2 ** 60 }), 'LeaseTtlTooLarge');

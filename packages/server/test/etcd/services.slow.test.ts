@@ -68,7 +68,7 @@ function collect<Request, Response>(
 const answeringLater = (door: MemberDoor): MemberDoor =>
   doorWith(door, { read: (consistency, done) => setImmediate(() => setImmediate(() => door.read(consistency, done))) });
 
-test('KV: keys can be put, found and deleted, and revisions count the changes', async (t) => {
+test('KV: keys can be put, read and deleted, and each change increments the revision', async (t) => {
   const server = await runEtcd(t);
   assert.equal((await call(server, KV.Put, { key: A, value: bytes('1') })).header?.revision, 2);
   const replaced = await call(server, KV.Put, { key: A, value: bytes('2'), prevKv: true });
@@ -90,7 +90,7 @@ test('KV: keys can be put, found and deleted, and revisions count the changes', 
   await assertEtcdError(call(server, KV.Range, { key: A, revision: 3 }), 'Compacted');
 });
 
-test("KV: every refusal has etcd's text and code", async (t) => {
+test("KV: every error has etcd's message and code", async (t) => {
   const server = await runEtcd(t, { requestBytesMax: 10_000, txnOperationsMax: 2 });
   const put = { requestPut: { key: A } };
   await assertEtcdError(call(server, KV.Range, {}), 'EmptyKey');
@@ -114,7 +114,7 @@ test("KV: every refusal has etcd's text and code", async (t) => {
   await assertEtcdError(call(server, KV.Compact, { revision: 2 }), 'Compacted');
 });
 
-test('KV: a request larger than gRPC takes is refused by gRPC', async (t) => {
+test('KV: a request over the gRPC size limit is rejected by the gRPC layer', async (t) => {
   const server = await runEtcd(t, { requestBytesMax: 10_000 });
   const answer = call(server, KV.Put, { key: A, value: new Uint8Array(600_000) });
   const error = (await answer.catch((failure: unknown) => failure)) as ServiceError;
@@ -122,7 +122,7 @@ test('KV: a request larger than gRPC takes is refused by gRPC', async (t) => {
   assert.match(error.details, /received message larger than max/);
 });
 
-test('requests are not looked at after their bytes are gone', async (t) => {
+test('a delayed request is not corrupted when its receive buffer is reused', async (t) => {
   const server = await runEtcd(t, { door: answeringLater });
   for (const key of ['a1', 'a2', 'b1']) {
     await call(server, KV.Put, { key: bytes(key), value: bytes(`value of ${key}`) });
@@ -147,7 +147,7 @@ test('requests are not looked at after their bytes are gone', async (t) => {
   );
 });
 
-test('RangeStream: the joined parts equal the response of Range', async (t) => {
+test('RangeStream: the merged chunks equal the Range response', async (t) => {
   const server = await runEtcd(t);
   for (let index = 0; index < 20; index += 1) {
     await server.member.kv.put(`k${String(index).padStart(2, '0')}`, Buffer.alloc(100_000, index));
@@ -170,7 +170,7 @@ test('RangeStream: the joined parts equal the response of Range', async (t) => {
   await assertEtcdError(collect(server, KV.RangeStream, { key: A, revision: 99 }), 'FutureRevision');
 });
 
-test('RangeStream: many small keys come in parts, too, and others are served between two of them', async (t) => {
+test('RangeStream: many small keys are chunked, and other calls are served between chunks', async (t) => {
   const server = await runEtcd(t);
   await Promise.all(Array.from({ length: 2_500 }, (_, index) => server.member.kv.put(`k${index}`, 'v')));
   const parts = await collect(server, KV.RangeStream, { key: bytes('k'), rangeEnd: bytes('l') });
@@ -186,7 +186,7 @@ test('RangeStream: many small keys come in parts, too, and others are served bet
   );
 });
 
-test('Lease: granted, renewed, listed, asked about and revoked', async (t) => {
+test('Lease: a lease can be granted, renewed, listed, inspected and revoked', async (t) => {
   const server = await runEtcd(t);
   const granted = await call(server, LEASE.LeaseGrant, { TTL: 1000 });
   assert.ok(granted.ID > 0n);
@@ -209,7 +209,7 @@ test('Lease: granted, renewed, listed, asked about and revoked', async (t) => {
   assert.equal((await call(server, LEASE.LeaseTimeToLive, { ID: 7n })).TTL, -1);
 });
 
-test("Lease: every refusal has etcd's text and code", async (t) => {
+test("Lease: every error has etcd's message and code", async (t) => {
   const server = await runEtcd(t);
   await call(server, LEASE.LeaseGrant, { ID: 7n, TTL: 10 });
   await assertEtcdError(call(server, LEASE.LeaseGrant, { ID: 7n, TTL: 10 }), 'LeaseExists');
@@ -217,7 +217,7 @@ test("Lease: every refusal has etcd's text and code", async (t) => {
   await assertEtcdError(call(server, LEASE.LeaseRevoke, { ID: 8n }), 'LeaseNotFound');
 });
 
-test("Lease: renewals are answered in order, unknown leases with 0, and the stream ends with the client's side", async (t) => {
+test('Lease: keep-alive responds in order, with TTL 0 for unknown leases, until the client closes', async (t) => {
   const server = await runEtcd(t);
   await call(server, LEASE.LeaseGrant, { ID: 7n, TTL: 10 });
   const renewals = new DuplexCall(server, LEASE.LeaseKeepAlive);
@@ -235,7 +235,7 @@ test("Lease: renewals are answered in order, unknown leases with 0, and the stre
   assert.equal(renewals.error, undefined);
 });
 
-test('Lease: a stream reads no more renewals than it may have in progress, and answers in order', async (t) => {
+test('Lease: a keep-alive stream limits in-flight renewals, and responds in order', async (t) => {
   const { member } = await runEtcd(t);
   const underWay: (() => void)[] = [];
   const door = doorWith(member.door, {
@@ -336,7 +336,7 @@ class PausingStream implements Duplex<unknown, unknown> {
   }
 }
 
-test('transactions nest as deep as their operations reach', async (t) => {
+test('the operation limit bounds the nesting depth of transactions', async (t) => {
   const server = await runEtcd(t);
   let nested: MessageInit<RequestOp> = { requestPut: { key: bytes('deep') } };
   for (let depth = 1; depth < 128; depth += 1) nested = { requestTxn: { success: [nested] } };
@@ -349,7 +349,7 @@ const puts = (count: number): MessageInit<TxnRequest> => ({
   success: Array.from({ length: count }, (_, index) => ({ requestPut: { key: bytes(`key ${index}`) } })),
 });
 
-test('a transaction may have as many operations as configured, 128 by default', async (t) => {
+test('the operation limit for transactions is configurable, and defaults to 128', async (t) => {
   for (const [settings, most] of [
     [{}, 128],
     [{ txnOperationsMax: 1024 }, 1024],
@@ -362,7 +362,7 @@ test('a transaction may have as many operations as configured, 128 by default', 
   }
 });
 
-test('Cluster: the members, as a member that runs alone knows them', async (t) => {
+test('Cluster: a standalone member lists itself as the only member', async (t) => {
   const server = await runEtcd(t);
   const { members, header } = await call(server, CLUSTER.MemberList, { linearizable: true });
   assert.equal(header?.revision, 0, 'as etcd');
@@ -372,7 +372,7 @@ test('Cluster: the members, as a member that runs alone knows them', async (t) =
   );
 });
 
-test('Maintenance: status, hashes, alarms, defragmentation, downgrades', async (t) => {
+test('Maintenance: status, hash, alarm, defragment and downgrade calls return the expected responses', async (t) => {
   const server = await runEtcd(t);
   await call(server, KV.Put, { key: A });
   const status = await call(server, MAINTENANCE.Status, {});
@@ -423,7 +423,7 @@ test('Maintenance: the NOSPACE alarm refuses puts until it is cleared', async (t
   await call(server, KV.Put, { key: A });
 });
 
-test('Maintenance: the CORRUPT alarm refuses all data', async (t) => {
+test('Maintenance: the CORRUPT alarm blocks all data access', async (t) => {
   const server = await runEtcd(t);
   await call(server, MAINTENANCE.Alarm, { action: 'ACTIVATE', memberID: 1n, alarm: 'CORRUPT' });
   await assertEtcdError(call(server, KV.Put, { key: A }), 'Corrupt');
@@ -431,7 +431,7 @@ test('Maintenance: the CORRUPT alarm refuses all data', async (t) => {
   await assertEtcdError(call(server, KV.DeleteRange, { key: A }), 'Corrupt');
 });
 
-test('Maintenance: a snapshot ends with the digest of all bytes before, and consists of whole pages', async (t) => {
+test('Maintenance: a snapshot consists of whole pages followed by their digest', async (t) => {
   const server = await runEtcd(t);
   for (let index = 0; index < 30; index += 1) await server.member.kv.put(`k${index}`, Buffer.alloc(100_000, index));
   const parts = await collect(server, MAINTENANCE.Snapshot, {});
@@ -444,7 +444,7 @@ test('Maintenance: a snapshot ends with the digest of all bytes before, and cons
   assert.equal(parts.at(-1)?.remainingBytes, 0);
 });
 
-test('Auth: an etcd with authentication disabled, and without users', async (t) => {
+test('Auth: a new server behaves like etcd with authentication disabled and no users', async (t) => {
   const server = await runEtcd(t);
   const { enabled, authRevision } = await call(server, AUTH.AuthStatus, {});
   assert.deepEqual([enabled, authRevision], [false, 1]);
@@ -481,19 +481,19 @@ test('a learner serves stale reads, its status and snapshots, and nothing else',
   await assertEtcdError(call(server, CLUSTER.MemberList, {}), 'NotSupportedForLearner');
 });
 
-test('a removed member says so, with a status that sends clients to another member', async (t) => {
+test('a removed member reports its removal with a status that makes clients fail over', async (t) => {
   const removed = { isLearner: () => true, isRemoved: () => true };
   const server = await runEtcd(t, { door: (door) => doorWith(door, removed) });
   await assert.rejects(call(server, KV.Put, { key: A }), /UNAVAILABLE: this member was removed from the cluster/);
 });
 
-test('a call that insists on a leader is refused without one', async (t) => {
+test('a call that requires a leader is rejected when there is none', async (t) => {
   const server = await runEtcd(t, { door: (door) => doorWith(door, { hasLeader: () => false }) });
   await assertEtcdError(call(server, KV.Range, { key: A }, { hasleader: 'true' }), 'NoLeader');
   await call(server, KV.Range, { key: A });
 });
 
-test("a malformed message is refused with gRPC's text, and the connection goes on", async (t) => {
+test("a malformed message fails with gRPC's standard error, and the connection stays open", async (t) => {
   const server = await runEtcd(t);
   const error = await new Promise<{ code: number; details: string } | null>((resolve) => {
     server.client.makeUnaryRequest(KV.Txn.path, asIs, asIs, Buffer.from([0x0a, 0x7f]), (failure) => resolve(failure));

@@ -211,7 +211,7 @@ function etcd3({ endpoint, certificate, password }: Login, caFile: string): Etcd
   });
 }
 
-test('clients with certificates, passwords and both', async (t) => {
+test('third-party clients authenticate with certificates, passwords or both', async (t) => {
   const members = await guarded(t);
 
   await t.test('etcdctl', async (t) => {

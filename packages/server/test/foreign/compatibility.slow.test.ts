@@ -35,12 +35,12 @@ describe('docs/reference/etcd-compatibility.md', () => {
     [...PAGE.matchAll(/\[([A-Z])\] `([^`]+)`/g)].map(([, letter = '', file = '']) => [letter, file]),
   );
 
-  it('has every method', () => {
+  it('lists every method', () => {
     const paths = rowsOf('Methods').flatMap(([cell]) => quoted(cell));
     assert.deepEqual(paths.toSorted(), [...METHODS_BY_PATH.keys()].toSorted());
   });
 
-  it('names messages and fields that exist', () => {
+  it('mentions only messages and fields that exist', () => {
     for (const [messages, fields] of rowsOf('Fields')) {
       for (const message of quoted(messages)) {
         const known = Object.keys(MESSAGES[`etcdserverpb.${message}` as keyof typeof MESSAGES] ?? {});
@@ -49,7 +49,7 @@ describe('docs/reference/etcd-compatibility.md', () => {
     }
   });
 
-  it('says of each method how far it is supported, and names the tests that show it', () => {
+  it("states each method's support level, and cites the tests for it", () => {
     assert.ok(tests.size > 0);
     for (const file of tests.values()) assert.ok(existsSync(path.join(ROOT, file)), `${file} does not exist`);
     for (const [, state = '', shownBy = ''] of rowsOf('Methods')) {

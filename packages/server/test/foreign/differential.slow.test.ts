@@ -17,7 +17,7 @@ const REQUESTS = 800;
  */
 const SEED = 1;
 
-describe('beside a real etcd', () => {
+describe('Quorate compared with a real etcd', () => {
   let systems: readonly ForeignSystem[] = [];
   before(async () => {
     if (findTool('etcd') === undefined) return;
@@ -25,7 +25,7 @@ describe('beside a real etcd', () => {
   });
   after(() => Promise.all(systems.map((system) => system.stop())));
 
-  it('answers random requests, and sends watches of them, exactly as etcd does', async (t) => {
+  it('returns the same responses and watch events as etcd for random requests', async (t) => {
     if (!optionalTool(t, 'etcd')) return;
     const [etcd = '', quorate = ''] = systems.map(({ endpoints }) => endpoints);
     const result = await new DifferentialSession(etcd, quorate, { seed: SEED, requests: REQUESTS }).run();
@@ -35,7 +35,7 @@ describe('beside a real etcd', () => {
     assert.ok(result.refused > REQUESTS / 50 && result.refused < REQUESTS / 2, `${result.refused} refused`);
   });
 
-  it('answers an empty request of every method as etcd does', async (t) => {
+  it('responds like etcd to an empty request for every method', async (t) => {
     if (!optionalTool(t, 'etcd')) return;
     const clients = systems.map(({ endpoints }) => new GrpcClient(endpoints));
     try {

@@ -57,7 +57,7 @@ describe('the npm package etcd3', () => {
     await assert.rejects(async () => client.get('b/1').revision('1000000'), /required revision is a future revision/);
   });
 
-  it('keeps to a namespace', async () => {
+  it('confines keys to a namespace', async () => {
     const space = client.namespace('space/');
     await space.put('a').value('inside');
     assert.equal(await client.get('space/a').string(), 'inside');
@@ -83,7 +83,7 @@ describe('the npm package etcd3', () => {
   });
 
   for (const [isolation, name] of ISOLATIONS.entries()) {
-    it(`increments without loss in software transactions: ${name}`, async () => {
+    it(`loses no increments in software transactions: ${name}`, async () => {
       const key = `stm/${isolation}`;
       await client.put(key).value(0);
       // oxlint-disable-next-line typescript/no-unsafe-enum-assignment -- a const enum of another package cannot be named here
@@ -102,7 +102,7 @@ describe('the npm package etcd3', () => {
     });
   }
 
-  it('keeps leases alive, and tells when one is lost', async () => {
+  it('keeps leases alive, and reports a lost lease', async () => {
     const lease = client.lease(TTL_SECONDS_MIN);
     let renewals = 0;
     lease.on('keepaliveSucceeded', () => (renewals += 1));
@@ -120,7 +120,7 @@ describe('the npm package etcd3', () => {
     assert.equal(await client.get('lease/kept').string(), null);
   });
 
-  it('lets leases without renewals end, and reports that to watchers', async () => {
+  it('sees unrenewed leases expire, and gets their watch events', async () => {
     const lease = client.lease(TTL_SECONDS_MIN, { autoKeepAlive: false });
     const watcher = await client.watch().key('lease/ends').create();
     const deleted = new Promise<IKeyValue>((resolve) => {
@@ -132,7 +132,7 @@ describe('the npm package etcd3', () => {
     await watcher.cancel();
   });
 
-  it('locks: only one holds at a time', async () => {
+  it('grants a lock to one holder at a time', async () => {
     const lock = client.lock('lock');
     await lock.acquire();
     await assert.rejects(client.lock('lock').acquire(), EtcdLockFailedError);
@@ -148,7 +148,7 @@ describe('the npm package etcd3', () => {
     assert.equal(await client.get('lock').exists(), false);
   });
 
-  it('elects: observers see the leaders come and go', async () => {
+  it('runs elections, and observes leader changes', async () => {
     const election = client.election('post', 60);
     const first = election.campaign('first');
     await first.wait();
@@ -173,7 +173,7 @@ describe('the npm package etcd3', () => {
     await observer.cancel();
   });
 
-  it('watches: keys, prefixes, kinds of events, previous values, the past', async () => {
+  it('watches keys and prefixes, with event filters, previous values and past revisions', async () => {
     const before = (await client.put('w/a').value('0').exec()).header.revision;
     // A member that lags would report this put to the new watches.
     await system.caughtUp();
@@ -204,7 +204,7 @@ describe('the npm package etcd3', () => {
     for (const watcher of [prefix, puts, past]) await watcher.cancel();
   });
 
-  it('goes on watching at another member when its member is killed', async () => {
+  it('resumes a watch on another member when its member is killed', async () => {
     const watcher = await client.watch().prefix('kill/').create();
     const seen: string[] = [];
     let disconnects = 0;

@@ -176,7 +176,7 @@ describe('etcdctl', () => {
     );
   });
 
-  it('compacts', async (t) => {
+  it('compacts the history', async (t) => {
     if (!tools(t)) return;
     await sameLines([
       'put c 1',
@@ -191,7 +191,7 @@ describe('etcdctl', () => {
     ]);
   });
 
-  it('watches', async (t) => {
+  it('watches keys for changes', async (t) => {
     if (!tools(t)) return;
     const watches: readonly (readonly string[])[] = [
       ['watch', 'w', '--prefix'],
@@ -285,7 +285,7 @@ describe('etcdctl', () => {
     await same(words('lease grant x'), words('lease grant 9000000001'));
   });
 
-  it('locks: the second one waits for the first', async (t) => {
+  it('waits for a lock until its holder releases it', async (t) => {
     if (!tools(t)) return;
     await same(words('lock one echo held'), words('lock one sh -c exit'));
     const outputs = await Promise.all(
@@ -308,7 +308,7 @@ describe('etcdctl', () => {
     assert.deepEqual(outputs[1], outputs[0]);
   });
 
-  it('elects: observers see the leader, and the next candidate follows the first', async (t) => {
+  it('observes an election, and sees the next candidate take over', async (t) => {
     if (!tools(t)) return;
     const outputs = await Promise.all(
       systems.map(async (system) => {
@@ -332,7 +332,7 @@ describe('etcdctl', () => {
     assert.deepEqual(outputs[1], outputs[0]);
   });
 
-  it('shows endpoints: status, health, hashes', async (t) => {
+  it('shows endpoint status, health and hashes', async (t) => {
     if (!tools(t)) return;
     for (const args of [
       ['endpoint', 'status'],

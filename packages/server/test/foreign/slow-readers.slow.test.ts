@@ -27,16 +27,16 @@ describe('three members with slow readers', () => {
   });
   after(() => system.stop());
 
-  it('watches miss none of a burst of large puts', async () => {
+  it('watches miss no events in a burst of large puts', async () => {
     const sizes = { watches: 20, connections: 2, puts: 3, valueBytes: 1_400_000, busyMs: 300 };
     expectUndisturbed(await watchSlowly(leader, sizes));
   });
 
-  it('reads that time out together cost their connection nothing', async () => {
+  it('many reads timing out at once do not disrupt their connection', async () => {
     expectUndisturbed(await timeOutTogether(system, { reads: 1000, timeoutMs: 2000 }));
   });
 
-  it('long lists at once are all answered', async () => {
+  it('concurrent large lists all complete', async () => {
     expectUndisturbed(await listAtOnce(leader, { lists: 15, keys: 10_000 }));
   });
 });

@@ -33,7 +33,7 @@ describe('with passwords', () => {
   });
   after(() => servers?.stop());
 
-  it('etcdctl manages users, and works as one', async (t) => {
+  it('etcdctl manages users, and authenticates as one', async (t) => {
     if (!optionalTool(t, 'etcdctl')) return;
     for (const line of ['user add root:r', 'user add anna:a', 'role add worker', 'user grant-role anna worker']) {
       etcdctl(address, line);
@@ -51,7 +51,7 @@ describe('with passwords', () => {
     etcdctl(address, '--user root:r auth disable');
   });
 
-  it('etcd3 reads, writes and watches what its user may', async () => {
+  it("etcd3 reads, writes and watches within its user's permissions", async () => {
     const client = new Client({ endpoints: [address] });
     const { auth } = client;
     await auth.addUser('boss', PASSWORD);
@@ -81,7 +81,7 @@ describe('with passwords', () => {
     }
   });
 
-  it('GHSA-528j-9r78-wffx: the data directory has these users, but not their password', () => {
+  it('GHSA-528j-9r78-wffx: the data directory contains user names, but no plaintext passwords', () => {
     const stored = readdirSync(servers.folder, { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
       .map((entry) => readFileSync(path.join(entry.parentPath, entry.name)));
@@ -91,7 +91,7 @@ describe('with passwords', () => {
     );
   });
 
-  it('CVE-2021-28235: the debug log does not have their password', () => {
+  it('CVE-2021-28235: the debug log contains no passwords', () => {
     const log = servers.member(0).logText(100_000);
     assert.deepEqual([log.includes(address), log.includes(PASSWORD)], [true, false]);
   });
@@ -112,7 +112,7 @@ for (const [name, start] of [
   ['tokens', startWithPasswords],
   ['certificates and JWTs', startWithCertificates],
 ] as const) {
-  it(`every call by callers with ${name} is answered as by etcd 3.7`, async (t) => {
+  it(`callers with ${name} get the same responses as from etcd 3.7`, async (t) => {
     const etcd = newEtcdTool(t, 'etcd');
     if (etcd === undefined) return;
     const [ours, theirs] = [await start(t, QUORATE_ETCD), await start(t, [etcd])];

@@ -103,7 +103,7 @@ describe('a watch across kill -9', () => {
     });
   }
 
-  it('misses nothing and repeats nothing, resumed on another member', async () => {
+  it('resumes on another member without missing or repeating events', async () => {
     const [first] = system.members as [ForeignMember];
     const watch = new ResumingWatch(first, 0 + 1, (lost) => running().find((member) => member !== lost) ?? lost);
     let writes = 0;

@@ -43,8 +43,8 @@ class ScriptedSystem {
   }
 }
 
-describe('the comparison of watches', () => {
-  it('does not take a late event of an earlier watch for one of the awaited watch', async () => {
+describe('the watch comparison helper', () => {
+  it('does not attribute a late event from an earlier watch to the current watch', async () => {
     const early = new ScriptedSystem();
     const late = new ScriptedSystem();
     const pair = new WatchPair(early.open, late.open);

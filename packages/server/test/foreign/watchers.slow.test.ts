@@ -46,7 +46,7 @@ class Watchers {
   }
 }
 
-describe('watchers of one member', () => {
+describe('watchers on one member', () => {
   let system: ForeignSystem;
   let member: ForeignMember;
 
@@ -56,7 +56,7 @@ describe('watchers of one member', () => {
   });
   after(() => system.stop());
 
-  it('all 10,000 receive one write, each once', async () => {
+  it('10,000 watchers each receive a write exactly once', async () => {
     const clients = Array.from({ length: 4 }, () => new GrpcClient(member.endpoint));
     try {
       const key = TEXT.encode('many');
@@ -74,7 +74,7 @@ describe('watchers of one member', () => {
     }
   });
 
-  it('one that stops reading costs bounded memory, and nobody else waits; it misses nothing', async () => {
+  it('a stalled watcher uses bounded memory, delays no others, and misses no events', async () => {
     const WATCHES = 100;
     const WRITES = 400;
     const VALUE_BYTES = 8192;

@@ -92,7 +92,7 @@ const LETTER: readonly (readonly [
   ['GET', '/key/a?other=1', undefined, 200, '{ "a" : "b" }'],
 ];
 
-test("every response of the key API's page is met to the letter", async () => {
+test('the key API returns exactly the documented responses', async () => {
   for (const [method, path, body, status, answer] of LETTER) {
     const { api } = setUp();
     await call(api, 'POST', '/key', entry('a'));
@@ -105,7 +105,7 @@ test("every response of the key API's page is met to the letter", async () => {
   }
 });
 
-test('the map takes as many keys as its limit says, and no more', async () => {
+test('the store accepts keys up to its key limit, and no more', async () => {
   const { api } = setUp();
   for (const key of ['a', 'b', 'c']) assert.equal((await call(api, 'POST', '/key', entry(key))).status, 201);
   const full = await call(api, 'POST', '/key', entry('d'));
@@ -149,7 +149,7 @@ const BODIES: readonly (readonly [body: string, key: string | undefined, value?:
   ['{"__proto__":{"key":"p"},"value":"y"}', undefined],
 ];
 
-test('bodies are read as Go reads them', async () => {
+test("request bodies are parsed with the same rules as Go's JSON decoder", async () => {
   for (const [body, key, value] of BODIES) {
     const { api, member } = setUp();
     const response = await call(api, 'POST', '/key', body);
@@ -163,7 +163,7 @@ test('bodies are read as Go reads them', async () => {
   }
 });
 
-test('no body at all cannot be decoded', async () => {
+test('a missing request body causes a decoding error', async () => {
   assert.equal((await call(setUp().api, 'POST', '/key')).body, 'Unable to decode body\n');
 });
 
@@ -172,7 +172,7 @@ test('an empty key is refused', async () => {
   assert.deepEqual([response.status, response.body], [400, 'key is empty\n']);
 });
 
-test('limits count bytes of UTF-8', async () => {
+test('size limits are measured in UTF-8 bytes', async () => {
   const { api } = setUp({ keyBytesMax: 6, valueBytesMax: 4, keysMax: 10 });
   assert.equal((await call(api, 'POST', '/key', entry('äöü', '😀'))).status, 201);
   assert.equal((await call(api, 'POST', '/key', entry('äöüx', 'x'))).body, 'key size exceeded\n');
@@ -197,7 +197,7 @@ test('any key and value come back as valid JSON, whatever they contain', async (
   await fc.assert(property);
 });
 
-test('keys with slashes, commas, colons, spaces and quotes are whole', async () => {
+test('keys with slashes, commas, colons, spaces and quotes are preserved', async () => {
   for (const key of ['a/b', 'a,b:c', 'command:SET,key:x', ' ', '"', '\\', '..', '.', '%2F', '+', '?', '#', 'a&b=c']) {
     const { api } = setUp();
     assert.equal((await call(api, 'POST', '/key', entry(key, 'x,y:z'))).status, 201);
@@ -207,7 +207,7 @@ test('keys with slashes, commas, colons, spaces and quotes are whole', async () 
   }
 });
 
-test('bytes in a path that are not percent-encoded are taken as they are', async () => {
+test('path bytes that are not percent-encoded are used verbatim', async () => {
   const { api } = setUp();
   await call(api, 'POST', '/key', entry('ä'));
   const raw = Buffer.from('/key/ä').toString('latin1');
@@ -217,7 +217,7 @@ test('bytes in a path that are not percent-encoded are taken as they are', async
   assert.equal((await call(api, 'GET', '/key/%FF')).status, 200);
 });
 
-test('a wrong method is answered with 405 and the methods allowed', async () => {
+test('an unsupported HTTP method returns 405 with the allowed methods', async () => {
   const { api } = setUp();
   const rows = [
     ['GET', '/key', 'POST'],
@@ -239,7 +239,7 @@ test('a wrong method is answered with 405 and the methods allowed', async () => 
   }
 });
 
-test('each path allows the methods that the table of routes lists, also on the fast path', async () => {
+test('each path allows the methods in the route table, including on the fast path', async () => {
   const { api } = setUp();
   for (const [, pattern] of ROUTES.filter(([, path]) => path !== '/metrics')) {
     const listed = ROUTES.filter(([, path]) => path === pattern).map(([method]) => method);
@@ -258,7 +258,7 @@ test('reads are linearizable unless the caller says otherwise', async () => {
   assert.deepEqual(member.lastReads, ['linearizable', 'serializable']);
 });
 
-test('troubles of the member become 503 and 504, with one body each', async () => {
+test('member failures map to 503 or 504, each with a single response body', async () => {
   const rows: readonly (readonly [FailureMode, string, string, number, string])[] = [
     ['no-leader', 'POST', '/key', 503, 'no leader\n'],
     ['no-leader', 'DELETE', '/key/a', 503, 'no leader\n'],
@@ -291,7 +291,7 @@ test('a serializable read needs no leader', async () => {
   assert.equal((await call(api, 'GET', '/key/a?consistency=serializable')).status, 200);
 });
 
-test('registering again is fine; joiners that accept JSON learn who they are', async () => {
+test('registering a follower is idempotent, and returns its identity if it accepts JSON', async () => {
   const { api, member } = setUp();
   const body =
     '{"follower_id":"node2","follower_addr":"localhost:21002","client_addr":"localhost:8889","instance":"i"}';
@@ -354,7 +354,7 @@ test('a member is added by its URLs alone, as a voter or a learner', async () =>
   assert.equal((await call(api, 'POST', '/cluster/members', '{"peerUrls":["http://c:1"]}')).status, 503);
 });
 
-test('wrong bodies of the cluster calls are refused with the reason', async () => {
+test('cluster calls reject an invalid body and give the reason', async () => {
   const { api } = setUp();
   const bodies = [
     '',
@@ -376,7 +376,7 @@ test('wrong bodies of the cluster calls are refused with the reason', async () =
   assert.equal((await call(api, 'DELETE', '/cluster/members/%')).status, 400);
 });
 
-test('leadership is transferred to the named member, or to any', async () => {
+test('leadership is transferred to the named member, or to any member if none is named', async () => {
   const { api } = setUp();
   await call(api, 'POST', '/cluster/members', '{"name":"node2","peerAddress":"localhost:21002"}');
   const named = await call(api, 'POST', '/cluster/transfer-leadership', '{"target":"node2"}');
@@ -386,7 +386,7 @@ test('leadership is transferred to the named member, or to any', async () => {
   assert.deepEqual(JSON.parse((await call(api, 'POST', '/cluster/transfer-leadership')).body), { leaderId: 2 });
 });
 
-test("probes answer as etcd's", async () => {
+test("health probes respond like etcd's", async () => {
   const { api, member } = setUp();
   assert.deepEqual((await call(api, 'GET', '/health')).body, '{"health":"true","reason":""}');
   assert.equal((await call(api, 'GET', '/version')).body, '{"etcdserver":"3.7.1"}');
@@ -416,7 +416,7 @@ test("probes answer as etcd's", async () => {
   assert.match((await call(api, 'GET', '/readyz')).body, /non_learner failed: this member is learner/);
 });
 
-test('alarms make a member unhealthy unless they are excluded, and only corruption makes it not ready', async () => {
+test('any alarm that is not excluded fails the health check, but only corruption fails readiness', async () => {
   const { api, member } = setUp();
   const raise = (alarm: 'no-space' | 'corrupt'): void => {
     const operation = { kind: 'alarm', action: 'activate', alarm, member: 1 } as const;
@@ -437,7 +437,7 @@ test('alarms make a member unhealthy unless they are excluded, and only corrupti
   assert.deepEqual([ready.status, ready.body], [503, '[-]data_corruption failed: alarm activated: CORRUPT\n']);
 });
 
-test('the revision is raised above a number, and other values are refused', async () => {
+test('the revision can be raised above a given number, and invalid values are rejected', async () => {
   const { api, member } = setUp();
   Object.assign(member.kv, {
     execute: ({ operation }: { readonly operation: { readonly kind: string; readonly revision: number } }) => {
@@ -453,7 +453,7 @@ test('the revision is raised above a number, and other values are refused', asyn
   }
 });
 
-test('/health knows of an alarm that another member has heard of first', async () => {
+test('/health reports an alarm that another member saw first', async () => {
   const { api, member } = setUp();
   // Simulate a member that lags behind the cluster: it learns of the no-space alarm only when a read makes it catch up.
   const kv = { ...member.kv };
@@ -467,7 +467,7 @@ test('/health knows of an alarm that another member has heard of first', async (
   assert.match((await call(api, 'GET', '/health')).body, /ALARM NOSPACE/);
 });
 
-test('a server without a member is alive, not ready, and says why it cannot serve', async () => {
+test('a server whose member has not started is live but not ready, and reports why', async () => {
   const api = new HttpApi(undefined, { limits: LIMITS, version: {} });
   assert.equal((await call(api, 'GET', '/hello')).status, 200);
   for (const [method, path] of [
@@ -495,7 +495,7 @@ test('a server without a member is alive, not ready, and says why it cannot serv
   assert.equal((await call(api, 'GET', '/key/a')).status, 404);
 });
 
-test('a body that is nested too deep is refused before it is parsed', async (t) => {
+test('a body that is nested too deeply is rejected before parsing', async (t) => {
   const { api } = setUp();
   const parse = t.mock.method(JSON, 'parse');
   const deep = '['.repeat(2_800_000);

@@ -7,7 +7,7 @@ import { RequestFailure, send } from '../../src/http-api/client.js';
 const ask = (address: string): ReturnType<typeof send> =>
   send({ address, method: 'GET', path: '/hello', timeoutMs: 10_000 });
 
-test('an address that leads nowhere is a failure of the request, not of the program', async (t) => {
+test('an invalid or unreachable address fails the request with a RequestFailure', async (t) => {
   const { address } = await run(t);
   assert.equal((await ask(address)).body, 'world!');
   assert.equal((await ask(address.replace('localhost', ''))).body, 'world!');

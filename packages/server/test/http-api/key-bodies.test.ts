@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
-test('a body that is not UTF-8 is refused with the cause, and a replacement character is text', async (t) => {
+test('a body with invalid UTF-8 is rejected, but a literal replacement character is accepted', async (t) => {
   const { address, member } = await runEtcd(t);
   const send = async (method: string, path: string, body: Buffer): Promise<unknown> => {
     const response = await fetch(`http://${address}${path}`, { method, body });
@@ -21,7 +21,7 @@ test('a body that is not UTF-8 is refused with the cause, and a replacement char
   assert.equal((await member.kv.get('city'))?.value.toString(), 'Zürich \ufffd');
 });
 
-test('a response names its charset unless it is ASCII', async (t) => {
+test('a response declares its charset unless it is ASCII', async (t) => {
   const { address, member } = await runEtcd(t);
   const typeOf = async (key: string, value: string, query = ''): Promise<string | null> => {
     await member.kv.put(key, value);

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
-test('If-Match and If-None-Match decide reads, puts and deletions', async (t) => {
+test('If-Match and If-None-Match make reads, puts and deletes conditional', async (t) => {
   const server = await runEtcd(t);
   const send = (method: string, headers: Record<string, string>): Promise<Response> =>
     fetch(`http://${server.address}/key/mine`, { method, headers, ...(method === 'PUT' && { body: '{"value":"x"}' }) });

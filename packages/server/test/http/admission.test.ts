@@ -27,7 +27,7 @@ async function put(address: string, host: string, origin?: string): Promise<numb
   return Number(status);
 }
 
-test('a web page may write only if it came from this server by a name of its own', async (t) => {
+test("a browser can write only from the same origin, under one of the server's own host names", async (t) => {
   const { address, member } = await run(t);
   member.members = member.members.map((one) => ({ ...one, clientAddress: 'kv.example.org:8888' }));
   const port = address.split(':').at(-1);
@@ -51,7 +51,7 @@ test('a web page may write only if it came from this server by a name of its own
   }
 });
 
-test('pages of listed origins may write, and read what is answered', async (t) => {
+test('pages from allowed origins can write, and can read the responses', async (t) => {
   const { address } = await run(t, { origins: ['https://app.example.org'] });
   assert.equal(await put(address, 'localhost', 'https://app.example.org'), 201);
   assert.equal(await put(address, 'localhost', 'https://other.example.org'), 403);
@@ -62,7 +62,7 @@ test('pages of listed origins may write, and read what is answered', async (t) =
   assert.equal(await put(open, 'evil.example', 'https://evil.example'), 201);
 });
 
-test('load balancers and proxies are answered as by etcd', async (t) => {
+test('OPTIONS requests and non-canonical paths from proxies are handled as in etcd', async (t) => {
   const { address } = await run(t);
   const rows: readonly (readonly [line: string, answer: RegExp])[] = [
     ['OPTIONS /', /^HTTP\/1\.1 200 [^]*content-length: 0\r\n/],
@@ -83,7 +83,7 @@ test('load balancers and proxies are answered as by etcd', async (t) => {
 
 const BROWSER = ['Accept-Encoding: gzip, deflate', 'Accept-Language: en'];
 
-test('a page whose host name leads here reads nothing, and programs may use any name', async (t) => {
+test('DNS rebinding is blocked for browsers, while other clients can use any host name', async (t) => {
   const { address, member, slowPathRequests: ordinary } = await run(t);
   await member.kv.put('a', 'secret');
   const rows: readonly (readonly [host: string, fields: readonly string[], status: number])[] = [
@@ -112,7 +112,7 @@ test('a page whose host name leads here reads nothing, and programs may use any 
   assert.equal(ordinary.length, served.length, 'the fast reader served half of them');
 });
 
-test('with a list of host names, every client must use one of them', async (t) => {
+test('if allowed hosts are configured, every client must use one of them', async (t) => {
   const { address } = await run(t, { hosts: ['kv.example.org'] });
   const statuses = [];
   for (const host of ['kv.example.org:8888', 'other.example.org', 'localhost:8888']) {
@@ -121,7 +121,7 @@ test('with a list of host names, every client must use one of them', async (t) =
   assert.deepEqual(statuses, ['404', '421', '404']);
 });
 
-test('only a whole default port is ignored when an origin is compared with the host', () => {
+test('comparing an origin with the host ignores only an exact default port', () => {
   const early = new EarlyResponses([], new OwnHosts(['*'], () => []));
   const refusalOf = (origin: string, host: string): number | undefined =>
     early.find({ headers: { origin, host }, socket: {} } as IncomingMessage, {} as ServerResponse)?.status;

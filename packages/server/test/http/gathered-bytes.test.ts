@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { GatheredBytes } from '../../src/http/gathered-bytes.js';
 
-test('pieces of any size come out in their order, and the next body begins anew', () => {
+test('chunks of any size are joined in order, and the buffer resets for the next body', () => {
   const bodies = fc.array(fc.array(fc.uint8Array({ maxLength: 2000 }), { maxLength: 20 }), { maxLength: 4 });
   fc.assert(
     fc.property(bodies, (all) => {
@@ -22,7 +22,7 @@ test('pieces of any size come out in their order, and the next body begins anew'
   );
 });
 
-test('one piece is not copied', () => {
+test('a body that arrives in one chunk is not copied', () => {
   const piece = Buffer.from('abc');
   const gathered = new GatheredBytes();
   gathered.push(piece);

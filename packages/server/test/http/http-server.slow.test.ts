@@ -22,7 +22,7 @@ function stopClock({ mock }: TestContext): (ms: number) => void {
   };
 }
 
-test('responses are whole: status, type, length, body', async (t) => {
+test('a response includes the status, content type, content length and body', async (t) => {
   const { address } = await run(t);
   const connection = await RawConnection.open(address);
   connection.write(post('{"key":"a","value":"b"}'));
@@ -36,7 +36,7 @@ test('responses are whole: status, type, length, body', async (t) => {
   assert.ok(conflict.endsWith('\r\n\r\nkey already exists\n'));
 });
 
-test('pipelined requests are carried out and answered in their order', async (t) => {
+test('pipelined requests are executed and answered in order', async (t) => {
   const { address, member } = await run(t);
   member.failureMode = 'slow';
   const connection = await RawConnection.open(address);
@@ -53,7 +53,7 @@ test('pipelined requests are carried out and answered in their order', async (t)
   assert.deepEqual(all.match(/HTTP\/1\.1 \d+/g), statuses);
 });
 
-test('requests that wait behind another are bounded: one more is refused, and the connection closed', async (t) => {
+test('a request over the pipelining limit is rejected, and the connection is closed', async (t) => {
   const { address, member } = await run(t);
   member.failureMode = 'slow';
   const connection = await RawConnection.open(address);
@@ -70,7 +70,7 @@ test('requests that wait behind another are bounded: one more is refused, and th
   assert.match(connection.received, /too many pending requests on this connection\n$/);
 });
 
-test('requests that wait on a connection that is gone are not carried out', async (t) => {
+test('queued requests are not executed after their connection closes', async (t) => {
   const { address, member, observed } = await run(t);
   member.failureMode = 'slow';
   const connection = await RawConnection.open(address);
@@ -83,7 +83,7 @@ test('requests that wait on a connection that is gone are not carried out', asyn
   assert.deepEqual([...member.entries.keys()], ['a']);
 });
 
-test('a client that has closed its side after its request is answered', async (t) => {
+test('a client that half-closes after its request still gets the response', async (t) => {
   const { address, member, server } = await run(t);
   const further = formatAddress(await server.listen('localhost:0'));
   for (const [n, at] of [address, further].entries()) {
@@ -101,7 +101,7 @@ test('a client that has closed its side after its request is answered', async (t
   }
 });
 
-test('a body that is declared too long is refused before it is sent, and the connection closed', async (t) => {
+test('an oversized Content-Length is rejected before the body is sent, closing the connection', async (t) => {
   const { address } = await run(t);
   const connection = await RawConnection.open(address);
   connection.write('POST /key HTTP/1.1\r\nHost: x\r\nContent-Length: 2049\r\n\r\n');
@@ -112,7 +112,7 @@ test('a body that is declared too long is refused before it is sent, and the con
   await connection.ended;
 });
 
-test('a body that grows too long is cut off', async (t) => {
+test('a streamed body is aborted when it exceeds the size limit', async (t) => {
   const { address, member } = await run(t);
   const connection = await RawConnection.open(address);
   connection.write('POST /key HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n');
@@ -124,14 +124,14 @@ test('a body that grows too long is cut off', async (t) => {
   assert.equal(member.entries.size, 0);
 });
 
-test('a body of exactly the limit is read', async (t) => {
+test('a body exactly at the size limit is accepted', async (t) => {
   const { address } = await run(t);
   const connection = await RawConnection.open(address);
   connection.write(post('{"key":"a","value":"b"}'.padEnd(2048)));
   await connection.until(/201 Created/);
 });
 
-test('a client that expects `100 Continue` gets it, or a refusal', async (t) => {
+test('a request with `Expect: 100-continue` gets either `100 Continue` or an error', async (t) => {
   const { address } = await run(t);
   const good = await RawConnection.open(address);
   const body = '{"key":"a","value":"b"}';
@@ -152,7 +152,7 @@ test('GET and DELETE do not wait for a body', async (t) => {
   await connection.until(/world!/);
 });
 
-test('a write that takes too long is answered with 504 that says that the outcome is unknown, a read is not', async (t) => {
+test('a 504 timeout reports an unknown outcome for a write, but not for a read', async (t) => {
   const pass = stopClock(t);
   const { address, member, observed } = await run(t, { requestTimeoutMs: 60_000, writeTimeoutMs: 20 });
   member.failureMode = 'slow';
@@ -180,7 +180,7 @@ test('a write that takes too long is answered with 504 that says that the outcom
   assert.match(await read.until(/world!/), /HTTP\/1\.1 200 OK/);
 });
 
-test('a comparison of the members has no deadline, because it lasts as long as they hash', async (t) => {
+test('a consistency check is exempt from the request timeout', async (t) => {
   const pass = stopClock(t);
   const { address, member } = await run(t, { requestTimeoutMs: 20, writeTimeoutMs: 20 });
   const finishes: (() => void)[] = [];
@@ -194,7 +194,7 @@ test('a comparison of the members has no deadline, because it lasts as long as t
   assert.match(await connection.until(/\r\n\r\n./), /^HTTP\/1\.1 200 /);
 });
 
-test('a body that does not come is not waited for beyond the deadline', async (t) => {
+test('the server stops waiting for a request body at the deadline', async (t) => {
   const pass = stopClock(t);
   const { address, slowPathRequests: ordinary } = await run(t, { requestTimeoutMs: 20 });
   const connection = await RawConnection.open(address);
@@ -206,7 +206,7 @@ test('a body that does not come is not waited for beyond the deadline', async (t
   await connection.ended;
 });
 
-test('more requests for keys than may be under way are refused; probes are not', async (t) => {
+test('the concurrency limit applies to key requests, but not to health probes', async (t) => {
   const { address, member } = await run(t, { requestsMax: 1 });
   member.failureMode = 'slow';
   const first = await RawConnection.open(address);
@@ -226,7 +226,7 @@ test('more requests for keys than may be under way are refused; probes are not',
   await second.until(/201 Created/);
 });
 
-test('closing finishes the requests in progress, announces the end of the connections, and accepts no new ones', async (t) => {
+test('shutdown finishes active requests, sends `Connection: close`, and refuses new connections', async (t) => {
   const { address, member, server } = await run(t);
   member.failureMode = 'slow';
   const idle = await RawConnection.open(address);
@@ -244,7 +244,7 @@ test('closing finishes the requests in progress, announces the end of the connec
   await draining;
 });
 
-test('a close does not wait for heads that have not come whole', async (t) => {
+test('shutdown does not wait for incomplete request headers', async (t) => {
   const { server, address } = await run(t);
   const half = await RawConnection.open(address);
   half.write('GET /hel');
@@ -256,7 +256,7 @@ test('a close does not wait for heads that have not come whole', async (t) => {
   await Promise.all([half.ended, silent.ended, other.ended]);
 });
 
-test('a client that is gone for sure is forgotten', async (t) => {
+test('a connection reset frees the slot of its pending request', async (t) => {
   const { address, member, observed } = await run(t, { requestsMax: 1 });
   member.failureMode = 'slow';
   const gone = await RawConnection.open(address);
@@ -271,7 +271,7 @@ test('a client that is gone for sure is forgotten', async (t) => {
   await next.until(/404/);
 });
 
-test('heads that are no HTTP or too long are refused', async (t) => {
+test('malformed or oversized request headers are rejected', async (t) => {
   const { address } = await run(t);
   const garbage = await RawConnection.open(address);
   garbage.write('hello\r\n\r\n');
@@ -281,14 +281,14 @@ test('heads that are no HTTP or too long are refused', async (t) => {
   await long.until(/^HTTP\/1\.1 431 /);
 });
 
-test("a proxy's absolute target is taken as its path", async (t) => {
+test('an absolute request URL from a proxy is routed by its path', async (t) => {
   const { address } = await run(t);
   const connection = await RawConnection.open(address);
   connection.write('GET http://x/hello HTTP/1.1\r\nHost: x\r\n\r\n');
   await connection.until(/world!/);
 });
 
-test('a request that was answered early must send the rest of its body in time', async (t) => {
+test('after an early response, the rest of the request body is still subject to a timeout', async (t) => {
   const pass = stopClock(t);
   const { address } = await run(t, { requestTimeoutMs: 30 });
   const connection = await RawConnection.open(address);
@@ -298,7 +298,7 @@ test('a request that was answered early must send the rest of its body in time',
   await connection.ended;
 });
 
-test('a request that is refused whatever its body says is refused before that is sent', async (t) => {
+test('a request that would fail regardless of its body is rejected before the body is sent', async (t) => {
   const { address } = await run(t);
   for (const [line, status] of [
     ['PUT /nothing', 404],
@@ -314,7 +314,7 @@ test('a request that is refused whatever its body says is refused before that is
   }
 });
 
-test('responses announce a little less than the time after which an idle connection is closed', async (t) => {
+test('the advertised keep-alive timeout is slightly shorter than the actual one', async (t) => {
   const { address } = await run(t, { keepAliveMs: 1000 });
   // Mock timers do not affect socket timeouts. So this test checks the socket's timeout setting and then emits the
   // 'timeout' event itself.
@@ -332,7 +332,7 @@ test('responses announce a little less than the time after which an idle connect
   }
 });
 
-test('TCP asks whether the machine of a silent client is still there', async (t) => {
+test('TCP keep-alive is enabled on client connections', async (t) => {
   const setKeepAlive = t.mock.method(Socket.prototype, 'setKeepAlive');
   const { address } = await run(t);
   const connection = await RawConnection.open(address);
@@ -341,7 +341,7 @@ test('TCP asks whether the machine of a silent client is still there', async (t)
   assert.deepEqual(setKeepAlive.mock.calls[0]?.arguments, [true, 30_000]);
 });
 
-test('the limit on connections holds for all addresses together, and leaves room for probes', async (t) => {
+test('the connection limit is shared by all addresses, and leaves room for health probes', async (t) => {
   const { address, server } = await run(t, { connectionsMax: 2 });
   const further = formatAddress(await server.listen('localhost:0'));
   const probes = formatAddress(await server.listen('localhost:0', (path) => path === '/livez'));

@@ -12,7 +12,7 @@ const get = (more = ''): string => `GET /hello HTTP/1.1\r\nHost: x\r\n${more}\r\
 const statusesOf = (text: string): readonly string[] => text.match(/(?<=HTTP\/1\.1 )\d+/g) ?? [];
 const TOO_MANY = get().repeat(PIPELINED_MAX + 1);
 
-test('a reset after a dropped request for an upgrade ends only its connection', async (t) => {
+test('a reset after a dropped upgrade request closes only that connection', async (t) => {
   const { address, member, observed } = await run(t);
   member.failureMode = 'slow';
   const connection = await RawConnection.open(address);
@@ -24,7 +24,7 @@ test('a reset after a dropped request for an upgrade ends only its connection', 
   assert.equal((await fetch(`http://${address}/hello`)).status, 200);
 });
 
-test('a client that sends all its requests before it reads gets every response up to the refusal', async (t) => {
+test('a client that overfills the pipeline before reading still gets every response up to the 503', async (t) => {
   const { address, member } = await run(t);
   member.failureMode = 'slow';
   const { hostname, port } = new URL(`http://${address}`);
@@ -39,7 +39,7 @@ test('a client that sends all its requests before it reads gets every response u
   assert.deepEqual([statuses.length, statuses.at(-1)], [PIPELINED_MAX + 2, '503']);
 });
 
-test('a write behind a response that closes the connection is not carried out', async (t) => {
+test('a write pipelined after a connection-closing response is not executed', async (t) => {
   const { address, member, slowPathRequests: ordinary } = await run(t);
   const connection = await RawConnection.open(address);
   connection.write(`PUT /key/a HTTP/1.1\r\nHost: x\r\nContent-Length: 2049\r\n\r\n${'x'.repeat(2049)}${post('b')}`);
@@ -51,7 +51,7 @@ for (const [status, request] of [
   ['400', 'GET / HTTP/1.1\r\n\r\n'],
   ['417', get('Expect: more\r\n')],
 ] as const) {
-  test(`requests that get status ${status} count towards the limit of their connection`, async (t) => {
+  test(`requests that get status ${status} count towards the pipelining limit`, async (t) => {
     const { address, member } = await run(t);
     member.failureMode = 'slow';
     const entered = t.mock.method(Pipelines.prototype, 'enter');
@@ -65,7 +65,7 @@ for (const [status, request] of [
   });
 }
 
-test('a short request overtakes bodies in tiny chunks, which all arrive', async (t) => {
+test('bodies sent in tiny chunks arrive intact without blocking a short request', async (t) => {
   const { address, observed } = await run(t, { bodyBytesMax: 4096 });
   // Each reading of this clock uses up a turn.
   let nowMs = performance.now();

@@ -97,8 +97,8 @@ const CALLS: readonly Asked[] = [
   { ...get('a'), trouble: 'no-leader' },
 ];
 
-describe('plain requests', () => {
-  it('are answered as node:http answers the same, on connections that stay', async (t) => {
+describe('the HTTP fast path', () => {
+  it('sends the same responses as node:http on keep-alive connections', async (t) => {
     const plain = await run(t);
     const ordinary = await run(t);
     const one = await RawConnection.open(plain.address);
@@ -114,7 +114,7 @@ describe('plain requests', () => {
     assert.deepEqual(plain.observed, ordinary.observed);
   });
 
-  it('become ordinary ones with the first that is not plain, in their order', async (t) => {
+  it('falls back to node:http at the first unsupported request, preserving order', async (t) => {
     const { address, slowPathRequests: ordinary } = await run(t);
     const connection = await RawConnection.open(address);
     assert.match(await answerTo(connection, text(create('a', 'b'))), / 201 /);
@@ -127,7 +127,7 @@ describe('plain requests', () => {
     assert.deepEqual(ordinary, ['POST /key', 'GET /key/c']);
   });
 
-  it('are ordinary ones where they come in pieces', async (t) => {
+  it('falls back to node:http for a request that arrives in several chunks', async (t) => {
     const { address, member, slowPathRequests: ordinary } = await run(t);
     const whole = text(create('a', 'b'));
     for (const cut of [3, 10, head(create('a', 'b')).length, whole.length - 1]) {
@@ -143,7 +143,7 @@ describe('plain requests', () => {
     assert.equal(ordinary.length, 4);
   });
 
-  it('wait for the request before them, even if they arrive while it is in progress', async (t) => {
+  it('queues a request that arrives while the previous one is in progress', async (t) => {
     const { address, member } = await run(t);
     const connection = await RawConnection.open(address);
     member.failureMode = 'slow';
@@ -161,7 +161,7 @@ describe('plain requests', () => {
     assert.deepEqual(statuses, ['HTTP/1.1 201', 'HTTP/1.1 200', 'HTTP/1.1 404']);
   });
 
-  it('are not read from a client that does not read its responses', async (t) => {
+  it('stops reading from a client that does not read its responses', async (t) => {
     const { address, member, slowPathRequests: ordinary } = await run(t);
     const connection = await askedWithoutReading(address, member);
     connection.write(text(get('big')));
@@ -172,7 +172,7 @@ describe('plain requests', () => {
     assert.deepEqual(ordinary, []);
   });
 
-  it('are answered whole, also where the server closes meanwhile', async (t) => {
+  it('sends a complete response even if the server shuts down meanwhile', async (t) => {
     const { address, member, server } = await run(t);
     const connection = await askedWithoutReading(address, member);
     const drained = server.drain();
@@ -182,7 +182,7 @@ describe('plain requests', () => {
     await drained;
   });
 
-  it('leave an idle connection, which is closed in time, but not one that waits for its response', async (t) => {
+  it('times out an idle connection, but not one that is waiting for a response', async (t) => {
     const { address, member } = await run(t, { keepAliveMs: 40 });
     member.failureMode = 'slow';
     const busy = await RawConnection.open(address);
@@ -197,7 +197,7 @@ describe('plain requests', () => {
     await busy.ended;
   });
 
-  it('leave a connection that closes with the server', async (t) => {
+  it('closes its connections when the server shuts down', async (t) => {
     const { address, server } = await run(t);
     const connection = await RawConnection.open(address);
     await answerTo(connection, text(get('a')));
@@ -205,7 +205,7 @@ describe('plain requests', () => {
     await connection.ended;
   });
 
-  it('are the last of their connection while the server closes', async (t) => {
+  it('closes a connection after the current request during shutdown', async (t) => {
     const { address, server } = await run(t);
     const connection = await RawConnection.open(address);
     await answerTo(connection, text(get('a')));
@@ -224,8 +224,8 @@ function request(line: string, ...fields: string[]): string {
   return `${[line, ...fields].join('\r\n')}\r\n\r\n`;
 }
 
-describe('a request', () => {
-  it('is plain from the clients that there are', () => {
+describe('the fast request parser', () => {
+  it('accepts requests from curl, fetch, Go and wrk', () => {
     const body = '{"key":"a","value":"b"}';
     const clients = {
       curl: `POST /key HTTP/1.1\r\nHost: localhost:8888\r\nUser-Agent: curl/7.88.1\r\nAccept: */*\r\nContent-Length: 23\r\nContent-Type: application/x-www-form-urlencoded\r\n\r\n${body}`,
@@ -239,7 +239,7 @@ describe('a request', () => {
     }
   });
 
-  it('reuses the fields of the previous request only if they are the same', () => {
+  it("reuses the previous request's headers only if they are identical", () => {
     const first = parse(text(create('a', 'bb')));
     const again = parsePlainRequest(Buffer.from(text(create('c', 'dd'))), first?.fields);
     assert.equal(again?.fields, first?.fields);
@@ -248,7 +248,7 @@ describe('a request', () => {
     assert.equal(longer?.body?.toString(), '{"key":"c","value":"ddd"}');
   });
 
-  it('is not plain if anything about it is unusual', () => {
+  it('leaves any unusual request to node:http', () => {
     const unusual = {
       'another path': request('GET /hello HTTP/1.1', 'Host: x'),
       'another method': request('HEAD /key/a HTTP/1.1', 'Host: x'),

@@ -82,7 +82,7 @@ function column({ members }: Overview, name: keyof MemberView): string {
   return members.map((member) => JSON.stringify(member[name])?.replaceAll('"', '')).join(' ');
 }
 
-test('ten pages cause no more requests between members than one, no log entry, and none once they are closed', async (t) => {
+test('ten open pages cause no more polling than one, write no log entries, and stop polling on close', async (t) => {
   const [leader, second, third] = await startThree(t);
   await waitUntil(
     () =>
@@ -114,7 +114,7 @@ test('ten pages cause no more requests between members than one, no log entry, a
   assert.equal(asks.callCount(), 0);
 });
 
-test('the overview follows the loss of the leader, and of the quorum', async (t) => {
+test('the overview reflects leader loss and quorum loss', async (t) => {
   const [first, second, third] = await startThree(t);
   const page = openPage(t, third);
   const healthy = await page.shows(
@@ -147,7 +147,7 @@ test('the overview follows the loss of the leader, and of the quorum', async (t)
   assert.ok(texts.includes('node3 lost its connection to node2'), texts.join('\n'));
 });
 
-test('a member with the protocol of an older release is not asked, and counts as reachable', async (t) => {
+test('a member on an older protocol version is not polled, and counts as reachable', async (t) => {
   const [leader, , old] = await startThree(t, { clusterVersionMax: 4 });
   const received = t.mock.method(reportsOf(old), 'receive').mock;
   const overview = await openPage(t, leader).shows(
@@ -156,7 +156,7 @@ test('a member with the protocol of an older release is not asked, and counts as
   assert.deepEqual([overview.health.reachable, overview.members[2]?.protocolVersion, received.callCount()], [3, 4, 0]);
 });
 
-test('a member that hangs delays one round, and is called silent after a few', async (t) => {
+test('a hung member delays only one polling round, and is marked unresponsive after a few', async (t) => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-rounds-'));
   const member = await open({ dir: root });
   await member.ready();

@@ -17,7 +17,7 @@ async function firstWithWatchers(page: PageClient): Promise<StreamMessage> {
   }
 }
 
-test("only those who may monitor see others' watches, and they or a reader of every key see the number of keys", async (t) => {
+test("other users' watches and the key count are hidden from users without the required permission", async (t) => {
   const { page, store, address } = await runPage(t, { users: { ann: { 'ann/': 'read' }, bob: { 'secret/': 'read' } } });
   await store.kv.put('secret/a', 'b');
   const bob = await connect({ endpoints: [address], auth: { user: 'bob', password: PASSWORD } });
@@ -40,7 +40,7 @@ test("only those who may monitor see others' watches, and they or a reader of ev
   assert.equal(await page.outcome('stream'), '401 login-needed');
 });
 
-test('changes of members need an administrator and a member that exists', async (t) => {
+test('membership changes require an administrator and an existing member', async (t) => {
   const { page } = await runPage(t, { users: { ann: { 'ann/': 'readwrite' } } });
   const [root, ann] = [await page.logIn('root'), await page.logIn('ann')];
   for (const name of ['members/transfer-leadership', 'members/promote', 'members/remove']) {
@@ -50,7 +50,7 @@ test('changes of members need an administrator and a member that exists', async 
   }
 });
 
-test('an alarm is a problem with the remedy of `quorate status`', async (t) => {
+test('an alarm is listed as a problem, with the same advice as in `quorate status`', async (t) => {
   const { page, store } = await runPage(t);
   const operation = {
     kind: 'alarm',

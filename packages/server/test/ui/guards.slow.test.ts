@@ -55,7 +55,7 @@ test('a call that is not declared as a write changes nothing', async (t) => {
   assert.deepEqual([store.door.header.revision, store.door.store().leaseCount], [1, 0]);
 });
 
-test("a call has its visitor's permissions for keys, watches and leases", async (t) => {
+test("a call runs with the caller's permissions for keys, watches and leases", async (t) => {
   const leases = read({}, async (_, { store }: PageCallContext) => (await store.leases.list()).map(String));
   const keys = read({}, (_, { store }: PageCallContext) =>
     store.leases.timeToLive(2n, { keys: true }).then(() => ({})),
@@ -126,7 +126,7 @@ test('a stream ends when authentication is enabled or disabled, and when the mem
   assert.equal(await codeAfter(page, 'c', () => store.close()), 'stopped');
 });
 
-test('a stream ends when a check finds the member to differ, and an ended call stops listening for that', async (t) => {
+test('a stream ends and removes its listener when the member is quarantined', async (t) => {
   const listeners = new Set<() => void>();
   const onQuarantine = (listener: () => void): (() => void) => {
     listeners.add(listener);
@@ -174,7 +174,7 @@ test('a member that has not caught up serves no keys, not even to a status call'
   }
 });
 
-test('a member that gives way to a second cluster, or still awaits authentication, serves no keys', async (t) => {
+test('a member serves no keys during a split brain, or while waiting for authentication to be enabled', async (t) => {
   const yielding = await serveCalls(t, CALLS);
   yielding.callers.isYielding = () => true;
   const unprotected = await serveCalls(t, CALLS, { isAuthRequired: true });
@@ -183,7 +183,7 @@ test('a member that gives way to a second cluster, or still awaits authenticatio
   }
 });
 
-test('the audit log has each change as it ran, each login and each refusal, and no secret', async (t) => {
+test('the audit log records every change, login and denial, but no secrets', async (t) => {
   const txn = write({}, (_, { store }: PageCallContext) =>
     store
       .txn()
@@ -217,7 +217,7 @@ test('the audit log has each change as it ran, each login and each refusal, and 
   );
 });
 
-test('one visitor gets only a share of the streams, and a closed tab frees its slot', async (t) => {
+test('streams are limited per caller, and closing a tab frees its slot', async (t) => {
   const { page, store } = await serveCalls(t, CALLS);
   await addUsers(store, { anna: {} });
   const anna = await page.logIn('anna');
@@ -228,7 +228,7 @@ test('one visitor gets only a share of the streams, and a closed tab frees its s
   await waitUntil(async () => (await anna.open('POST', 'api/1/test/idle')).resume().statusCode === 200, 'a free slot');
 });
 
-test('pipelined calls end with their connection', async (t) => {
+test('pipelined calls end when their connection closes', async (t) => {
   const signals: AbortSignal[] = [];
   const idle = stream({}, async (_, { signal }: PageCallContext) => {
     signals.push(signal);
@@ -256,7 +256,7 @@ test('slow calls run one at a time, and other calls do not wait for them', async
   await Promise.all(responses);
 });
 
-test('a stream waits for a visitor who does not read', async (t) => {
+test('a stream pauses while its client is not reading', async (t) => {
   let isWaiting = false;
   let sent = 0;
   const flood = stream({}, async (_, { signal }: PageCallContext, send) => {
@@ -280,7 +280,7 @@ test('a stream waits for a visitor who does not read', async (t) => {
 
 const value = (bytes: number): object => ({ value: { base64: Buffer.alloc(bytes).toString('base64') } });
 
-test('bodies are bounded, most tightly before the login, and a value of 1.5 MiB fits', async (t) => {
+test('request bodies are limited, more strictly before login, but a 1.5 MiB value fits', async (t) => {
   const size = write({ value: bytesArgument }, ({ value }: { readonly value: Buffer }) => value.length);
   const { page } = await serveCalls(t, { 'test/size': size });
   assert.equal(await page.call('test/size', value(1.5 * 2 ** 20)), 1.5 * 2 ** 20);
@@ -290,7 +290,7 @@ test('bodies are bounded, most tightly before the login, and a value of 1.5 MiB 
   assert.equal(await chunked.outcome('login', { name: 'x'.repeat(9000), password: '' }), '413 request-too-large');
 });
 
-test('a call that hangs times out, and a bug stays in the log', async (t) => {
+test('a hung call times out, and the details of an internal error appear only in the log', async (t) => {
   const bug = new Error('secret detail');
   const faults: unknown[] = [];
   const failing = await serveCalls(t, { 'test/bug': read({}, () => Promise.reject(bug)) }, { faults });

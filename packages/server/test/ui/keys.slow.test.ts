@@ -80,7 +80,7 @@ test('a user sees only the keys that the roles permit, in lists, counts, cursors
   assert.equal(store.door.header.revision, revision + 1);
 });
 
-test('the history names the user and the time of a change, and finds the revision of a time', async (t) => {
+test('the history shows who made a change and when, and can look up a revision by time', async (t) => {
   const { page, store } = await runPage(t, { users: { anna: { 'a/': 'readwrite' } } });
   const anna = await page.logIn('anna');
   const begunMs = Date.now();
@@ -100,7 +100,7 @@ test('the history names the user and the time of a change, and finds the revisio
   assert.equal(await anna.outcome('keys/moment', { dateMs: begunMs - 5000 }), '404 not-found');
 });
 
-test('a write fails unless its keys are as they were seen, and an edit keeps the TTL', async (t) => {
+test('a write fails if its keys changed after they were read, and an edit preserves the TTL', async (t) => {
   const { page, store } = await runPage(t);
   const key = { base64: '/wA=' };
   await store.kv.put(Buffer.of(255, 0), 'one', { ttlMs: 600_000 });
@@ -135,7 +135,7 @@ test('a write fails unless its keys are as they were seen, and an edit keeps the
   assert.equal((await page.call('keys/delete-prefix', { prefix: 'none/', seenRevision: 2 ** 53 - 1 })).deleted, 0);
 });
 
-test('a restore creates, changes and deletes in one revision, and leaves out the keys that had a lease', async (t) => {
+test('a restore creates, updates and deletes keys in one revision, and skips leased keys', async (t) => {
   const { page, store } = await runPage(t);
   const [kept, ended] = [await store.leases.grant(600), await store.leases.grant(600)];
   await store.kv.put('a/kept', 'old', { lease: kept.id });
@@ -162,7 +162,7 @@ test('a restore creates, changes and deletes in one revision, and leaves out the
   );
 });
 
-test('a restore deletes neither a held lock nor the records of `once`, whatever the visitor chooses', async (t) => {
+test('a restore never deletes held locks or `once` records, regardless of its options', async (t) => {
   const { page, store } = await runPage(t);
   const revision = await fill(store, ['plain'], 'old');
   await fill(store, ['plain', 'quorate/limits/a'], 'new');
@@ -180,7 +180,7 @@ test('a restore deletes neither a held lock nor the records of `once`, whatever 
   await lock.release();
 });
 
-test('a prefix with too many keys or bytes for one transaction comes back in steps', async (t) => {
+test('a prefix that is too large for one transaction is restored in batches', async (t) => {
   const { page, store } = await runPage(t);
   await fill(
     store,
@@ -204,7 +204,7 @@ test('a prefix with too many keys or bytes for one transaction comes back in ste
   );
 });
 
-test('a wrong argument is refused with its cause', async (t) => {
+test('an invalid argument is rejected with the reason', async (t) => {
   const { page } = await runPage(t);
   const wrong: [string, object, RegExp][] = [
     ['keys/children', { prefix: '', separators: [''] }, /separators.* is empty/],
@@ -223,7 +223,7 @@ test('a wrong argument is refused with its cause', async (t) => {
   }
 });
 
-test('browsing lets writes pass between its slices, and frees its view once the caller has gone', async (t) => {
+test('browsing keys yields to writes, and releases its read view when the caller disconnects', async (t) => {
   const { store } = await runPage(t);
   const door = privilegedDoor(store.door);
   const ending = new AbortController();
@@ -242,7 +242,7 @@ test('browsing lets writes pass between its slices, and frees its view once the 
   assert.equal(views(), 0);
 });
 
-test('long keys make a page shorter, so that a response stays small', async (t) => {
+test('long keys reduce the page size to keep the response small', async (t) => {
   const { page, store } = await runPage(t);
   const keys = Array.from({ length: 10 }, (_, at) => String(at).repeat(150_000));
   for (const key of keys) await fill(store, [key]);

@@ -17,7 +17,7 @@ function summaryOf({ name, kind, count, length }: Lock): string {
   return `${name.text}: ${kind} for ${count}, ${length} in line`;
 }
 
-test("locks of every kind are found, etcd's too, with their places in order", async (t) => {
+test("all kinds of locks are listed, including etcd's, with their holders and waiters in order", async (t) => {
   const { store, page } = await runPage(t);
   const stopping = new AbortController();
   const options = { ttlMs, signal: stopping.signal };
@@ -61,7 +61,7 @@ test("locks of every kind are found, etcd's too, with their places in order", as
   await running;
 });
 
-test('locks and leases come in pages', async (t) => {
+test('locks and leases are paginated', async (t) => {
   const { store, page } = await runPage(t);
   const ids = Array.from({ length: 1_200 }, (_, index) => BigInt(5_000 - index));
   for (const id of ids) await leaseWith(store, id, `l${id}/${id.toString(16)}`);
@@ -83,7 +83,7 @@ test('locks and leases come in pages', async (t) => {
   );
 });
 
-test('a lease is revoked only with the number of keys that the visitor has seen', async (t) => {
+test('a lease is revoked only if its key count still matches what the caller saw', async (t) => {
   const { store, page } = await runPage(t);
   await leaseWith(store, -5n, 'a', 'b');
   const { lease } = await page.call('lease', { id: '-5' });
@@ -120,7 +120,7 @@ test('a user sees only locks and leases whose keys the user may read', async (t)
   assert.equal((await (await page.logIn('root')).call('leases')).total, 5);
 });
 
-test('long keys make a page of leases or locks shorter', async (t) => {
+test('long keys reduce the page size for leases and locks', async (t) => {
   const { page, store } = await runPage(t);
   for (let at = 0; at < 8; at += 1) {
     const { id } = await store.leases.grant(600);

@@ -38,7 +38,7 @@ const pageAt = (address: string): PageClient => new PageClient(`http://${address
 const WRITE = ['queue/change', { name: 'mail', change: 'pause' }] as const;
 
 for (const [name, start] of Object.entries(APPS)) {
-  test(`${name}: the page is served under a path, to those whom the application admits`, async (t) => {
+  test(`${name}: the page is served under a path to users that the application authorizes`, async (t) => {
     const store = storeFor(t);
     await addUsers(store);
     const roles: Record<string, unknown> = { admin: true, support: 'read-only', truthy: 'yes' };
@@ -65,7 +65,7 @@ for (const [name, start] of Object.entries(APPS)) {
   });
 }
 
-test('without `authorize`, only a local browser in development reads, until the store has users', async (t) => {
+test('without `authorize` or users, only a local browser in development mode has read access', async (t) => {
   const store = storeFor(t);
   const page = pageAt(await inExpress()(t, store, { hosts: ['*'] }));
   assert.equal(await page.outcome('session'), '200');
@@ -86,7 +86,7 @@ test('without `authorize`, only a local browser in development reads, until the 
   assert.equal(await (await page.logIn('root')).outcome(...WRITE), '200');
 });
 
-test('`readOnly` overrules `authorize`, and an error in `authorize` admits nobody', async (t) => {
+test('`readOnly` overrides `authorize`, and an error in `authorize` denies access', async (t) => {
   const store = storeFor(t);
   const readOnly = pageAt(await inExpress()(t, store, { authorize: () => true, readOnly: true }));
   assert.equal(await readOnly.outcome(...WRITE), '403 read-only');
@@ -114,7 +114,7 @@ test('an open page does not keep the application from closing its server', async
   await Promise.all([once(server.close(), 'close'), app.close()]);
 });
 
-test('a store without a member in this process, or a wrong option, is refused at once', (t) => {
+test('mounting the page throws immediately for a remote store or an invalid option', (t) => {
   const remote = new ClientStore(new Client({ endpoints: ['127.0.0.1:1'] }));
   t.after(() => remote.close());
   const store = storeFor(t);

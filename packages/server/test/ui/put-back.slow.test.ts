@@ -55,7 +55,7 @@ async function restore(page: PageClient, request: object): Promise<number[]> {
   return restored;
 }
 
-test('Put back makes no write that could compact the values that it has yet to restore', async (t) => {
+test('a restore refuses writes that could compact the values it still has to restore', async (t) => {
   const { page, store } = await started(t, { historyBytesMax: 4.5 * LARGE });
   const revision = await fill(store, 3, 'g');
   const seenRevision = await fill(store, 3, 'b');
@@ -75,14 +75,14 @@ test('Put back makes no write that could compact the values that it has yet to r
   assert.deepEqual(await restore(page, { keys: ['a/1'], revision, seenRevision }), [1]);
 });
 
-test('deleted keys come back in steps although the history is nearly full', async (t) => {
+test('deleted keys are restored in batches even if the history is nearly full', async (t) => {
   const { page, store } = await started(t, { historyBytesMax: 3.1 * LARGE });
   const revision = await fill(store, 3, 'g');
   const { revision: seenRevision } = await store.kv.deleteRange({ prefix: 'a/' });
   assert.deepEqual(await restore(page, { prefix: 'a/', revision, seenRevision }), [1, 1, 1]);
 });
 
-test('Put back counts its own revisions if the history keeps a number of revisions', async (t) => {
+test('a restore accounts for its own writes when history retention is revision-based', async (t) => {
   const { page, store } = await started(t, { historyMode: 'revision', historyRetentionRevisions: 2 });
   const revision = await fill(store, 3, 'g');
   const { revision: seenRevision } = await store.kv.deleteRange({ prefix: 'a/' });
@@ -90,7 +90,7 @@ test('Put back counts its own revisions if the history keeps a number of revisio
   assert.deepEqual(await restore(page, { keys: ['a/0', 'a/1'], revision, seenRevision }), [1, 1]);
 });
 
-test('a preview compares each key once and stops after bounded work, and a restore reaches the later keys', async (t) => {
+test('a preview compares each key once and stops at a work limit, but the restore covers all keys', async (t) => {
   const { page, store } = await runPage(t);
   const revision = await fill(store, 6, 'g');
   const seenRevision = await fill(store, 6, 'b');
@@ -109,7 +109,7 @@ test('a preview compares each key once and stops after bounded work, and a resto
   assert.deepEqual(await restore(page, request), [1, 1, 1, 1, 1, 1]);
 });
 
-test('a preview ends when its time is up, since other slow calls wait for it', async (t) => {
+test('a restore preview stops at its time limit, so that it does not block other slow calls', async (t) => {
   const { page, store } = await runPage(t);
   const revision = await fill(store, 3, 'g', 1);
   await fill(store, 3, 'b', 1);
@@ -121,7 +121,7 @@ test('a preview ends when its time is up, since other slow calls wait for it', a
   assert.deepEqual([isMore, counts.changed], [true, 1]);
 });
 
-test('the jobs of a deleted queue come back with the rest of their delays', async (t) => {
+test("a deleted queue's jobs are restored with their remaining delays", async (t) => {
   const { page, store } = await started(t, {});
   const queue = store.queue('q');
   const delays = { day: 86_400_000, month: 30 * 86_400_000 };
@@ -144,7 +144,7 @@ test('the jobs of a deleted queue come back with the rest of their delays', asyn
   }
 });
 
-test('the groups of a deleted queue come back in their order, whatever the clocks of their producers', async (t) => {
+test("a deleted queue's groups are restored in order, regardless of the producers' clocks", async (t) => {
   const { page, store } = await started(t, {});
   const queue = store.queue('q');
   const ids = Array.from({ length: 400 }, (_, at) => String(999 - at));

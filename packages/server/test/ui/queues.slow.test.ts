@@ -33,7 +33,7 @@ async function putAll(store: Store, prefix: string, ids: readonly string[], valu
   }
 }
 
-test('a queue has its counts, its oldest ready job, and its jobs in the order of their turn', async (t) => {
+test('a queue shows its counts, its oldest ready job, and its jobs in execution order', async (t) => {
   const { store, page } = await runPage(t);
   const queue = store.queue('q');
   await queue.add(0, { id: 'a delayed', delayMs: 3_600_000 });
@@ -78,7 +78,7 @@ test('a queue has its counts, its oldest ready job, and its jobs in the order of
   assert.deepEqual(refusals, ['404 not-found', '409 conflict', '400 invalid-argument', '400 invalid-argument']);
 });
 
-test('a waiting job follows the earlier jobs of its group, whatever its id and priority', async (t) => {
+test('a waiting job is listed after earlier jobs in its group, regardless of id and priority', async (t) => {
   const { store, page } = await runPage(t);
   const queue = store.queue('q');
   const group = 'shop/7';
@@ -102,7 +102,7 @@ test('a waiting job follows the earlier jobs of its group, whatever its id and p
   assert.deepEqual(await waiting('id'), ['other', 'early', 'late', 'c', 'b', 'a', 'urgent']);
 });
 
-test('a list has only the beginning of kept results, and a worker has its rate limit', async (t) => {
+test('job lists truncate stored results, and workers show their rate limit', async (t) => {
   const { store, page } = await runPage(t);
   const settings = { rateLimit: { count: 10, perMs: 1_000 }, keepDoneMs: 3_600_000 };
   const [queue, result] = [store.queue('q', settings), 'x'.repeat(1_000_000)];
@@ -124,7 +124,7 @@ test('a list has only the beginning of kept results, and a worker has its rate l
   assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'done' }, 'id'), idsTo(5));
 });
 
-test('a long queue is listed by id, also where few of its jobs wait', async (t) => {
+test('a long queue is listed by job id, even if few of its jobs are waiting', async (t) => {
   const { store, page } = await runPage(t);
   const ids = idsTo(2_100);
   const waiting = [...ids.slice(0, 70), '02050', '02099'];
@@ -141,7 +141,7 @@ test('a long queue is listed by id, also where few of its jobs wait', async (t) 
   assert.deepEqual([ready, oldest.isExact], [waiting.length, false]);
 });
 
-test('the largest groups come first, each with its first job, for a visitor who may read the queue', async (t) => {
+test('a user who can read a queue sees its groups, largest first, each with its first job', async (t) => {
   const { store, page } = await runPage(t, { users: { anna: { 'q/': 'read' }, bob: { 'r/': 'read' } } });
   for (let size = 1; size <= 12; size++) {
     await store.queue('q').addMany(idsTo(size).map((id) => ({ value: 0, id: `${size}-${id}`, group: `é/%2F${size}` })));
@@ -153,7 +153,7 @@ test('the largest groups come first, each with its first job, for a visitor who 
   assert.equal(await (await page.logIn('bob')).outcome('queue/groups', { name: 'q' }), '403 permission-denied');
 });
 
-test('a list has only the beginning of large values, and ends early', async (t) => {
+test('a job list truncates large values, and returns a shorter page', async (t) => {
   const { store, page } = await runPage(t);
   const value = 'x'.repeat(2 ** 20);
   for (const id of idsTo(5)) await store.queue('q').add(value, { id });
@@ -163,7 +163,7 @@ test('a list has only the beginning of large values, and ends early', async (t) 
   assert.equal((await page.call('job', { queue: 'q', id: '00000' })).job.json, `"${value}"`);
 });
 
-test('keys that no recipe has written disturb no list', async (t) => {
+test('malformed job keys and values do not break listing or removing jobs', async (t) => {
   const { store, page } = await runPage(t);
   await store.kv.put('q/failed/deep', `{"failures":1,"error":{},"value":${'['.repeat(1e5)}${']'.repeat(1e5)}}`);
   for (let byte = 0; byte < 40; byte += 1) {
@@ -212,7 +212,7 @@ test('removing all failed jobs spares those that failed after they were counted'
   assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'failed' }, 'id'), ['again', 'unseen']);
 });
 
-test('queues come in pages, and a filter finds them', async (t) => {
+test('queues are paginated and can be filtered', async (t) => {
   const { store, page } = await runPage(t);
   const names = idsTo(110).map((id) => `Q${id}`);
   for (const name of names) await store.queue(name).add(0);
@@ -235,7 +235,7 @@ const writes = (name: string): Record<string, object> => ({
   'schedule/change': { name, change: 'trigger' },
 });
 
-test('a user sees and changes only the queues and schedules that the permissions cover', async (t) => {
+test('a user can view and change only the queues and schedules that they have permission for', async (t) => {
   const users = {
     anna: { 'a/': 'readwrite', 'é/': 'read', 'b/q/jobs/': 'read' },
     lister: { 'quorate/': 'read' },
@@ -270,7 +270,7 @@ test('a user sees and changes only the queues and schedules that the permissions
 
 const affected = (...names: string[]): object => ({ count: names.length, names, isMore: false });
 
-test('the problems are the failed jobs and missed runs that the user may read, also beyond a page of queues', async (t) => {
+test('the problem list covers all failed jobs and missed runs that the user can read, across pages', async (t) => {
   const users = { anna: { 'a/': 'read' }, lister: { 'quorate/queues/': 'read' } } as const;
   const { store, page } = await runPage(t, { users });
   const queues = [...idsTo(300), 'a/q', 'b/q'].map((name) => `${name}/`);
@@ -309,7 +309,7 @@ test('the problems are the failed jobs and missed runs that the user may read, a
   assert.deepEqual((await seenBy('anna')).schedules, affected());
 });
 
-test('waiting jobs without a worker and a failed latest run are problems until they are resolved', async (t) => {
+test('jobs without a worker and a failed last run are listed as problems until resolved', async (t) => {
   const { store, page } = await runPage(t, { users: { lister: { 'quorate/queues/': 'read' } } });
   const [root, lister] = [await page.logIn('root'), await page.logIn('lister')];
   const stopping = new AbortController();

@@ -20,7 +20,7 @@ async function relayTo(
   return new PageClient(server.url);
 }
 
-test("only the secret address, from its own origin, has the command's credentials", async (t) => {
+test('the relay uses its credentials only for same-origin requests to its secret URL', async (t) => {
   const { address, store } = await serveCalls(t, PUT);
   await addUsers(store);
   const page = await relayTo(t, [address], { credentials: { user: 'root', password: PASSWORD } });
@@ -42,7 +42,7 @@ test("only the secret address, from its own origin, has the command's credential
   assert.equal((await page.call('test/put')).revision, 2);
 });
 
-test('without credentials, the visitor logs in', async (t) => {
+test('a relay without credentials requires the user to log in', async (t) => {
   const { address } = await runPage(t, { users: { anna: {} } });
   const page = await relayTo(t, [address]);
   assert.equal((await page.call('session')).isLoginNeeded, true);
@@ -55,7 +55,7 @@ test('--read-only refuses writes before they leave the machine', async (t) => {
   assert.equal(await page.outcome('test/put'), '403 read-only');
 });
 
-test('a write passes members that are down, starting or without a page', async (t) => {
+test('a relayed write skips members that are down, starting or have the web page disabled', async (t) => {
   const down = `127.0.0.1:${(await freePorts(1))[0]}`;
   const starting = await serveCalls(t, PUT, { member: () => undefined });
   const off = await runPage(t, { env: { QUORATE_UI: 'off' } });
@@ -66,7 +66,7 @@ test('a write passes members that are down, starting or without a page', async (
   assert.equal((await page.call('test/put')).revision, 2);
 });
 
-test('a read is repeated after a lost response, and a write is not', async (t) => {
+test('a read is retried after a lost response, but a write is not', async (t) => {
   const losing = await listen(t, ({ socket }) => socket.destroy());
   const { address, store } = await serveCalls(t, PUT);
   assert.equal(await (await relayTo(t, [losing, address])).outcome('session'), '200');
@@ -74,13 +74,13 @@ test('a read is repeated after a lost response, and a write is not', async (t) =
   assert.equal(store.door.header.revision, 1);
 });
 
-test('a read leaves a member that accepts connections and never responds', async (t) => {
+test('a read fails over from a member that accepts connections but never responds', async (t) => {
   const paused = await listen(t, ({ url, socket }) => url === '/version' && socket.destroy());
   const { address } = await serveCalls(t, {});
   assert.equal((await (await relayTo(t, [paused, address])).call('session')).endpoint, `http://${address}`);
 });
 
-test('a stream is passed on, up to its error', async (t) => {
+test('the relay forwards a stream, including its final error', async (t) => {
   const long = 'é'.repeat(200_000);
   const events = stream({}, async (_, { signal }: PageCallContext, send) => {
     await send(long);
@@ -93,7 +93,7 @@ test('a stream is passed on, up to its error', async (t) => {
   assert.equal((await passed.next()).error.code, 'stopped');
 });
 
-test("the playground's session and calls need no member", async (t) => {
+test("the playground's session and calls work without a running member", async (t) => {
   const calls = { 'test/own': read({}, (_, { signal }: BaseCallContext) => ({ isOver: signal.aborted })) };
   const page = await relayTo(t, [], { calls, isPlayground: true });
   assert.equal((await page.call('session')).isPlayground, true);

@@ -19,7 +19,7 @@ function configOf(env: Record<string, string>): ReturnType<typeof parseConfig> {
   });
 }
 
-test('a browser is sent from / to the page, and other clients still get 404', async (t) => {
+test('a browser is redirected from / to the page, while other clients get 404', async (t) => {
   const { page } = await runPage(t);
   const browser = await page.with(HTML).fetch('GET', '/');
   assert.deepEqual([browser.status, browser.headers.location], [302, '/ui/']);
@@ -27,7 +27,7 @@ test('a browser is sent from / to the page, and other clients still get 404', as
   for (const path of ['/', '/uix']) assert.equal((await page.with({ accept: '*/*' }).fetch('GET', path)).status, 404);
 });
 
-test('the files are compressed as the client allows, and only those with a hash are cached', async (t) => {
+test('static files are compressed if the client supports it, and only hashed files are cached', async (t) => {
   const { page } = await runPage(t);
   const { headers, body } = await page.fetch('GET', './?any');
   assert.match(
@@ -54,13 +54,13 @@ test('the files are compressed as the client allows, and only those with a hash 
   assert.equal((await page.fetch('POST', './')).status, 405);
 });
 
-test('QUORATE_UI=off leaves no trace of the page', async (t) => {
+test('QUORATE_UI=off disables the page completely', async (t) => {
   const { page } = await runPage(t, { env: { QUORATE_UI: 'off' } });
   for (const path of ['/', '/ui/']) assert.equal((await page.with(HTML).fetch('GET', path)).status, 404);
   assert.equal((await page.send('session')).status, 404);
 });
 
-test('only origins can be allowed to frame the page', async (t) => {
+test('the list of sites allowed to frame the page accepts only origins', async (t) => {
   const { page } = await runPage(t, {
     env: { QUORATE_UI_FRAME_ANCESTORS: 'https://a.example/, https://*.b.example:8443' },
   });

@@ -21,7 +21,7 @@ test('without users, the session has every permission and names the environment'
   assert.equal(await page.outcome('login', { name: 'root', password: 'any' }), '400 invalid-argument');
 });
 
-test('a login lasts until the logout, also for another spelling of the token', async (t) => {
+test('logging out invalidates the token, including its alternative encodings', async (t) => {
   const { page } = await runPage(t, { users: { zoë: {} } });
   const anonymous = await page.call('session');
   assert.deepEqual([anonymous.isLoginNeeded, anonymous.isRoot, anonymous.member], [true, false, undefined]);

@@ -13,7 +13,7 @@ const HEAVY = `[${'{},'.repeat(300_000)}{}]`;
 const settingsOf = (pattern: string, more: object = {}): string =>
   JSON.stringify({ process: 'p', startedAt: 1, pattern, timeZone: 'UTC', ttlMs: 1, attempts: 1, ...more });
 
-test('schedules with bad records say so, beside the sound ones', async (t) => {
+test('schedules with malformed records are flagged and listed alongside valid ones', async (t) => {
   const { store, page } = await runPage(t);
   const put = (name: string, key: string, value: string): Promise<unknown> =>
     store.kv.put(`quorate/schedules/${name}/.schedule/${key}`, value);
@@ -62,7 +62,7 @@ test('schedules with bad records say so, beside the sound ones', async (t) => {
   assert.match((await store.scheduled('heavy').status())?.problem ?? '', /heavy\/.schedule\/processes\/1 is too large/);
 });
 
-test('a key that is no name is left out of the queues, and bad workers and jobs are shown as bad', async (t) => {
+test('invalid queue names are skipped, and malformed workers and jobs are flagged', async (t) => {
   const { store, page } = await runPage(t);
   const queue = store.queue('q');
   await queue.add('sound', { id: 'sound' });
@@ -100,7 +100,7 @@ test('a key that is no name is left out of the queues, and bad workers and jobs 
   assert.equal(String((await store.kv.get('q/jobs/large'))?.value), `{"value":${HEAVY},"failures":0}`);
 });
 
-test('a list of jobs copies no more than its limit', async (t) => {
+test('listing jobs fails when the stored records exceed the read limit', async (t) => {
   const { store, page } = await runPage(t);
   await store.queue('q').add(0);
   for (let id = 0; id < 5; id += 1) await store.kv.put(`q/claims/${id}`, HEAVY);
@@ -109,20 +109,20 @@ test('a list of jobs copies no more than its limit', async (t) => {
   assert.equal((await page.call('queues')).rows[0].running, 5);
 });
 
-test('long ids make their queue a bad row', async (t) => {
+test('a queue with overly long job ids is listed with a problem', async (t) => {
   const { store, page } = await runPage(t);
   await store.queue('q').add(0);
   await store.kv.put(Buffer.concat([Buffer.from('q/jobs/'), Buffer.alloc(200_000, 0xff)]), '1');
   assert.match((await page.call('queues')).rows[0].problem, /averaging 1024 bytes/);
 });
 
-test('the search for a time that never comes ends after a few years', (t) => {
+test('the search for the next run of a schedule that never fires stops after a few years', (t) => {
   const dates = t.mock.method(Date, 'UTC');
   assert.deepEqual(storedTimesAfter('0 0 0 1 * +5L', 'UTC', [0]), [undefined]);
   assert.ok(dates.mock.callCount() < 100_000, String(dates.mock.callCount()));
 });
 
-test('calls that read records run one at a time, and JSON of too many parts is not parsed', async (t) => {
+test('calls that read records run one at a time, and overly complex JSON is not parsed', async (t) => {
   const { store, page } = await runPage(t);
   await store.kv.put('a', '1');
   const views = { most: 0 };

@@ -18,7 +18,7 @@ const namesOf = async (client: PageClient, call: string): Promise<string> => {
   return [total, ...rows.map(({ name }: Role) => name.text)].join(' ');
 };
 
-test("a user's permissions are merged, and a verdict names the roles behind it", async (t) => {
+test("a user's permissions are merged, and an access check names the roles that grant access", async (t) => {
   const { store, page } = await runPage(t, { users: { zoë: { 'a/': 'readwrite', 'log/': 'write' } } });
   const grants = [
     ['low', 'read', { from: 'm', to: 'n5' }],
@@ -59,7 +59,7 @@ test("a user's permissions are merged, and a verdict names the roles behind it",
   assert.deepEqual([(await page.call('users')).isEnabled, await may(page, 'zoë', 'read', 'x')], [false, 'no']);
 });
 
-test('a user without the root role sees no other user or role, and nobody sees a hash', async (t) => {
+test('non-root users cannot see other users or roles, and password hashes are never shown', async (t) => {
   const { page } = await runPage(t, { users: { zoë: { 'a/': 'read' }, bob: { 'b/': 'read' } } });
   const [zoe, root] = [await page.logIn('zoë'), await page.logIn('root')];
   assert.deepEqual([await namesOf(zoe, 'users'), await namesOf(zoe, 'roles')], ['1 zoë', '1 zoë']);

@@ -82,7 +82,7 @@ const watchers = (server: RunningEtcd): number => server.member.metrics().watche
 const ended = (server: RunningEtcd, name: string, code: number): number =>
   server.etcd.counts.all().find((count) => count.name === name)?.ended[code] ?? 0;
 
-test('a waiting Lock that is cancelled late leaves the lock to a later call of the same lease', async (t) => {
+test('late cancellation of a waiting Lock does not affect a newer call with the same lease', async (t) => {
   const pause = pausable();
   const server = await start(t, pause.door);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
@@ -101,7 +101,7 @@ test('a waiting Lock that is cancelled late leaves the lock to a later call of t
   await other.ended;
 });
 
-test('a waiting Campaign that is cancelled late leaves the election to a later call of the same lease', async (t) => {
+test('late cancellation of a waiting Campaign does not affect a newer call with the same lease', async (t) => {
   const pause = pausable();
   const server = await start(t, pause.door);
   const first = await call(server, Campaign, { name: NAME, lease: 1n, value: bytes('one') });
@@ -117,7 +117,7 @@ test('a waiting Campaign that is cancelled late leaves the election to a later c
   assert.deepEqual(await keys(server), ['name/2']);
 });
 
-test('a Lock whose place in the queue was given up and taken again does not report that it has the lock', async (t) => {
+test('a waiting Lock call fails if its lock key was deleted and recreated', async (t) => {
   const pause = pausable();
   const server = await start(t, pause.door);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
@@ -138,7 +138,7 @@ test('a Lock whose place in the queue was given up and taken again does not repo
   await until(() => watchers(server) === 0);
 });
 
-test('the later of two waiting calls of one lease gives up without taking the lock from the earlier', async (t) => {
+test("cancelling the second of two waiting calls with one lease does not release the first one's lock", async (t) => {
   const pause = pausable();
   const server = await start(t, pause.door);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
@@ -154,7 +154,7 @@ test('the later of two waiting calls of one lease gives up without taking the lo
   assert.deepEqual(await keys(server), ['name/2']);
 });
 
-test('a cancelled call that waited gives its place up, and a place that a call took over goes with it', async (t) => {
+test('a lock key shared by two waiting calls is deleted once both are cancelled', async (t) => {
   const pause = pausable();
   const server = await start(t, pause.door);
   await call(server, Lock, { name: NAME, lease: 1n });
@@ -170,7 +170,7 @@ test('a cancelled call that waited gives its place up, and a place that a call t
   assert.deepEqual(await keys(server), ['name/1']);
 });
 
-test('a place in the queue that cannot be given up without a leader is given up later', async (t) => {
+test("deleting a cancelled waiter's lock key is retried if there is no leader", async (t) => {
   let isLeaderless = false;
   const server = await start(t, (door) =>
     doorWith(door, {

@@ -34,7 +34,7 @@ async function keys(server: RunningEtcd): Promise<readonly string[]> {
 
 const watchers = (server: RunningEtcd): number => server.member.metrics().watchers;
 
-test('a lock is a key of its name and lease, and those who come later wait in their order', async (t) => {
+test("a lock's key consists of its name and lease, and waiters acquire it in order", async (t) => {
   const server = await runEtcd(t);
   for (const id of [0xaan, 1n, 2n]) await lease(server, id);
   const first = await call(server, Lock, { name: NAME, lease: 0xaan });
@@ -54,14 +54,14 @@ test('a lock is a key of its name and lease, and those who come later wait in th
   assert.equal(watchers(server), 0);
 });
 
-test('the holder of a lock gets it again at once with the same lease; other names are other locks', async (t) => {
+test('a lock is reentrant for the same lease, and independent of locks with other names', async (t) => {
   const server = await runEtcd(t);
   await lease(server, 1n);
   for (const _ of [0, 1]) assert.equal(text((await call(server, Lock, { name: NAME, lease: 1n })).key), 'name/1');
   assert.equal(text((await call(server, Lock, { name: bytes('nam'), lease: 1n })).key), 'nam/1');
 });
 
-test('a candidate in the middle that gives up does not change the order of the others', async (t) => {
+test('a waiter that leaves the middle of the queue does not reorder the others', async (t) => {
   const server = await runEtcd(t);
   for (const id of [1n, 2n, 3n]) await lease(server, id);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
@@ -81,7 +81,7 @@ test('a candidate in the middle that gives up does not change the order of the o
   await second;
 });
 
-test('without a lease a lock lives 60 seconds with one of the server', async (t) => {
+test('a Lock call without a lease gets a 60-second lease from the server', async (t) => {
   const server = await runEtcd(t);
   const { key } = await call(server, Lock, { name: NAME });
   const [only] = (await call(server, LeaseLeases, {})).leases;
@@ -108,7 +108,7 @@ test('a client that disconnects while it waits loses its place in the queue', as
   assert.deepEqual(await keys(server), ['name/1']);
 });
 
-test('the errors of etcd come with code Unknown, as through its own client', async (t) => {
+test('lock errors have the gRPC code Unknown, as in etcd', async (t) => {
   const server = await runEtcd(t);
   await assertEtcdError(call(server, Lock, { name: NAME, lease: 5n }), 'LeaseNotFound', UNKNOWN);
   await assertEtcdError(call(server, Unlock, {}), 'EmptyKey', UNKNOWN);
@@ -120,7 +120,7 @@ test('the errors of etcd come with code Unknown, as through its own client', asy
   await assertEtcdError(call(server, Leader, { name: NAME }), 'ElectionNoLeader');
 });
 
-test('an election: campaign, proclaim, resign, and the next one leads', async (t) => {
+test('an elected leader can proclaim and resign, and the next candidate takes over', async (t) => {
   const server = await runEtcd(t);
   for (const id of [1n, 2n]) await lease(server, id);
   const won = await call(server, Campaign, { name: NAME, lease: 1n, value: bytes('one') });
@@ -139,7 +139,7 @@ test('an election: campaign, proclaim, resign, and the next one leads', async (t
   assert.equal(text((await call(server, Leader, { name: NAME })).kv?.value), 'two');
 });
 
-test('a candidate that campaigns again with another value proclaims it', async (t) => {
+test('campaigning again with a different value proclaims that value', async (t) => {
   const server = await runEtcd(t);
   await lease(server, 1n);
   const first = await call(server, Campaign, { name: NAME, lease: 1n, value: bytes('one') });

@@ -34,8 +34,8 @@ function deleteAtOnce({ member }: RunningEtcd, user: string): void {
   member.door.execute({ operation, limits: undefined, author: 'system' }, () => {});
 }
 
-describe('a stream', () => {
-  it('of Observe ends when its user is deleted', async (t) => {
+describe('stream authorization', () => {
+  it('an Observe stream ends when its user is deleted', async (t) => {
     const [server, { root: token, reader }] = await start(t);
     const name = bytes('shared/post');
     const { leader } = await call(server, ELECTION.Campaign, { name, lease: LOCK_LEASE, value: bytes('1') }, { token });
@@ -48,7 +48,7 @@ describe('a stream', () => {
     assert.equal(server.member.metrics().watchers, 0);
   });
 
-  it('of a backup ends midway when its user is deleted, and releases the state', async (t) => {
+  it('a backup stream aborts and releases its snapshot when its user is deleted', async (t) => {
     let released = 0;
     const snapshot = (): StateSnapshot => {
       let chunks = 0;
@@ -68,7 +68,7 @@ describe('a stream', () => {
     assert.equal(released, 1);
   });
 
-  it('of renewals ends with a new password', async (t) => {
+  it('a lease keep-alive stream ends when the password changes', async (t) => {
     const [server, { root, writer }] = await start(t);
     const renewals = new DuplexCall(server, KEEP_ALIVE, { token: writer });
     renewals.send({ ID: LEASE });
@@ -79,7 +79,7 @@ describe('a stream', () => {
     assert.deepEqual([renewals.error?.details, renewals.received], ['etcdserver: invalid auth token', []]);
   });
 
-  it('of watches creates no watch with an expired token, and keeps those that it has', async (t) => {
+  it('a watch stream with an expired token keeps its watches, but cannot create new ones', async (t) => {
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
     const [server, { reader }] = await start(t);
     const watching = new WatchCall(server, { token: reader });
@@ -94,7 +94,7 @@ describe('a stream', () => {
     watching.stream.cancel();
   });
 
-  it('of watches reports no progress to a deleted user', async (t) => {
+  it('a watch stream reports no progress to a deleted user', async (t) => {
     const [server, { reader }] = await start(t);
     const watching = new WatchCall(server, { token: reader });
     watching.create({ key: bytes('mine') });
@@ -106,7 +106,7 @@ describe('a stream', () => {
     watching.stream.cancel();
   });
 
-  it('of watches asks for a login once users are turned on, without waiting for an event', async (t) => {
+  it('an idle watch stream requires a login as soon as authentication is enabled', async (t) => {
     const server = await runEtcd(t);
     const watching = new WatchCall(server);
     watching.create({ key: bytes('shared'), progressNotify: true });
@@ -116,7 +116,7 @@ describe('a stream', () => {
     watching.stream.cancel();
   });
 
-  it('waits for the check of a password, and loses no request meanwhile', async (t) => {
+  it('a stream loses no requests while its password is being verified', async (t) => {
     const [server] = await start(t);
     const renewals = new DuplexCall(server, KEEP_ALIVE, { authorization: `Basic ${btoa(`writer:${PASSWORD}`)}` });
     for (const ID of [LEASE, LOCK_LEASE]) renewals.send({ ID });

@@ -192,7 +192,7 @@ describe('the permission table', () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it('holds at a member that is joining', async (t) => {
+  it('is enforced on a joining member', async (t) => {
     valve.isShut = true;
     third = await serve('third', { peer: thirdPeer, join });
     assert.equal(third.member.door.rights().auth.isEnabled, false);
@@ -202,7 +202,7 @@ describe('the permission table', () => {
     await waitUntil(() => isVoter(third), 'the third member votes');
   });
 
-  it('holds at a member that has missed the deletion of an administrator, except for responses from its old state', async (t) => {
+  it("is enforced on a member that missed an administrator's deletion, except for stale reads", async (t) => {
     const { auth } = clientOf(t, first, 'root');
     const operation = { kind: 'auth', change: 'add-user', user: 'former', passwordHash: CHEAP_HASH } as const;
     await new Promise((resolve) =>
@@ -225,7 +225,7 @@ describe('the permission table', () => {
     );
   });
 
-  it('holds at a restored member, which refuses the tokens of the original', async (t) => {
+  it("is enforced on a restored member, which rejects the original cluster's tokens", async (t) => {
     const snapshot = first.member.door.snapshot();
     const source: Uint8Array[] = [];
     for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) source.push(piece.slice());
@@ -235,7 +235,7 @@ describe('the permission table', () => {
     assert.deepEqual(await wrongAnswers(clientsOf(t, restored.address, own)), []);
   });
 
-  it('holds at a removed member that restarts and finds nobody to tell it so', async (t) => {
+  it('is enforced on a removed member that restarts unaware of its removal', async (t) => {
     const { id } = third.member.cluster.status();
     await third.close();
     await first.member.cluster.remove(id);

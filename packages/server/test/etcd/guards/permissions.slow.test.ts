@@ -16,7 +16,7 @@ import { wrongAnswers } from './verdicts.js';
 const AUTH = SERVICES['etcdserverpb.Auth'];
 const KV = SERVICES['etcdserverpb.KV'];
 
-test('GHSA-q8m4-xhhv-38mg: every method has a row in the permission table, and none starts without one', async (t) => {
+test('GHSA-q8m4-xhhv-38mg: every method must have a row in the permission table to be served', async (t) => {
   const { etcd } = await runEtcd(t);
   for (const { method } of etcd.services) assert.ok(methodPolicyOf(method.path));
   assert.throws(() => methodPolicyOf('/etcdserverpb.KV/Steal'), /no row in the permission table/u);
@@ -30,20 +30,20 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the permission table, and n
   );
 });
 
-describe('every call through every door', () => {
-  it('by callers with a token, a wrong one or none', async (t) => {
+describe('permissions for every call over every protocol', () => {
+  it('are enforced for callers with a valid, invalid or missing token', async (t) => {
     const server = await runEtcd(t);
     assert.deepEqual(await wrongAnswers(clientsOf(t, server.address, await setUpAuth(server))), []);
   });
 
-  it('by callers with a JWT or a certificate, never as the server itself (GHSA-h6xx-pmxh-3wgp)', async (t) => {
+  it("are enforced for JWTs and certificates, never using the server's identity (GHSA-h6xx-pmxh-3wgp)", async (t) => {
     const { callers } = await startWithCertificates(t, QUORATE_ETCD);
     assert.deepEqual(await wrongAnswers(callers), []);
   });
 });
 
 describe('streams', () => {
-  it('watches are refused in a response, as etcd does', async (t) => {
+  it('a denied watch is reported in a response message, as in etcd', async (t) => {
     const server = await runEtcd(t);
     const tokens = await setUpAuth(server);
     const expectations: readonly (readonly [TokenCaller, string])[] = [
@@ -66,7 +66,7 @@ describe('streams', () => {
     }
   });
 
-  it('watches end when their right has gone', async (t) => {
+  it('a watch ends when its permission is revoked', async (t) => {
     const server = await runEtcd(t);
     const tokens = await setUpAuth(server);
     const watching = new WatchCall(server, { token: tokens.reader });
@@ -84,7 +84,7 @@ describe('streams', () => {
     watching.stream.cancel();
   });
 
-  it('renewals need the right to write the keys of the lease', async (t) => {
+  it('renewing a lease requires write permission for its keys', async (t) => {
     const server = await runEtcd(t);
     const tokens = await setUpAuth(server);
     const renewals = new DuplexCall(server, SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { token: tokens.writer });
@@ -99,7 +99,7 @@ describe('streams', () => {
 });
 
 describe('a token', () => {
-  it('ends with the password that it was issued for, and when authentication is disabled', async (t) => {
+  it('is invalidated by changing the password or disabling authentication', async (t) => {
     const server = await runEtcd(t);
     const { root, writer } = await setUpAuth(server);
     const put = { key: bytes('mine'), value: bytes('1') };
@@ -115,7 +115,7 @@ describe('a token', () => {
     await assertEtcdError(call(server, KV.Put, put, { token: root }), 'InvalidAuthToken');
   });
 
-  it('lets nobody guess passwords quickly', async (t) => {
+  it('cannot be obtained by rapid password guessing', async (t) => {
     // Freeze the clock, so that the login lockout cannot expire on a slow machine.
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
     const server = await runEtcd(t);
@@ -132,7 +132,7 @@ describe('a token', () => {
   });
 });
 
-test("a new password ends the administrator's JSON Web Tokens", async (t) => {
+test("changing the password invalidates the administrator's JSON Web Tokens", async (t) => {
   const server = await runEtcd(t);
   const tokens = await setUpAuth(server);
   const door = directDoor(server.member.door) as ServedDoor;

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { connect } from '@quorate/client';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
-test('[E14] an empty transaction is a linearizable read, and takes no log entry', async (t) => {
+test('[E14] an empty transaction is a linearizable read, and writes no log entry', async (t) => {
   const { address, member } = await runEtcd(t);
   const store = await connect(address);
   t.after(() => store.close());

@@ -12,7 +12,7 @@ const KEYS = 12_000;
 const LEASE_MAX = 2n ** 63n - 1n;
 const NO_HEADER = { clusterId: 0n, memberId: 0n, raftTerm: 0 };
 
-test('a range of many keys is whole, over gRPC and as JSON, and others are answered before', async (t) => {
+test('a large range is returned in full over gRPC and JSON, without blocking other requests', async (t) => {
   const server = await runEtcd(t);
   const { kv } = server.member;
   await Promise.all(
@@ -101,7 +101,7 @@ test('a range of many keys is whole, over gRPC and as JSON, and others are answe
   assert.equal((directDoor(server.member.door).store() as Store).viewCount, 0);
 });
 
-test('a list returns keys of any bytes and length unchanged, in one pass and in two', async (t) => {
+test('one-pass and two-pass list encoding both preserve keys of any content and length', async (t) => {
   const server = await runEtcd(t);
   // The server handles short keys with a loop and longer keys with a native call, so test both kinds of key. The last
   // key is longer than a response chunk.
@@ -118,7 +118,7 @@ test('a list returns keys of any bytes and length unchanged, in one pass and in 
   }
 });
 
-test('a range is whole at every size around the largest response that is encoded in one pass', async (t) => {
+test('a range response is complete at every size near the limit for one-pass encoding', async (t) => {
   const server = await runEtcd(t);
   const { kv } = server.member;
   const first = Buffer.alloc(256 * 1024 - 1_000, 'a');

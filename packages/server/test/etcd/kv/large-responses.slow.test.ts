@@ -25,7 +25,7 @@ import { JsonSender } from '../../../src/etcd/transport/json-sender.js';
 const KV = SERVICES['etcdserverpb.KV'];
 const FOO = base64('foo');
 
-test('as JSON, a response may be longer than all that may wait', async (t) => {
+test('a JSON response can be larger than the limit on unread bytes', async (t) => {
   const server = await runEtcd(t, { budget: { unreadBytesMax: 100_000 } });
   const value = Buffer.alloc(1_000_001, 'v');
   const key = { key: FOO };
@@ -66,7 +66,7 @@ async function askWithoutReading({ address }: RunningEtcd, path: string, body: s
   return socket;
 }
 
-test('as JSON, clients that do not read delay nobody, and lose their responses in time', async (t) => {
+test('JSON clients that stop reading time out without delaying other clients', async (t) => {
   const givenUp = t.mock.method(JsonSender.prototype, 'abort').mock;
   const server = await runEtcd(t, { budget: { unreadBytesMax: 1_000_000 }, unreadMs: 1000 });
   for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));
@@ -90,7 +90,7 @@ test('as JSON, clients that do not read delay nobody, and lose their responses i
   watch.destroy();
 });
 
-test('as JSON, a timeout in the middle of a list closes its connection', async (t) => {
+test('a timeout in the middle of a JSON list closes the connection', async (t) => {
   const server = await runEtcd(t);
   for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));
   const store = server.member.door.store() as Store;
@@ -104,7 +104,7 @@ test('as JSON, a timeout in the middle of a list closes its connection', async (
   assert.ok(socket.bytesRead < 20_000_000);
 });
 
-test('as JSON, a stream whose client has read everything has no time limit', async (t) => {
+test('a JSON stream does not time out if its client has read everything', async (t) => {
   const server = await runEtcd(t, { unreadMs: 50 });
   await server.member.kv.put('leader/1', 'first');
   const leaders = new JsonStream(server, '/v3/election/observe');
@@ -117,7 +117,7 @@ test('as JSON, a stream whose client has read everything has no time limit', asy
   leaders.request.destroy();
 });
 
-test('as JSON, where too much text waits, others wait until the client has lost its response that does not read', async (t) => {
+test('when unread JSON exceeds the limit, other clients wait until the stalled one is dropped', async (t) => {
   const server = await runEtcd(t, { ...UNSLICED_WRITE_RESPONSES, budget: { unreadBytesMax: 1_000_000 } });
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);
@@ -145,7 +145,7 @@ const finding = (door: MemberDoor, keyValue: object): MemberDoor => {
 const atOnce = (door: MemberDoor): MemberDoor => finding(door, { ...FOUND, version: 0.5, value: bytes('') });
 const FOUND = { key: 'foo', createRevision: 1, modRevision: 1, version: 1, lease: 0n };
 
-test('over gRPC, a response larger than any client takes is refused', async (t) => {
+test('a response that exceeds the maximum gRPC message size is rejected', async (t) => {
   // The value needs only a `length`, because the encoder rejects the response as too large before it reads any bytes.
   const value = { length: 2 ** 31 };
   const server = await runEtcd(t, { door: (door) => finding(door, { ...FOUND, value }) });
@@ -156,7 +156,7 @@ test('over gRPC, a response larger than any client takes is refused', async (t) 
   assert.match(error.details, /^grpc: trying to send message larger than max \(\d+ vs\. 2147483647\)$/);
 });
 
-test('a fault in making a response is answered and reported, in the turn of the member too', async (t) => {
+test('an exception while building a response is reported and returned as an internal error', async (t) => {
   const thrown: unknown[] = [];
   const inTurn = (door: MemberDoor): MemberDoor =>
     doorWith(atOnce(door), {

@@ -68,7 +68,7 @@ function audited({ entries }: RunningEtcd): unknown[] {
 }
 
 for (const [name, send] of Object.entries(CALLS)) {
-  test(`${name} gives the same response and audit entry in slices as at once`, async (t) => {
+  test(`${name} produces the same response and audit entry with and without chunking`, async (t) => {
     const [server, reference] = [
       await filled(t, { isAudited: true }),
       await filled(t, { ...UNSLICED_WRITE_RESPONSES, isAudited: true }),
@@ -83,7 +83,7 @@ for (const [name, send] of Object.entries(CALLS)) {
   });
 }
 
-test('a response that cannot be completed says whether a write was applied', () => {
+test('the error for an incomplete response says whether the write was applied', () => {
   const response = postponedRangeResponse(1);
   const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: 1 };
   const failureOf = (walk: Partial<RangeWalk>, isWrite: boolean): unknown[] => {
@@ -103,7 +103,7 @@ test('a response that cannot be completed says whether a write was applied', () 
   assert.deepEqual(failureOf({ isAborted: true }, false), [GRPC_CODES.UNAVAILABLE, false]);
 });
 
-test('large values beside a long range are sent from the store’s memory', async (t) => {
+test('large values in a response with a long range are sent without copying', async (t) => {
   const server = await filled(t);
   const store = server.member.door.store() as Store;
   const answer = store.longQuery({

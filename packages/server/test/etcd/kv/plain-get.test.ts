@@ -20,7 +20,7 @@ function isPlain(bytes: Uint8Array): boolean {
   return true;
 }
 
-test('a short key without options takes the fast path, and nothing else does', () => {
+test('only a get with a short key and no options takes the fast path', () => {
   const options = [
     { limit: 1 },
     { revision: 1 },
@@ -43,7 +43,7 @@ test('malformed reads never take the fast path', () => {
   assert.ok(taken.length > 0);
 });
 
-test("the bytes of a read's response are those of the message", () => {
+test('the fast path encodes a get response exactly like the ordinary encoder', () => {
   const number = fc.constantFrom(1, 127, 128, 2 ** 31, Number.MAX_SAFE_INTEGER);
   const keyValue = fc.record({
     key: fc.constantFrom(1, 49, 127).map((length) => '\xff'.repeat(length)),

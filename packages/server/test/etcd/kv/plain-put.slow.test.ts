@@ -83,7 +83,7 @@ const sized = (sizes: readonly number[]): fc.Arbitrary<Uint8Array> =>
 const key = sized([0, 1, 127, 128, 300, 16_383, 16_384]);
 const value = sized([0, 1, 127, 128, 16_383, 16_384, 70_000, 2 ** 21 - 1, 2 ** 21]);
 
-test('the puts of our client take the fast path, whatever their sizes, with the same command as the ordinary path', () => {
+test("our client's puts of any size take the fast path and build the same command as the ordinary path", () => {
   fc.assert(
     fc.property(key, value, added, (aKey, aValue, fields) => {
       const isShort = check(PutRequest.encode({ key: aKey, value: aValue, ...fields }));
@@ -94,7 +94,7 @@ test('the puts of our client take the fast path, whatever their sizes, with the 
   );
 });
 
-test('a put with a lease or another flag does not take the short way', () => {
+test('a put with a lease, ignore_value or ignore_lease does not take the fast path', () => {
   const flags = { prevKv: fc.boolean(), ignoreValue: fc.boolean(), ignoreLease: fc.boolean() };
   const request = fc.record({ key, value, lease: fc.bigInt(-2n, 2n), ...flags });
   fc.assert(
@@ -107,7 +107,7 @@ test('a put with a lease or another flag does not take the short way', () => {
   );
 });
 
-test('malformed requests never lead to a command that the ordinary path would refuse', () => {
+test('the fast path never accepts a malformed put that the ordinary path rejects', () => {
   const small = fc.record({ key: fc.uint8Array({ maxLength: 6 }), value: fc.uint8Array({ maxLength: 6 }) });
   const damage = fc.array(fc.tuple(fc.nat(20), fc.constantFrom(0, 1, 2, 0x0a, 0x12, 0x18, 0x7f, 0x80, 0x81, 0xff)), {
     maxLength: 3,
@@ -130,7 +130,7 @@ test('malformed requests never lead to a command that the ordinary path would re
   );
 });
 
-test('a length that is not in shortest form, which protobuf allows and commands do not, takes the ordinary path', () => {
+test('a put with a non-minimal length varint takes the ordinary path', () => {
   const padded = [
     [0x0a, 0x81, 0x00, 0x61, 0x12, 0x01, 0x62],
     [0x0a, 0x01, 0x61, 0x12, 0x81, 0x00, 0x62],
@@ -153,7 +153,7 @@ const refusal = (code: Failure['code']): Failure => ({
 const identity = fc.oneof(fc.nat(2 ** 31 - 1), fc.maxSafeNat());
 const number = fc.oneof(fc.constantFrom(0, 127, 128, 16_383, 16_384, 2 ** 31 - 1, 2 ** 31, 2 ** 32), fc.maxSafeNat());
 
-test('the bytes of a response are those of the message', () => {
+test('the fast path encodes a put response exactly like the ordinary encoder', () => {
   fc.assert(
     fc.property(identity, identity, fc.array(fc.tuple(number, number)), (clusterId, memberId, answers) => {
       const state = { clusterId, memberId, revision: 0, raftTerm: 0 };
@@ -167,7 +167,7 @@ test('the bytes of a response are those of the message', () => {
   );
 });
 
-test('a plain put gets the same response on both paths, however the member ends it', async (t) => {
+test('a plain put gets the same response on the fast and ordinary paths for every outcome', async (t) => {
   let end: Result<Response> | number = 0;
   const answering = (door: MemberDoor): MemberDoor =>
     doorWith(door, {
@@ -199,7 +199,7 @@ test('a plain put gets the same response on both paths, however the member ends 
   }
 });
 
-test('a plain put is refused before the member is asked', async (t) => {
+test('the put fast path still checks the size limit, the learner role and the leader requirement', async (t) => {
   const request = { key: Buffer.from('a'), value: Buffer.alloc(100) };
   const small = await runEtcd(t, { requestBytesMax: 50 });
   await assertEtcdError(call(small, Put, request), 'RequestTooLarge');

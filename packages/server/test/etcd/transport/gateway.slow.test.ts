@@ -18,7 +18,7 @@ import { Gateway } from '../../../src/etcd/transport/gateway.js';
 
 const FOO = base64('foo');
 
-test('every method that has a path is served, and every method of the API', async (t) => {
+test('every gateway path and every API method has a handler', async (t) => {
   const { etcd } = await runEtcd(t);
   const served = new Set(etcd.services.map(({ method }) => method.path));
   for (const [path, method] of METHODS_BY_HTTP_PATH) assert.ok(served.has(method.path), path);
@@ -30,7 +30,7 @@ test('every method that has a path is served, and every method of the API', asyn
   );
 });
 
-test('unary calls: names as in the messages, zero values left out, bytes as base64, 64-bit integers as strings', async (t) => {
+test('unary responses use proto names, base64 bytes and string int64s, and omit zero values', async (t) => {
   const server = await runEtcd(t);
   const put = await postJson(server, '/v3/kv/put', { key: FOO, value: base64('bar') });
   assert.equal(put.status, 200);
@@ -43,7 +43,7 @@ test('unary calls: names as in the messages, zero values left out, bytes as base
   assert.equal(range.body.count, '1');
 });
 
-test('requests may use camel case, numbers for integers and enumerations, and fields that do not exist', async (t) => {
+test('requests can use camelCase, numeric integers and enums, and unknown fields', async (t) => {
   const server = await runEtcd(t);
   for (const key of ['a', 'b']) await postJson(server, '/v3/kv/put', { key: base64(key) });
   const range = { key: base64('a'), rangeEnd: base64('z'), sortOrder: 2, limit: 1, keysOnly: true, else: { a: [1] } };
@@ -53,7 +53,7 @@ test('requests may use camel case, numbers for integers and enumerations, and fi
   assert.equal(body.count, '2');
 });
 
-test("Quorate's extensions of puts: computed values and times to live", async (t) => {
+test("the gateway supports Quorate's put extensions: computed values and TTLs", async (t) => {
   const server = await runEtcd(t);
   const put = async (fields: object): Promise<unknown> => {
     const { status, body } = await postJson(server, '/v3/kv/put', { key: FOO, ...fields });
@@ -82,7 +82,7 @@ test("Quorate's extensions of puts: computed values and times to live", async (t
   assert.deepEqual([found.grantedTTL, found.keys], ['60', [FOO]]);
 });
 
-test('only the first value of a body counts, and an empty body is an empty message', async (t) => {
+test('only the first JSON value in a body is used, and an empty body is an empty message', async (t) => {
   const server = await runEtcd(t);
   await postJson(server, '/v3/kv/put', { key: FOO });
   const { status, body } = await postJson(server, '/v3/kv/range', `{"key":"${FOO}"} {"key":"}" and more`);
@@ -91,13 +91,13 @@ test('only the first value of a body counts, and an empty body is an empty messa
   assert.equal((await postJson(server, '/v3/maintenance/status', '')).body.version, '3.7.1');
 });
 
-test('the older prefix is the same', async (t) => {
+test('the legacy /v3beta prefix behaves like /v3', async (t) => {
   const server = await runEtcd(t);
   assert.equal((await postJson(server, '/v3beta/kv/put', { key: FOO })).status, 200);
   assert.equal((await postJson(server, '/v3beta/kv/range?x=1', { key: FOO })).body.count, '1');
 });
 
-test('errors have the code, and the text under both of its names', async (t) => {
+test('an error response has the gRPC code, and the text in both `error` and `message`', async (t) => {
   const server = await runEtcd(t);
   const refused = async (path: string, body: unknown): Promise<unknown> => {
     const answer = await postJson(server, path, body);
@@ -122,7 +122,7 @@ test('errors have the code, and the text under both of its names', async (t) => 
   }
 });
 
-test('other methods than POST are refused as newer gateways do', async (t) => {
+test('HTTP methods other than POST are rejected, as in newer etcd gateways', async (t) => {
   const { address } = await runEtcd(t);
   for (const method of ['GET', 'PUT', 'DELETE']) {
     const response = await fetch(`http://${address}/v3/kv/range`, { method });
@@ -131,7 +131,7 @@ test('other methods than POST are refused as newer gateways do', async (t) => {
   }
 });
 
-test('requests that are too long are refused as over gRPC, by the size of their message', async (t) => {
+test('oversized requests are rejected based on their message size, as over gRPC', async (t) => {
   const server = await runEtcd(t, { requestBytesMax: 10_000 });
   const put = (length: number) => postJson(server, '/v3/kv/put', { key: FOO, value: base64('x'.repeat(length)) });
   assert.equal((await put(9_900)).status, 200);
@@ -142,7 +142,7 @@ test('requests that are too long are refused as over gRPC, by the size of their 
   assert.match(overGrpcs.body.message, /^grpc: received message larger than max \(534297 vs. 534288\)$/);
 });
 
-test('a body without end is refused at its limit, and the connection closed', async (t) => {
+test('an endless body is rejected at the size limit, and the connection is closed', async (t) => {
   const { address } = await runEtcd(t, { requestBytesMax: 1000 });
   const connection = await RawConnection.open(address);
   connection.write('POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n');
@@ -152,7 +152,7 @@ test('a body without end is refused at its limit, and the connection closed', as
   await connection.ended;
 });
 
-test('a body that does not come in time is answered, and the connection closed', async (t) => {
+test('a body that arrives too slowly gets a timeout error, and the connection is closed', async (t) => {
   const { address } = await runEtcd(t, { receiveTimeoutMs: 20 });
   const connection = await RawConnection.open(address);
   connection.write('POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n{');
@@ -160,7 +160,7 @@ test('a body that does not come in time is answered, and the connection closed',
   await connection.ended;
 });
 
-test('a body that is announced is asked for', async (t) => {
+test('a request with `Expect: 100-continue` gets `100 Continue`', async (t) => {
   const { address } = await runEtcd(t);
   const connection = await RawConnection.open(address);
   connection.write('POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 15\r\nExpect: 100-continue\r\n\r\n');
@@ -169,7 +169,7 @@ test('a body that is announced is asked for', async (t) => {
   await connection.until(/200 OK[^]*"revision":"2"/);
 });
 
-test('before the member is there, calls are answered as unavailable', async (t) => {
+test('calls fail as unavailable until the member has started', async (t) => {
   const options = {
     messageBytesMax: 1000,
     requestBytesMax: 1000,
@@ -192,7 +192,7 @@ test('before the member is there, calls are answered as unavailable', async (t) 
   });
 });
 
-test('a time for the call that cannot be read is refused', async (t) => {
+test('a malformed timeout header is rejected', async (t) => {
   const { address } = await runEtcd(t);
   for (const [given, status] of [
     ['x', 400],
@@ -210,7 +210,7 @@ test('a time for the call that cannot be read is refused', async (t) => {
   }
 });
 
-test('too many calls at a time are refused', async (t) => {
+test('calls over the concurrency limit are rejected', async (t) => {
   const server = await runEtcd(t, { budget: { requestsMax: 1 } });
   await postJson(server, '/v3/lock/lock', { name: FOO });
   const waiting = new JsonStream(server, '/v3/lock/lock');
@@ -228,7 +228,7 @@ function rawCall(path: string, message: unknown): string {
   return `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 }
 
-test('a client that has closed its side is answered, but a call that may wait for ever ends', async (t) => {
+test('a half-closed client still gets its response, unless the call could block indefinitely', async (t) => {
   const server = await runEtcd(t);
   const answered = await RawConnection.open(server.address);
   answered.socket.end(rawCall('/v3/kv/put', { key: FOO }));
@@ -248,7 +248,7 @@ test('a client that has closed its side is answered, but a call that may wait fo
   }
 });
 
-test('headers with the prefix of metadata are metadata, and a timeout ends the call', async (t) => {
+test('headers with the metadata prefix are passed as metadata, and a timeout ends the call', async (t) => {
   const server = await runEtcd(t, { door: (door) => doorWith(door, { hasLeader: () => false }) });
   const answer = await postJson(server, '/v3/kv/range', { key: FOO }, { 'Grpc-Metadata-hasleader': 'true' });
   assert.deepEqual([answer.status, answer.body.message], [503, 'etcdserver: no leader']);
@@ -259,7 +259,7 @@ test('headers with the prefix of metadata are metadata, and a timeout ends the c
   assert.equal(body.count, '1', 'the place in the queue is given up');
 });
 
-test('watch: one object for each message, results on lines, and the end of the body ends nothing', async (t) => {
+test('watch: results stream as JSON lines, and continue after the request body ends', async (t) => {
   const server = await runEtcd(t);
   const watch = new JsonStream(server, '/v3/watch');
   watch.request.end(`{"create_request":{"key":"${FOO}"}}\n{"create_request":{"key":"${FOO}","prev_kv":true}}`);
@@ -283,7 +283,7 @@ test('watch: one object for each message, results on lines, and the end of the b
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('watch: the messages in a body create watches, ask for progress and cancel, wherever the body is cut', async (t) => {
+test('watch: create, progress and cancel requests work wherever the body is split', async (t) => {
   const server = await runEtcd(t);
   const watch = new JsonStream(server, '/v3/watch');
   const create = JSON.stringify({ create_request: { key: FOO, watch_id: '7' } });
@@ -298,7 +298,7 @@ test('watch: the messages in a body create watches, ask for progress and cancel,
   await watch.ended();
 });
 
-test('bytes that are no message are an error at the beginning, and end the body later', async (t) => {
+test('a malformed first message fails a stream, and a later one only ends its input', async (t) => {
   const server = await runEtcd(t);
   for (const first of ['junk', '[]', '{"create_request":7}', '{"create_request"}', '{"create_request":']) {
     const watch = new JsonStream(server, '/v3/watch');
@@ -318,7 +318,7 @@ test('bytes that are no message are an error at the beginning, and end the body 
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('lease keep-alive: answers each in order and ends with its body', async (t) => {
+test('lease keep-alive: responds to each request in order, and ends with the request body', async (t) => {
   const server = await runEtcd(t);
   await postJson(server, '/v3/lease/grant', { ID: '5', TTL: 60 });
   const renewals = new JsonStream(server, '/v3/lease/keepalive');
@@ -335,7 +335,7 @@ test('lease keep-alive: answers each in order and ends with its body', async (t)
   await renewals.ended();
 });
 
-test('snapshot and observe stream too', async (t) => {
+test('the gateway streams Snapshot and Observe responses', async (t) => {
   const server = await runEtcd(t);
   await postJson(server, '/v3/kv/put', { key: FOO, value: base64('bar') });
   const snapshot = new JsonStream(server, '/v3/maintenance/snapshot');
@@ -352,7 +352,7 @@ test('snapshot and observe stream too', async (t) => {
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('a client that does not read has a bounded queue, and gets everything when it reads', async (t) => {
+test('a stalled client has a bounded queue, and receives everything when it resumes', async (t) => {
   const server = await runEtcd(t);
   const watch = new JsonStream(server, '/v3/watch');
   watch.request.end(`{"create_request":{"key":"${FOO}"}}`);
@@ -378,7 +378,7 @@ test('a client that does not read has a bounded queue, and gets everything when 
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('stopping ends streams with a reason and lets calls finish', async (t) => {
+test('shutdown ends streams with a reason, and lets unary calls finish', async (t) => {
   const server = await runEtcd(t);
   const watch = new JsonStream(server, '/v3/watch');
   watch.send({ create_request: { key: FOO } });
@@ -400,7 +400,7 @@ test('stopping ends streams with a reason and lets calls finish', async (t) => {
   assert.equal(server.member.metrics().watchers, 0);
 });
 
-test('each message of a stream is one HTTP chunk, and the last error has the fields of etcd 3.4', async (t) => {
+test("each stream message is one HTTP chunk, and the final error uses etcd 3.4's format", async (t) => {
   const server = await runEtcd(t);
   const connection = await RawConnection.open(server.address);
   t.after(() => connection.socket.destroy());

@@ -16,7 +16,7 @@ const cut = (chunks: readonly Uint8Array[], bytesMax = 1e6): { objects: unknown[
   return { objects, results };
 };
 
-test('all objects come out, wherever the stream is cut', () => {
+test('all JSON objects are extracted wherever the stream is split', () => {
   const space = fc.constantFrom('', ' ', '\n', '\r\n\t');
   const object = fc.dictionary(fc.string({ unit: 'binary' }), fc.jsonValue());
   const stream = fc.array(fc.tuple(object, space, fc.boolean()), { maxLength: 8 });
@@ -34,7 +34,7 @@ test('all objects come out, wherever the stream is cut', () => {
   );
 });
 
-test('a run of backslashes may be cut anywhere', () => {
+test('a run of backslashes can be split across chunks at any point', () => {
   const values = ['\\', '\\\\', '"}', '\\"}', '\\\\"}\\', ''].map((a) => ({ a }));
   const bytes = Buffer.from(values.map((value) => JSON.stringify(value)).join(''));
   for (let first = 0; first < bytes.length; first += 1) {
@@ -45,14 +45,14 @@ test('a run of backslashes may be cut anywhere', () => {
   }
 });
 
-test('text that is no object is reported, after the objects before it', () => {
+test('input that is not an object is reported after the preceding objects', () => {
   for (const junk of ['x', '[', '"', '1', '}', 'null']) {
     const { objects, results } = cut([Buffer.from(`{"a":"}{"} ${junk}`)]);
     assert.deepEqual([objects, results], [[{ a: '}{' }], ['not-an-object']]);
   }
 });
 
-test('an object that is too large is reported before it is complete, wherever it is cut', () => {
+test('an oversized object is reported before it is complete, wherever the stream is split', () => {
   const object = Buffer.from(JSON.stringify({ a: 'x'.repeat(100) }));
   assert.deepEqual(cut([object], object.length).results, ['ok']);
   assert.deepEqual(cut([object], object.length - 1).results, ['too-large']);

@@ -30,7 +30,7 @@ function statusOf({ client }: RunningEtcd, path: string, message: Buffer): Promi
   });
 }
 
-test('every method refuses a request with too many parts, even unknown ones', async (t) => {
+test('every method rejects a request with too many fields, even unknown ones', async (t) => {
   const server = await runEtcd(t);
   const unknownField = Buffer.from([0xf8, 0x03, 0]);
   for (const { method } of server.etcd.services) {
@@ -52,7 +52,7 @@ test('every method refuses a request with too many parts, even unknown ones', as
   assert.equal(await statusOf(server, Watch.path, Buffer.from(filters)), PARTS_TEXT);
 });
 
-test("a transaction has a total of operations, and gets etcd's error wherever etcd refuses it", async (t) => {
+test("a transaction's total operations are limited, with etcd's error where etcd also rejects it", async (t) => {
   const server = await runEtcd(t);
   const cases: readonly (readonly [MessageInit<TxnRequest>, string])[] = [
     [nested(26, 26, 26), TOTAL_TEXT],
@@ -70,7 +70,7 @@ test("a transaction has a total of operations, and gets etcd's error wherever et
   assert.equal((await call(server, KV.Txn, nested(64, 64))).responses.length, 64);
 });
 
-test('three full lists pass with the highest --max-txn-ops', async (t) => {
+test('full compare, success and failure lists are accepted at the highest --max-txn-ops', async (t) => {
   const server = await runEtcd(t, { txnOperationsMax: 16_384 });
   const full = {
     compare: times(16_384, { key: bytes('a') }),
@@ -82,7 +82,7 @@ test('three full lists pass with the highest --max-txn-ops', async (t) => {
   await assertEtcdError(call(server, KV.Txn, nested(16_385)), 'TooManyOps');
 });
 
-test('the budget is charged for decoded operations', async (t) => {
+test('decoded operations count towards the memory budget', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * 1024 } });
   const request = nested(24, 24, 24);
   await assert.rejects(call(server, KV.Txn, request), { code: 8, details: /^too many requests and watches/ });
@@ -90,7 +90,7 @@ test('the budget is charged for decoded operations', async (t) => {
   assert.equal((await call(server, KV.Txn, nested(128))).responses.length, 128);
 });
 
-test('a response that grows with the store is not built before there is room', async (t) => {
+test('a response whose size depends on the store is not built until there is buffer space', async (t) => {
   const { etcd } = await runEtcd(t);
   const context = { metadata: () => undefined, requestBytes: 0, onCancel: () => {} } as unknown as CallContext;
   const names = 'LeaseTimeToLive LeaseLeases UserList UserGet RoleList RoleGet MemberList Alarm Leader'.split(' ');
@@ -136,7 +136,7 @@ test('the ranges of a transaction cover a bounded number of keys', async (t) => 
   await refuses({ success: times(50, inner) });
 });
 
-test('rate limits that lie within each other count as ranges of a transaction', async (t) => {
+test("overlapping rate-limit prefixes count towards a transaction's key scan limit", async (t) => {
   const server = await runEtcd(t);
   const prefix = `a/${'1'.repeat(100)}`;
   for (let batch = 0; batch < 30; batch++) {

@@ -76,7 +76,7 @@ class FullQueue implements Duplex<WatchRequest, WatchResponse> {
   end(): void {}
 }
 
-test('each watch is confirmed first, with ids that begin at 0, or are chosen', async (t) => {
+test('each watch is confirmed first, with a client-chosen id or a sequential one from 0', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
@@ -93,7 +93,7 @@ test('each watch is confirmed first, with ids that begin at 0, or are chosen', a
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test("creations that cannot be are created and cancelled in one, with etcd's reasons", async (t) => {
+test("an invalid watch is created and cancelled in one response, with etcd's reason", async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), watchId: 7 });
@@ -113,7 +113,7 @@ test("creations that cannot be are created and cancelled in one, with etcd's rea
   watching.stream.cancel();
 });
 
-test('with no room for more watchers a creation is refused', async (t) => {
+test('creating a watch fails when the watcher limit is reached', async (t) => {
   const server = await runEtcd(t, { door: (door) => doorWith(door, { canWatch: false }) });
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
@@ -122,7 +122,7 @@ test('with no room for more watchers a creation is refused', async (t) => {
   watching.stream.cancel();
 });
 
-test('the id of a watch that compaction has ended stays reserved until the client cancels it, as in etcd', async (t) => {
+test("a compacted watch's id stays reserved until the client cancels it, as in etcd", async (t) => {
   const server = await runEtcd(t);
   for (const value of ['1', '2', '3']) await put(server, 'a', value);
   await call(server, Compact, { revision: 3 });
@@ -141,7 +141,7 @@ test('the id of a watch that compaction has ended stays reserved until the clien
   watching.stream.cancel();
 });
 
-test('an empty key is the first key, and an end of one zero byte has no end', async (t) => {
+test('an empty key watches from the first key, and a zero-byte range end is unbounded', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ rangeEnd: bytes('\0') });
@@ -156,7 +156,7 @@ test('an empty key is the first key, and an end of one zero byte has no end', as
   watching.stream.cancel();
 });
 
-test('history is replayed from the start asked for, in order, and nothing twice', async (t) => {
+test('a watch replays history from its start revision, in order and without duplicates', async (t) => {
   const server = await runEtcd(t);
   for (const key of ['a', 'b', 'a', 'a']) await put(server, key);
   await call(server, DeleteRange, { key: bytes('a'), rangeEnd: bytes('\0') });
@@ -170,7 +170,7 @@ test('history is replayed from the start asked for, in order, and nothing twice'
   watching.stream.cancel();
 });
 
-test('all that happens in a revision comes in one response', async (t) => {
+test('all events in one revision arrive in one response', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), rangeEnd: bytes('z') });
@@ -181,7 +181,7 @@ test('all that happens in a revision comes in one response', async (t) => {
   watching.stream.cancel();
 });
 
-test('a start that is compacted is confirmed, then cancelled with the revision and nothing else', async (t) => {
+test('a watch from a compacted revision is confirmed, then cancelled with the compact revision', async (t) => {
   const server = await runEtcd(t);
   for (const key of ['a', 'a', 'a']) await put(server, key);
   await call(server, Compact, { revision: 3 });
@@ -197,7 +197,7 @@ test('a start that is compacted is confirmed, then cancelled with the revision a
   watching.stream.cancel();
 });
 
-test('a watch that starts in the future reports nothing before that, not even progress', async (t) => {
+test('a watch from a future revision reports no events or progress until that revision', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), startRevision: 4 });
@@ -210,7 +210,7 @@ test('a watch that starts in the future reports nothing before that, not even pr
   watching.stream.cancel();
 });
 
-test('filters leave events out, and responses that are left empty', async (t) => {
+test('watch filters drop events, and suppress responses that become empty', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), filters: ['NOPUT'] });
@@ -227,7 +227,7 @@ test('filters leave events out, and responses that are left empty', async (t) =>
   watching.stream.cancel();
 });
 
-test('a deletion has only key and revision, and the previous pair if it was asked for and existed', async (t) => {
+test('a delete event has only the key and revision, plus the previous key-value on request', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), prevKv: true });
@@ -247,7 +247,7 @@ test('a deletion has only key and revision, and the previous pair if it was aske
   watching.stream.cancel();
 });
 
-test('a watch with keys_only gets no values, beside a watch that gets them', async (t) => {
+test('a keys_only watch gets no values, even when another watch does', async (t) => {
   const server = await runEtcd(t);
   const [bare, full] = [new WatchCall(server), new WatchCall(server)];
   bare.create({ key: bytes('a'), prevKv: true, keysOnly: true });
@@ -262,7 +262,7 @@ test('a watch with keys_only gets no values, beside a watch that gets them', asy
   for (const { stream } of [bare, full]) stream.cancel();
 });
 
-test('large responses come in fragments to those who can put them together', async (t) => {
+test('large watch responses are fragmented for clients that support fragments', async (t) => {
   const server = await runEtcd(t, { requestBytesMax: 20_000 });
   const value = 'x'.repeat(9_000);
   const watching = new WatchCall(server);
@@ -287,7 +287,7 @@ test('large responses come in fragments to those who can put them together', asy
   watching.stream.cancel();
 });
 
-test('a revision of thousands of events arrives whole and in order: by gRPC, in fragments and as JSON', async (t) => {
+test('a revision with thousands of events arrives intact over gRPC, in fragments and as JSON', async (t) => {
   const server = await runEtcd(t, { requestBytesMax: 20_000 });
   const keys = Array.from({ length: 3_000 }, (_, at) => `k${1_000 + at}`);
   // Some values are large enough to be sent from the store's memory.
@@ -320,7 +320,7 @@ test('a revision of thousands of events arrives whole and in order: by gRPC, in 
   json.request.destroy();
 });
 
-test('a stream that is full again after each reading takes one large revision each time it has drained', async (t) => {
+test('a congested watch stream sends one large revision each time it drains', async (t) => {
   const server = await runEtcd(t);
   const { member } = server;
   const prefixes = ['a', 'b', 'c'];
@@ -363,7 +363,7 @@ test('progress is reported on request, once for the stream, after all events up 
   watching.stream.cancel();
 });
 
-test('progress is reported regularly to watches that asked for it and had no events since', async (t) => {
+test('periodic progress notifications go to idle watches that requested them', async (t) => {
   const server = await runEtcd(t, { progressIntervalMs: 10 });
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
@@ -380,7 +380,7 @@ test('progress is reported regularly to watches that asked for it and had no eve
   watching.stream.cancel();
 });
 
-test('a quiet watch that asked for progress stays ahead of compaction, and learns the last revision at a stop', async (t) => {
+test('progress notifications keep an idle watch ahead of compaction, and are sent on shutdown', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   for (const progressNotify of [false, true]) {
@@ -401,7 +401,7 @@ test('a quiet watch that asked for progress stays ahead of compaction, and learn
   assert.deepEqual(await progress(), [1, 20, 0]);
 });
 
-test('cancelling ends a watch for good; unknown ids are not answered', async (t) => {
+test('cancelling ends a watch permanently, and unknown watch ids are ignored', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
@@ -419,7 +419,7 @@ test('cancelling ends a watch for good; unknown ids are not answered', async (t)
   watching.stream.cancel();
 });
 
-test("the end of the client's side ends nothing", async (t) => {
+test('watches continue after the client half-closes the stream', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
@@ -433,7 +433,7 @@ test("the end of the client's side ends nothing", async (t) => {
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('a stream that needs a leader is refused without one, and ends when there is none for too long', async (t) => {
+test('a stream that requires a leader is rejected without one, and ends after prolonged leader loss', async (t) => {
   let listener: ((leaderId: number) => void) | undefined;
   let hasLeader = false;
   const server = await runEtcd(t, {
@@ -476,7 +476,7 @@ test('a stream that needs a leader is refused without one, and ends when there i
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('a slow reader is behind, alone, and misses nothing', async (t) => {
+test('a slow watcher falls behind without delaying others or missing events', async (t) => {
   const server = await runEtcd(t);
   const slow = new WatchCall(server);
   const fast = new WatchCall(server);
@@ -503,7 +503,7 @@ test('a slow reader is behind, alone, and misses nothing', async (t) => {
   for (const one of [slow, fast]) one.stream.cancel();
 });
 
-test('a session sends no events to a full queue, however many watches it has, and misses none', async (t) => {
+test('a watch stream holds back events while its send queue is full, and loses none', async (t) => {
   const { member } = await runEtcd(t);
   const queue = new FullQueue();
   const headers = new Headers(member.door);
@@ -525,7 +525,7 @@ test('a session sends no events to a full queue, however many watches it has, an
   session.close();
 });
 
-test('a watch whose stream ends with its confirmation watches nothing', async (t) => {
+test('no watcher is leaked if the stream closes while confirming a watch', async (t) => {
   const { member } = await runEtcd(t);
   const headers = new Headers(member.door);
   const { watchTimes } = new CallCounts();
@@ -540,7 +540,7 @@ test('a watch whose stream ends with its confirmation watches nothing', async (t
   assert.equal(member.metrics().watchers, 0);
 });
 
-test('a watch that catches up gets up to 1,000 revisions at once, with the present revision in the header, as in etcd', async (t) => {
+test('a lagging watch gets batches of up to 1,000 revisions with a current header, as in etcd', async (t) => {
   const server = await runEtcd(t);
   // Clients accept messages of up to 4 MiB, so only two of these 1.4 MB values fit into one message. The eight puts
   // therefore arrive in four messages.
@@ -565,7 +565,7 @@ test('a watch that catches up gets up to 1,000 revisions at once, with the prese
   watching.stream.cancel();
 });
 
-test('watches that catch up gather a bounded number of events, and a cancelled one gives its share back', async (t) => {
+test('lagging watches share a bounded event buffer, and cancelling one frees its share', async (t) => {
   const server = await runEtcd(t);
   const success = Array.from({ length: 100 }, (_, at) => ({ requestPut: { key: bytes(`a${at}`) } }));
   await Promise.all(Array.from({ length: 250 }, () => call(server, SERVICES['etcdserverpb.KV'].Txn, { success })));
@@ -581,7 +581,7 @@ test('watches that catch up gather a bounded number of events, and a cancelled o
   watching.stream.cancel();
 });
 
-test('ids of watches are exact, whatever they are', async (t) => {
+test('watch ids of any magnitude are preserved exactly', async (t) => {
   const server = await runEtcd(t);
   const ids = [2n ** 53n + 1n, 2n ** 63n - 1n, -5n, 2n ** 53n - 1n];
   const watching = new WatchCall(server);
@@ -600,7 +600,7 @@ test('ids of watches are exact, whatever they are', async (t) => {
   json.request.destroy();
 });
 
-test('a message that is none ends the stream and its watches', async (t) => {
+test('a malformed message ends the stream and its watches', async (t) => {
   const server = await runEtcd(t);
   const { path } = SERVICES['etcdserverpb.Watch'].Watch;
   const stream = server.client.makeBidiStreamRequest(path, asIs, asIs);
