@@ -170,7 +170,8 @@ function addRestore(snapshot: Command, io: CliIo): void {
     .option('--name <name>', 'name of the restored member; start the member with the same name', 'default')
     .option(
       '--initial-cluster <list>',
-      'members of the new cluster (name=http://host:port,...); restore every member with the same list and backup file (default: this member only)',
+      'members of the new cluster (name=http://host:port,...); ' +
+        'restore every member with the same list and backup file (default: this member only)',
     )
     .option(
       '--initial-cluster-token <token>',

@@ -150,7 +150,8 @@ function addHelp(program: Command): void {
 const HINTS: Readonly<Record<string, string>> = {
   backup: '; for a backup file, see quorate snapshot --help',
   serve:
-    "; to form a cluster, use --name, --data-dir, --listen, --peer-listen, --bootstrap-expect and --join A,B,C; for etcd's flags, run quorate-etcd",
+    '; to form a cluster, use --name, --data-dir, --listen, --peer-listen, ' +
+    "--bootstrap-expect and --join A,B,C; for etcd's flags, run quorate-etcd",
 };
 
 /** Adds a hint about --help to each command's usage errors. */

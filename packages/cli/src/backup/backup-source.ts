@@ -39,7 +39,8 @@ const CONFIRM_TIMEOUT_MS = 10_000;
 const HEAD_START_MS = 1_000;
 
 const STALE_ADVICE =
-  "no member could confirm that its data is current. If a majority of members is permanently lost, use --stale to save a surviving member's data (docs/operating/emergencies/lost-majority.md)";
+  'no member could confirm that its data is current. If a majority of members is permanently lost, ' +
+  "use --stale to save a surviving member's data (docs/operating/emergencies/lost-majority.md)";
 
 /** Advice for a member that responds with `no leader` despite --stale. */
 export const REFUSAL_ADVICE =

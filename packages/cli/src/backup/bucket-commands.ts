@@ -168,7 +168,8 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
       if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {
         throw new CliFailure(
           EXIT.usage,
-          `this would permanently delete ${about}, including all restore points since ${momentText(earliest)}: stop any cluster that writes to it, and add --yes`,
+          `this would permanently delete ${about}, including all restore points since ` +
+            `${momentText(earliest)}: stop any cluster that writes to it, and add --yes`,
         );
       }
 

@@ -76,7 +76,9 @@ export async function inspectBackup(
 ): Promise<SnapshotSummary> {
   const summary = await inspectSnapshot(backup.pieces);
   if (!summary.hasDigest && !skipHashCheck) {
-    const message = `${source}: the trailing SHA-256 checksum is missing: the file is truncated, or is a member's internal snapshot (use --skip-hash-check to accept such a snapshot)`;
+    const message =
+      `${source}: the trailing SHA-256 checksum is missing: the file is truncated, ` +
+      "or is a member's internal snapshot (use --skip-hash-check to accept such a snapshot)";
     throw new CliFailure(EXIT.failed, message);
   }
   return { ...summary, bytes: backup.bytes };
@@ -86,7 +88,8 @@ async function sizeOf(file: string): Promise<number> {
   const found = await stat(file);
   if (found.isFile()) return found.size;
   const why = found.isDirectory()
-    ? 'is a directory, but not an etcd data directory (member/snap/db not found). A Quorate data directory does not need to be restored: see docs/operating/growing.md'
+    ? 'is a directory, but not an etcd data directory (member/snap/db not found). ' +
+      'A Quorate data directory does not need to be restored: see docs/operating/growing.md'
     : 'is not a regular file: save the backup to a file first, because it must be read twice';
   throw new CliFailure(EXIT.failed, `${file} ${why}`);
 }

@@ -70,7 +70,8 @@ async function* trackProgress(pieces: AsyncIterable<SnapshotPiece>, progress: Pr
     if (done === 0 && isBolt(bytes)) {
       throw new CliFailure(
         EXIT.failed,
-        "the endpoint sent a snapshot in etcd's format, so it may be etcd or a proxy: run `etcdctl snapshot save` instead; Quorate can restore that file",
+        "the endpoint sent a snapshot in etcd's format, so it may be etcd or a proxy: " +
+          'run `etcdctl snapshot save` instead; Quorate can restore that file',
       );
     }
     done += bytes.length;
@@ -88,7 +89,10 @@ function describeMismatch(
   expectation: BackupExpectation,
 ): string | undefined {
   if (BigInt(clusterId) !== expectation.clusterId) {
-    return `the backup came from cluster ${memberIdText(clusterId)}, but the freshness check was answered by cluster ${expectation.clusterId.toString(16)}`;
+    return (
+      `the backup came from cluster ${memberIdText(clusterId)}, ` +
+      `but the freshness check was answered by cluster ${expectation.clusterId.toString(16)}`
+    );
   }
   if (revision < expectation.revision) {
     return `the backup is at revision ${revision}, but the cluster is at ${expectation.revision}`;
@@ -138,7 +142,8 @@ export async function snapshotStatus(
 }
 
 const SAVED_DURING_ALARM =
-  'this backup was saved while the CORRUPT alarm was active and may contain incorrect data: check important values. The new cluster starts without the alarm';
+  'this backup was saved while the CORRUPT alarm was active and may contain incorrect data: ' +
+  'check important values. The new cluster starts without the alarm';
 
 export interface SnapshotRestoreFlags extends RestoreFlags {
   readonly dataDir: string;
@@ -154,7 +159,9 @@ export async function snapshotRestore(io: CliIo, file: string, options: Snapshot
   });
   const { clusterId, memberId, revision, keys } = result;
   if (result.hadCorruptAlarm) io.err(`quorate: warning: ${SAVED_DURING_ALARM}\n`);
-  const text = `restored ${file} into ${dir}: member ${plan.name} (${memberIdText(memberId)}) of ${plan.members.length} in the new cluster ${memberIdText(clusterId)}, revision ${revision}, ${keys} keys\n`;
+  const text =
+    `restored ${file} into ${dir}: member ${plan.name} (${memberIdText(memberId)}) of ${plan.members.length} ` +
+    `in the new cluster ${memberIdText(clusterId)}, revision ${revision}, ${keys} keys\n`;
   io.out(options.json ? `${JSON.stringify({ dataDir: dir, name: plan.name, ...result })}\n` : text);
 }
 

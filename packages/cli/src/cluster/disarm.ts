@@ -14,7 +14,8 @@ export async function disarm(context: CommandContext): Promise<void> {
   for (const { memberID, alarm } of alarms) await singleCall(context, Alarm, { action: 'DEACTIVATE', memberID, alarm });
   const ended = alarms.length > 0;
   const text = ended
-    ? 'cleared the CORRUPT alarm. This does not repair any data: `quorate check` raises it again if the members still differ and no majority agrees\n'
+    ? 'cleared the CORRUPT alarm. This does not repair any data: ' +
+      '`quorate check` raises it again if the members still differ and no majority agrees\n'
     : 'the CORRUPT alarm is not active\n';
   print(context.io, context, { ended }, text);
 }

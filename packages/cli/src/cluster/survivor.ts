@@ -15,5 +15,8 @@ export function backupWarning(
     view === undefined
       ? "the backup may be missing the last entries in the member's log"
       : `the backup is missing the last ${view.lastIndex - backup.index} entries in ${view.name}'s log`;
-  return `${lack}, which may include acknowledged writes. Keep the member's data directory: --force-new-cluster can recover them (docs/operating/emergencies/lost-majority.md)`;
+  return (
+    `${lack}, which may include acknowledged writes. Keep the member's data directory: ` +
+    '--force-new-cluster can recover them (docs/operating/emergencies/lost-majority.md)'
+  );
 }

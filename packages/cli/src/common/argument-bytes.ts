@@ -66,7 +66,9 @@ function sequenceLength(bytes: Buffer, at: number): number {
 /** Returns an argument's original bytes. Throws a CliFailure if they could not be recovered. */
 export function bytesOfArgument(text: string): Buffer {
   if (text.includes(UNKNOWN_BYTE)) {
-    const message = `${JSON.stringify(text.replaceAll(UNKNOWN_BYTE, REPLACEMENT))} contains bytes that are not UTF-8, which this system does not support in command-line arguments`;
+    const message =
+      `${JSON.stringify(text.replaceAll(UNKNOWN_BYTE, REPLACEMENT))} contains bytes that are not UTF-8, ` +
+      'which this system does not support in command-line arguments';
     throw new CliFailure(EXIT.usage, message);
   }
   const parts = text.split(ESCAPED_BYTE);

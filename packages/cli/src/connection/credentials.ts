@@ -15,7 +15,8 @@ export function addUserOption(command: Command): Command {
   return command.addOption(
     new Option(
       '--user <name:password>',
-      'credentials for authentication; note that flags are visible in the process list [QUORATE_USER, QUORATE_PASSWORD, QUORATE_PASSWORD_FILE]',
+      'credentials for authentication; note that flags are visible in the ' +
+        'process list [QUORATE_USER, QUORATE_PASSWORD, QUORATE_PASSWORD_FILE]',
     ),
   );
 }

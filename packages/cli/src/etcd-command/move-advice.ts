@@ -24,7 +24,8 @@ const REFUSAL = [
   'quorate-etcd cannot start: the data directory contains etcd data, which must be restored first.',
   'Run the commands below as the user that runs this member. For a container, run them on the host, using host paths.',
   'The commands keep the etcd directory under a new name. For the full procedure, see docs/operating/moving-from-etcd.md',
-  'If the directory is a mount point, mv fails and nothing is lost. In that case, restore into a new subdirectory and use it as the data directory.',
+  'If the directory is a mount point, mv fails and nothing is lost. ' +
+    'In that case, restore into a new subdirectory and use it as the data directory.',
 ];
 const SINGLE_MEMBER_STEPS = [
   'Disable automatic restarts of this member, run these commands, and start the member again:',
@@ -34,7 +35,8 @@ const MULTI_MEMBER_STEPS = [
   '1. Start etcd again, and stop all programs that write to it.',
   `2. On one member only, run: etcdctl snapshot save ${SNAPSHOT_FILE}`,
   '3. Copy that file to every member, and stop etcd on all of them.',
-  '4. Check that the list below includes every member. Run these commands on each member, with its own name and directory, then start them all:',
+  '4. Check that the list below includes every member. Run these commands on each member, ' +
+    'with its own name and directory, then start them all:',
 ];
 
 export function moveAdvice({ dir: given, database, name, token, listed }: MigratingMember): string {

@@ -301,7 +301,8 @@ function refuseStrayCharacters(reader: EtcdFlagReader, hasData: boolean): void {
     reader.refuse(
       name,
       'has quotes, a comment or spaces around its value, which would become part of it: remove them',
-      `--${name} is ${JSON.stringify(text)}; did you mean ${JSON.stringify(meaning)}? Surrounding quotes, comments and spaces are treated as part of the value`,
+      `--${name} is ${JSON.stringify(text)}; did you mean ${JSON.stringify(meaning)}? ` +
+        'Surrounding quotes, comments and spaces are treated as part of the value',
     );
   }
 }

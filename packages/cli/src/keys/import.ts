@@ -46,7 +46,8 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
 function warnAboutSkipped(io: CliIo, { leased, flagged }: SkippedCounts): void {
   if (leased > 0) {
     io.err(
-      `quorate: warning: skipped ${leased} keys attached to leases or sessions, because the export does not include their TTLs; use \`quorate migrate\` to copy an etcd cluster with its leases\n`,
+      `quorate: warning: skipped ${leased} keys attached to leases or sessions, because the export ` +
+        'does not include their TTLs; use `quorate migrate` to copy an etcd cluster with its leases\n',
     );
   }
   if (flagged > 0) io.err(`quorate: warning: ${flagged} keys were imported without their flags\n`);

@@ -50,7 +50,8 @@ export async function resolveRevision(
 
   // Status 403 may also mean an older release, which requires root for every unknown route.
   const reason = [200, 403, 404].includes(response.status)
-    ? `--at requires Quorate 0.6.0 or later: this server does not report revision timestamps (${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`
+    ? '--at requires Quorate 0.6.0 or later: this server does not report revision timestamps ' +
+      `(${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`
     : errorTextOf(response);
   const Failure = error === 'wrong-clock' ? WrongClockFailure : CliFailure;
   throw new Failure(EXIT.failed, response.status === 401 ? reason : `${reason}; use --revision`);

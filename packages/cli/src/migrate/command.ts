@@ -91,7 +91,9 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
     });
 
     const { keys, leases, sourceRevision, targetRevision, hash, writtenSince } = result;
-    const text = `migrated: ${keys} keys, ${leases} leases, equal on both sides (SHA-256 ${hash}); source revision ${sourceRevision}, target revision ${targetRevision}\n`;
+    const text =
+      `migrated: ${keys} keys, ${leases} leases, equal on both sides (SHA-256 ${hash}); ` +
+      `source revision ${sourceRevision}, target revision ${targetRevision}\n`;
     io.out(json ? `${JSON.stringify(result)}\n` : text);
     if (writtenSince) {
       throw new CliFailure(

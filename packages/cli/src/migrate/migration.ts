@@ -388,7 +388,8 @@ export class Migration {
 
     if (there.keys !== here.keys || there.hash !== here.hash) {
       throw new MigrationFailure(
-        `the target does not match the source: it has ${here.keys} keys (${here.hash.slice(0, 16)}), and the source has ${there.keys} (${there.hash.slice(0, 16)}) at revision ${end}; did another client write to the target?`,
+        `the target does not match the source: it has ${here.keys} keys (${here.hash.slice(0, 16)}), ` +
+          `and the source has ${there.keys} (${there.hash.slice(0, 16)}) at revision ${end}; did another client write to the target?`,
       );
     }
 

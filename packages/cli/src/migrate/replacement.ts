@@ -30,7 +30,8 @@ export async function checkReplacement(
   }
   if (deleted > (deletedMax ?? sourceKeys)) {
     throw new MigrationFailure(
-      `this would delete ${deleted} of the target's ${targetKeys} keys, and the source has ${sourceKeys}: are --from and --to swapped? Use --replace-target=${deleted} to confirm the deletion`,
+      `this would delete ${deleted} of the target's ${targetKeys} keys, and the source has ${sourceKeys}: ` +
+        `are --from and --to swapped? Use --replace-target=${deleted} to confirm the deletion`,
     );
   }
   return replacement;

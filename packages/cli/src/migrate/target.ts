@@ -60,7 +60,8 @@ export class MigrationTarget {
       const marker = JSON.parse(found.value.toString()) as ProgressMarker;
       if (marker.sourceClusterId !== sourceClusterId) {
         throw new MigrationFailure(
-          `the target has an unfinished migration from another cluster (${marker.sourceClusterId}); delete its key ${PROGRESS_MARKER_KEY} to abandon that migration`,
+          `the target has an unfinished migration from another cluster (${marker.sourceClusterId}); ` +
+            `delete its key ${PROGRESS_MARKER_KEY} to abandon that migration`,
         );
       }
       await onAccepted?.();

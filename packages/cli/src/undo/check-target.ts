@@ -15,7 +15,8 @@ import type { HistoryAnomalies } from './anomalies.js';
  */
 const WARNING_PERIOD_MS = 7 * 86_400_000;
 const UNVERIFIABLE_BACKUP_WARNING =
-  "a later leader could not compare the backup with its own log: if the cluster's disks were copied or rolled back, this state may come from the other copy";
+  'a later leader could not compare the backup with its own log: ' +
+  "if the cluster's disks were copied or rolled back, this state may come from the other copy";
 
 function isRecent(timeMs: number): boolean {
   return Date.now() - timeMs < WARNING_PERIOD_MS;
@@ -91,7 +92,8 @@ export async function checkCompetingTimelines(
     }
     if (timeMs - latestMs < WARNING_PERIOD_MS) {
       warn(io, [
-        `the cluster on timeline ${id} accepted writes until ${formatLocalTime(latestMs)}, and clients may still have been using it at the requested time`,
+        `the cluster on timeline ${id} accepted writes until ${formatLocalTime(latestMs)}, ` +
+          'and clients may still have been using it at the requested time',
       ]);
     }
   }
@@ -129,7 +131,8 @@ export function checkRevision(context: CommandContext, anomalies: HistoryAnomali
   if (caveat !== undefined) caveats.push(caveat);
   else if (unverifiedUntil !== undefined && isRecent(unverifiedUntil.timeMs)) {
     warn(context.io, [
-      `if the cluster was rolled back before ${formatLocalTime(unverifiedUntil.timeMs)}, revision ${revision} may have referred to a different state before then`,
+      `if the cluster was rolled back before ${formatLocalTime(unverifiedUntil.timeMs)}, ` +
+        `revision ${revision} may have referred to a different state before then`,
     ]);
   }
   warn(context.io, caveats);

@@ -33,7 +33,8 @@ const RETRY_MS = 500;
 const PROBE_TIMEOUT_MS = 3000;
 const QUOTA_MESSAGE = 'the store has reached its quota: raise QUORATE_QUOTA';
 const SUSPECT_STATE_MESSAGE =
-  'nothing was changed: the requested state may be unreliable (see the warning above). To use it anyway, run the command in a terminal without --yes, review the keys, and confirm';
+  'nothing was changed: the requested state may be unreliable (see the warning above). ' +
+  'To use it anyway, run the command in a terminal without --yes, review the keys, and confirm';
 
 interface UndoContext {
   readonly context: CommandContext;
