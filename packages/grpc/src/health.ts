@@ -38,12 +38,14 @@ export class HealthService {
    */
   constructor(server: GrpcServer, observe: HealthObserver = ignoreCalls) {
     this.#statuses.set('', ServingStatus.notServing);
+
     server.unary('/grpc.health.v1.Health/Check', (call, request) => {
       const ended = observe('Check', call);
       const fail = (code: GrpcStatus, message: string): void => {
         ended(code);
         call.fail(code, message);
       };
+
       const service = parseService(request);
       const status = service === undefined ? undefined : this.#statuses.get(service);
       if (service === undefined) fail(GrpcStatus.internal, 'malformed HealthCheckRequest');
@@ -53,10 +55,12 @@ export class HealthService {
         call.reply(response(status));
       }
     });
+
     server.unary('/grpc.health.v1.Health/List', (call) => {
       observe('List', call)(GrpcStatus.ok);
       call.reply(listResponse(this.#statuses));
     });
+
     server.serverStream('/grpc.health.v1.Health/Watch', (call, request) => {
       this.#watch(call, parseService(request), observe('Watch', call));
     });
@@ -74,6 +78,7 @@ export class HealthService {
       call.end(GrpcStatus.internal, 'malformed HealthCheckRequest');
       return;
     }
+
     const watcher: HealthWatcher = { service, call, sent: undefined, isBlocked: false };
     this.#watchers.add(watcher);
     call.onCancel(() => {
@@ -84,6 +89,7 @@ export class HealthService {
       watcher.isBlocked = false;
       this.#send(watcher);
     });
+
     this.#send(watcher);
   }
 

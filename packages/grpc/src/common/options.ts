@@ -132,6 +132,7 @@ export function resolveLimits(options: GrpcServerOptions): ServerLimits {
     }
     limits[name] = value;
   }
+
   const resolved = limits as unknown as ServerLimits;
   check(
     resolved.callWindowBytes <= 0x7fffffff && resolved.connectionWindowBytes <= 0x7fffffff,

@@ -459,6 +459,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     const isBeginning = this.inbox === undefined;
     this.inbox ??= new Inbox();
     const { inbox } = this;
+
     const capacity = Math.ceil(inbox.capacityFor(end - start));
     const growth = capacity - inbox.buffer.length;
     if (growth > 0 && this.reservation?.keep(capacity + this.requestBytes) === false) return;
@@ -472,6 +473,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
         this.evictionTrailers,
       );
     }
+
     this.reservation?.progress(end - start);
     inbox.append(bytes, start, end);
     this.drainInbox();
@@ -482,12 +484,14 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     // Return if a handler has re-entered this method from within parse(). The running parse() will deliver the next
     // message.
     if (this.isParsing) return;
+
     const inbox = this.inbox;
     if (inbox !== undefined && this.isReceiving) {
       const before = this.messageCount;
       this.isParsing = true;
       inbox.from = this.parse(inbox.buffer, inbox.from, inbox.to);
       this.isParsing = false;
+
       if (inbox.from === inbox.to && this.inbox !== undefined) {
         this.unreserve(inbox.buffer.length);
         this.inbox = undefined;
@@ -497,6 +501,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
         this.reservation?.enter(this.inbox !== undefined && this.isReceiving ? 'waiting' : 'standing');
       }
     }
+
     if (this.isReceiving && !this.isRemoved) {
       this.deps.credit(this);
       this.receiveEnd();
@@ -506,6 +511,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   /** Delivers the complete messages between `start` and `end`. Returns the offset of the first incomplete message. */
   private parse(bytes: Buffer, start: number, end: number): number {
     if (this.head.isHttp) return this.deliverHttpBody(bytes, start, end);
+
     const max = this.deps.limits.messageBytesMax;
     let from = start;
     while (end - from >= PREFIX_BYTES && this.isReceiving && !this.isEnding) {
@@ -517,8 +523,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
         const message = `grpc: received message larger than max (${length} vs. ${max})`;
         this.abort(GrpcStatus.resourceExhausted, message, 'protocol');
       }
+
       const next = from + PREFIX_BYTES + length;
       if (this.isEnding || next > end) break;
+
       // `new Uint8Array` is faster than a Buffer's subarray(), which runs one more constructor.
       const message = new Uint8Array(bytes.buffer, bytes.byteOffset + from + PREFIX_BYTES, length);
       const isSmall = (flag === 0 || this.head.isOwnEncoding) && length < COSTLY_BYTES;
@@ -528,6 +536,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       else if (!this.deliverCostly(message, !isSmall && flag === 1, isSmall)) break;
       from = next;
     }
+
     // If the call is ending, report all bytes as consumed, so that the rest of the input is dropped.
     return this.isEnding ? end : from;
   }
@@ -568,6 +577,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       if (this.messageHandler !== undefined) this.run(this.messageHandler, message);
       return;
     }
+
     if (this.messageCount > 0) {
       return this.abort(GrpcStatus.internal, 'cardinality violation: received multiple request messages', 'protocol');
     }
@@ -575,6 +585,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       this.requestBytes = message.length;
       if (this.reservation?.keep(message.length) === false) return;
     }
+
     this.messageCount = 1;
     this.reservation?.enter(method.kind === 'unary' ? 'working' : 'standing');
     try {
@@ -590,6 +601,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       const text = 'grpc: compressed flag set with identity or empty encoding';
       return this.abort(GrpcStatus.internal, text, 'protocol');
     }
+
     const max = this.deps.limits.messageBytesMax;
     let plain: Uint8Array;
     try {
@@ -602,6 +614,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       const text = `grpc: failed to decompress the received message: ${(error as Error).message}`;
       return this.abort(GrpcStatus.internal, text, 'protocol');
     }
+
     this.deliver(plain);
   }
 }

@@ -71,6 +71,7 @@ export class DeadlineWheel {
   #expireDueEntries(): void {
     this.#timer = undefined;
     this.#armedTick = Infinity;
+
     const nowTick = Math.floor(this.#now() / SLOT_MS);
     const due: DeadlineEntry[] = [];
     const from = Math.max(this.#visitedTick + 1, nowTick - SLOTS + 1);
@@ -80,6 +81,7 @@ export class DeadlineWheel {
       }
     }
     this.#visitedTick = Math.max(nowTick, this.#visitedTick);
+
     for (const entry of due) this.remove(entry);
     this.#armNext();
     for (const entry of due) entry.expire();

@@ -78,6 +78,7 @@ function requestHead(fields: readonly string[], request: RequestFields, methods:
   const method = refusal === undefined ? methods.find(request.path) : undefined;
   const encoded = method && methods.findEncoded(request.path, request.encoding);
   const isHttp = refusal !== undefined && !GRPC_TYPE.test(request.contentType);
+
   return new RequestHead(fields, {
     path: request.path,
     authority: request.authority,
@@ -136,6 +137,7 @@ export function parseRequestHead(fields: readonly string[], methods: MethodTable
     encoding: undefined,
     contentLength: -1,
   };
+
   let isPseudo = true;
   let seen = '';
   const texts = new HeaderValidator(fields);
@@ -143,6 +145,7 @@ export function parseRequestHead(fields: readonly string[], methods: MethodTable
     const name = fields[at] as string;
     const value = fields[at + 1] as string;
     if (!texts.isValue(value)) return undefined;
+
     if (name.charCodeAt(0) === 0x3a) {
       // Pseudo-header fields must come first and must not repeat (RFC 9113 8.3).
       if (!isPseudo || seen.includes(name) || !recordPseudoHeader(request, name, value)) return undefined;
@@ -152,6 +155,7 @@ export function parseRequestHead(fields: readonly string[], methods: MethodTable
     isPseudo = false;
     if (!texts.isName(name) || !recordHeader(request, name, value)) return undefined;
   }
+
   if (request.method === undefined || request.scheme === undefined || request.path === '') return undefined;
   return requestHead(fields, request, methods);
 }

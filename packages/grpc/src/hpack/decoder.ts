@@ -120,6 +120,7 @@ export class HpackDecoder {
     this.#hasField = false;
     this.listBytes = 0;
     this.literalBytes = 0;
+
     try {
       while (this.#position < end) this.#decodeField(block[this.#position] as number);
       return this.#fields;
@@ -136,6 +137,7 @@ export class HpackDecoder {
       const index = this.#integer(7);
       return this.#push(this.#nameAt(index), this.#valueAt(index));
     }
+
     if ((first & 0x40) !== 0) {
       const name = this.#literalName(this.#integer(6));
       const value = this.#string();
@@ -143,6 +145,7 @@ export class HpackDecoder {
       this.generation += 1;
       return this.#push(name, value);
     }
+
     if ((first & 0x20) !== 0) return this.#resize(this.#integer(5));
     const name = this.#literalName(this.#integer(4));
     return this.#push(name, this.#string());

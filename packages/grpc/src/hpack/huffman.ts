@@ -82,6 +82,7 @@ function buildTable(): { readonly steps: Int32Array; readonly mayEnd: Uint8Array
       nodes.push(child);
     }
   }
+
   const steps = new Int32Array(nodes.length * 16);
   for (const [state, from] of nodes.entries()) {
     for (let nibble = 0; nibble < 16; nibble++) steps[state * 16 + nibble] = step(root, from, nibble, numbers);

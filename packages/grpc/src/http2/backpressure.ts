@@ -189,11 +189,13 @@ export class Backpressure {
       drained.receiveMore();
       return drained;
     }
+
     for (const unary of this.#waitingUnary) {
       if (!this.#hasCapacityForResponses) break;
       this.#waitingUnary.delete(unary);
       if (!this.#waitIfOverShare(unary, this.#waitingUnary)) return unary;
     }
+
     const [stream] = this.#waitingStreams;
     if (stream === undefined || this.readyBytes * 2 > this.#streamsBytesMax) return undefined;
     this.#waitingStreams.delete(stream);

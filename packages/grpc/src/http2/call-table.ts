@@ -53,6 +53,7 @@ export class CallTable<Call extends StreamState> {
     const mask = slots.length - 1;
     let gap = this.#find(streamId);
     if (slots[gap] === undefined) return;
+
     this.#count -= 1;
     for (let slot = (gap + 1) & mask; slots[slot] !== undefined; slot = (slot + 1) & mask) {
       // Move this call back into the freed slot (`gap`), unless its hash points to a slot after the gap. A lookup for

@@ -175,18 +175,22 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
     this.pool = deps.pool;
     this.memory = deps.memory;
     this.#socket = socket;
+
     this.accountant = deps.accountantOf?.(socket);
     this.#bufferReservations = this.accountant && new BufferReservations(this.accountant, this);
     this.peer = `${socket.remoteAddress ?? ''}:${socket.remotePort ?? 0}`;
     this.certificateName = certificateName;
+
     this.#nowMs = deps.now();
     this.#startedMs = this.#nowMs;
     this.#lastReceivedMs = this.#nowMs;
+
     this.#output = new Output(socket, this, deps.limits.socketQueueBytesHigh);
     this.control = new ControlWriter(this.#output);
     this.sender = new Sender(this, this.#output, this.#encoder);
     this.#receiver = new Receiver(this);
     this.#reader = new FrameReader(this.#receiver, FRAME_BYTES_DEFAULT);
+
     this.#cancelLimiter = new TokenBucket(deps.limits.cancelBurst, deps.limits.cancelsPerSecond, this.#nowMs);
     this.#controlFrameLimiter = new TokenBucket(
       deps.limits.idleFrameBurst,
@@ -206,9 +210,11 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
     // Ignore errors: Node.js always emits `close` afterwards, and #onClose() cleans up then.
     socket.on('error', () => undefined);
     socket.on('close', () => this.#onClose());
+
     this.control.settings(serverSettings(this.limits));
     const more = this.limits.connectionWindowBytes - INITIAL_WINDOW_BYTES;
     if (more > 0) this.control.windowUpdate(0, more);
+
     if (head !== undefined && head.length > 0) {
       this.#onData(Buffer.from(head.buffer, head.byteOffset, head.byteLength));
     }
@@ -233,6 +239,7 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
     this.#nowMs = this.#deps.now();
     this.#lastReceivedMs = this.#nowMs;
     if (!turns.admits(this, chunk.length)) return this.#defer(chunk);
+
     const begunMs = performance.now();
     try {
       const from = this.#prefaceBytes < CLIENT_PREFACE.length ? this.#preface(chunk) : 0;
@@ -281,19 +288,23 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
     // REFUSED_STREAM promises that the call had no effect, so the client may retry it elsewhere (RFC 9113 8.7).
     const isFull = this.calls.size >= this.limits.callsPerConnectionMax;
     if (isFull || this.#isDrainAnnounced) return this.#refuseStream(streamId, ErrorCode.refusedStream);
+
     this.#deps.counters.callsStarted += 1;
     const call = new ServerCall(this, streamId, head, this.#nowMs);
     call.isRemoteClosed = isLast;
     this.calls.add(call);
+
     if (head.isHttp && this.#onHttp !== undefined) return this.#beginHttp(call, size, this.#onHttp);
     if (!this.#reserveMemory(call, size.heapBytes, call)) return;
     call.reservation?.enter(head.method?.kind === 'stream' ? 'standing' : 'waiting');
+
     let refusal = head.refusal;
     if (size.freshBytes > FREE_HEAD_BYTES && !call.reserve(size.freshBytes)) refusal ??= TOO_MUCH_BUFFERED;
     if (refusal !== undefined) {
       this.#deps.counters.callsRefused += 1;
       return this.sender.refuse(call, refusal);
     }
+
     if (call.deadlineMs !== Infinity) this.#deps.deadlines.add(call);
     call.begin();
     if (isLast && !call.isRemoved) call.receiveEnd();
@@ -523,6 +534,7 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
       if (nowMs - this.#closingSinceMs >= limitMs) this.#socket.destroy();
       return;
     }
+
     if (!this.#receiver.hasSettings && nowMs - this.#startedMs >= this.limits.handshakeMs) {
       return this.#fail(ErrorCode.protocolError, 'timed out waiting for the connection preface and SETTINGS');
     }
@@ -530,6 +542,7 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
       this.#socket.destroy();
       return;
     }
+
     this.#keepAlive(nowMs);
     this.#endLingering();
     this.calls.trim();

@@ -42,16 +42,19 @@ export class FrameReader {
   push(chunk: Buffer): Buffer | undefined {
     if (this.#headerBytes > 0 && this.#mustResumeLater()) return chunk;
     let offset = this.#headerBytes === 0 ? 0 : this.#resume(chunk);
+
     while (!this.#isStopped && chunk.length - offset >= FRAME_HEADER_BYTES) {
       const start = offset + FRAME_HEADER_BYTES;
       const end = start + this.#checkedLength(chunk, offset);
       if (end > chunk.length) break;
+
       const type = chunk[offset + 3] as number;
       const streamId = readU31(chunk, offset + 5);
       if (this.#sink.mustWait?.(type, streamId, end - start) === true) return chunk.subarray(offset);
       this.#sink.frame(type, chunk[offset + 4] as number, streamId, chunk, start, end);
       offset = end;
     }
+
     if (!this.#isStopped && offset < chunk.length) this.#bufferPartial(chunk, offset);
     return undefined;
   }
@@ -77,11 +80,13 @@ export class FrameReader {
       this.#payload = Buffer.allocUnsafeSlow(this.#checkedLength(this.#header, 0));
       this.#payloadBytes = 0;
     }
+
     const payload = this.#payload as Buffer;
     const taken = Math.min(payload.length - this.#payloadBytes, chunk.length - offset);
     chunk.copy(payload, this.#payloadBytes, offset, offset + taken);
     this.#payloadBytes += taken;
     if (this.#payloadBytes < payload.length) return offset + taken;
+
     this.#payload = undefined;
     this.#headerBytes = 0;
     const header = this.#header;

@@ -49,12 +49,14 @@ export class HeaderBlocks {
     this.freshBytes = 0;
     this.heapBytes = known?.heapBytes ?? 0;
     if (known !== undefined) return known.head;
+
     const fields = this.fields(block, start, end);
     if (decoder.isTooLarge) return tooLargeHead(decoder.listBytes, this.#listBytesMax);
     this.freshBytes = decoder.listBytes;
     const head = parseRequestHead(fields, this.#methods);
     const heapBytes = decoder.listBytes + STRING_BYTES * fields.length;
     this.heapBytes = heapBytes;
+
     // A rejected request is not cached, because its error message may quote a long header.
     if (head !== undefined && head.refusal === undefined && decoder.generation === before) {
       const ownBytes = HEAD_BYTES + SLOT_BYTES * fields.length + decoder.literalBytes;

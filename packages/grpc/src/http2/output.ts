@@ -116,11 +116,13 @@ export class Output {
       this.#block = undefined;
       this.offset = 0;
     }
+
     if (this.#filledBlocks.length === 0) return;
     const blocks = this.#filledBlocks;
     this.#filledBlocks = [];
     this.bytesWritten += this.#filledBytes;
     this.#filledBytes = 0;
+
     const socket = this.#socket;
     if (!socket.writable) return;
     const last = blocks[blocks.length - 1] as FilledBlock;
@@ -131,6 +133,7 @@ export class Output {
       socket.write(filled.block.subarray(0, filled.bytes), written);
     }
     if (isCorked) socket.uncork();
+
     // If a write failed, the socket is no longer writable. Leave the blocks to the garbage collector then, instead of
     // returning them to the pool.
     if (this.#usesCallbacks || !socket.writable) return;

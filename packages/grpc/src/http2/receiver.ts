@@ -74,6 +74,7 @@ export class Receiver implements FrameSink {
       throw protocolError('a header block was interrupted by another frame');
     }
     if (!this.hasSettings && type !== FrameType.settings) throw protocolError('the first frame is not SETTINGS');
+
     switch (type) {
       case FrameType.data:
         return this.#data(flags, streamId, bytes, start, end);
@@ -105,28 +106,33 @@ export class Receiver implements FrameSink {
 
   #data(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     if (streamId === 0) throw protocolError('DATA on stream 0');
+
     const frameBytes = end - start;
     this.#windowBytes -= frameBytes;
     if (this.#windowBytes < 0) {
       throw new ConnectionError(ErrorCode.flowControlError, 'DATA exceeds the connection window');
     }
     this.#creditConnection(frameBytes);
+
     const from = start + ((flags & Flag.padded) !== 0 ? 1 : 0);
     const to = end - paddingBytes(flags, bytes, start, end);
     const isLast = (flags & Flag.endStream) !== 0;
     // A DATA frame that carries no data and does not end the stream counts against the rate limit. Padding is not data.
     if (from === to && !isLast) this.#deps.countControlFrame();
+
     const call = this.#deps.calls.get(streamId);
     if (call === undefined) return this.#dataAfterEnd(streamId);
     if (call.isRemoteClosed) return this.#deps.resetStream(call, ErrorCode.streamClosed);
     call.receiveWindow -= frameBytes;
     if (call.receiveWindow < 0) return this.#deps.resetStream(call, ErrorCode.flowControlError);
     call.uncreditedBytes += frameBytes;
+
     call.dataBytes += to - from;
     const announced = call.head.contentLength;
     if (announced >= 0 && (call.dataBytes > announced || (isLast && call.dataBytes < announced))) {
       return this.#deps.resetStream(call, ErrorCode.protocolError);
     }
+
     this.#content(call, isLast, bytes, from, to);
   }
 
@@ -194,9 +200,11 @@ export class Receiver implements FrameSink {
       const head = this.#blocks.request(bytes, start, end);
       return this.#deps.begin(streamId, head, isLast, this.#blocks);
     }
+
     const fields = this.#blocks.fields(bytes, start, end);
     const call = this.#deps.calls.get(streamId);
     if (call !== undefined) return this.#trailers(call, isLast, fields);
+
     this.#deps.countControlFrame();
     const ending = this.#deps.closed.ending(streamId);
     if (ending === StreamEnding.resetByUs) return;

@@ -114,6 +114,7 @@ export class Sender implements CallSender {
     const trailers = this.#encoder.okTrailers();
     const dataBytes = PREFIX_BYTES + message.length;
     const out = this.#output.reserve(3 * FRAME_HEADER_BYTES + head.length + dataBytes + trailers.length);
+
     let at = this.#output.offset;
     at = writeFrameHeader(out, at, head.length, FrameType.headers, Flag.endHeaders, call.id);
     at = copy(head, out, at);
@@ -122,6 +123,7 @@ export class Sender implements CallSender {
     at = copy(message, out, at);
     at = writeFrameHeader(out, at, trailers.length, FrameType.headers, Flag.endHeaders | Flag.endStream, call.id);
     this.#output.offset = copy(trailers, out, at);
+
     this.#windowBytes -= dataBytes;
     call.hasSentHead = true;
     call.isEnding = true;
@@ -136,6 +138,7 @@ export class Sender implements CallSender {
     if (!call.hasSentHead) this.sendHead(call, undefined);
     const messageBytes = head.length + message.length;
     const bytes = PREFIX_BYTES + messageBytes;
+
     if (call.bytesQueued === 0 && bytes <= DATA_BYTES_MAX && bytes <= this.#windowOf(call)) {
       const out = this.#output.reserve(FRAME_HEADER_BYTES + bytes);
       let at = writeFrameHeader(out, this.#output.offset, bytes, FrameType.data, Flag.none, call.id);
@@ -145,6 +148,7 @@ export class Sender implements CallSender {
       this.#consumeWindow(call, bytes);
       return;
     }
+
     const isSmall = message.length < COPY_BYTES_MAX;
     const headEnd = PREFIX_BYTES + head.length;
     const beginning = Buffer.allocUnsafe(isSmall ? headEnd + message.length : headEnd);
@@ -265,6 +269,7 @@ export class Sender implements CallSender {
   setPeerInitialWindow(bytes: number, calls: CallTable<ServerCall>): number {
     const isLarger = bytes > this.#peerInitialWindowBytes;
     this.#peerInitialWindowBytes = bytes;
+
     let callsVisited = 0;
     if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) {
       // `#creditHighest` may be too high, because the call that had this much credit may have ended. Recompute the
@@ -273,6 +278,7 @@ export class Sender implements CallSender {
       callsVisited += calls.size;
       if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) throw windowOverflow();
     }
+
     const { queued } = this.backpressure;
     if (!isLarger || queued.size === 0) return callsVisited;
     callsVisited += queued.size;
@@ -324,6 +330,7 @@ export class Sender implements CallSender {
       call.queueAt = 0;
       call.queueOffset = 0;
     }
+
     let bytes = 0;
     for (const part of parts) {
       if (part.length === 0) continue;
@@ -331,6 +338,7 @@ export class Sender implements CallSender {
       this.#deps.memory.add(part);
       bytes += part.length;
     }
+
     this.#removeFromReady(call);
     this.backpressure.onEnqueued(call, bytes);
     call.bytesQueued += bytes;
@@ -354,6 +362,7 @@ export class Sender implements CallSender {
   #sendQueued(call: ServerCall, bytes: number): void {
     const out = this.#output.reserve(FRAME_HEADER_BYTES + bytes);
     let at = writeFrameHeader(out, this.#output.offset, bytes, FrameType.data, Flag.none, call.id);
+
     const end = at + bytes;
     const queue = call.queue as Uint8Array[];
     while (at < end) {
@@ -368,6 +377,7 @@ export class Sender implements CallSender {
       call.queueOffset = 0;
     }
     this.#output.offset = at;
+
     this.backpressure.onDequeued(call, bytes);
     call.bytesQueued -= bytes;
     this.#consumeWindow(call, bytes);

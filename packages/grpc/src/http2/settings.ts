@@ -48,8 +48,10 @@ export function settingsPayload(entries: readonly (readonly [id: number, value: 
  *   size.
  */
 export function parsePeerSettings(bytes: Uint8Array, start: number, end: number): PeerSettings {
-  if ((end - start) % ENTRY_BYTES !== 0)
+  if ((end - start) % ENTRY_BYTES !== 0) {
     throw new ConnectionError(ErrorCode.frameSizeError, 'truncated SETTINGS frame');
+  }
+
   let headerTableBytes: number | undefined;
   let initialWindowBytes: number | undefined;
   let streamsMax: number | undefined;
@@ -72,5 +74,6 @@ export function parsePeerSettings(bytes: Uint8Array, start: number, end: number)
       if (!isAllowed) throw new ConnectionError(ErrorCode.protocolError, `invalid MAX_FRAME_SIZE ${value}`);
     }
   }
+
   return { headerTableBytes, initialWindowBytes, streamsMax };
 }
