@@ -102,6 +102,7 @@ function fieldCode(field: protobuf.Field): FieldCode {
       isPresent: (value) => `${value} !== undefined`,
     };
   }
+
   if (resolvedType instanceof protobuf.Enum) {
     const names = `${lowerFirst(enumType(resolvedType))}Names`;
     const zero = `'${resolvedType.valuesById[0]}'`;
@@ -115,6 +116,7 @@ function fieldCode(field: protobuf.Field): FieldCode {
       isPresent: (value) => `${value} && ${value} !== ${zero}`,
     };
   }
+
   const kind = kindOf(field);
   const tag = tagOf(field, kind.wireType);
   const isBool = kind.method === 'bool';
@@ -206,6 +208,7 @@ function readCase(code: FieldCode): string {
           break;
         }\n`;
   }
+
   const assign = `message.${property} = ${code.read(`message.${property}`)};`;
   // A protobuf oneof holds at most one of its fields. The generated code clears the oneof's other fields, so the field
   // read last wins.
@@ -246,8 +249,10 @@ function writeLines(code: FieldCode): string[] {
       '}',
     ];
   }
+
   if (field.repeated) return [`if (${property}) for (const each of ${property}) ${code.write('each')}`];
   if (field.partOf === null) return [`if (${code.isPresent(property)}) ${code.write(property)}`];
+
   const { name, fieldsArray, parent } = field.partOf;
   const isLast = fieldsArray.at(-1) === field;
   return [

@@ -35,6 +35,7 @@ export function toBase64(bytes: Uint8Array): string {
     if (rest > 2) symbols[to + 3] = SYMBOLS[group & 63] as number;
     to += 4;
   }
+
   return UTF8_DECODER.decode(symbols);
 }
 
@@ -52,6 +53,7 @@ function fromOneLine(text: string): Uint8Array | undefined {
   // rejected below.
   if (length % 4 === 0 && text.endsWith('=')) length -= text.endsWith('==') ? 2 : 1;
   if (length % 4 === 1) return undefined;
+
   const bytes = new Uint8Array(Math.floor((length * 3) / 4));
   let bits = 0;
   let pending = 0;
@@ -68,5 +70,6 @@ function fromOneLine(text: string): Uint8Array | undefined {
       to += 1;
     }
   }
+
   return bytes;
 }

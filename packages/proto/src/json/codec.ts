@@ -128,12 +128,14 @@ export class MessageJsonCodec {
         `invalid value for ${path === '' ? 'the message' : `message field ${path}`}: ${formatForError(json)} (allowed: an object)`,
       );
     }
+
     const message = this.#create() as AnyMessage;
     const oneofs = new Set<string>();
     for (const name of Object.keys(json)) {
       const field = this.#byName.get(name);
       const value = field && (json as AnyMessage)[name];
       if (field === undefined || value === null) continue;
+
       const at = path === '' ? field.name : `${path}.${field.name}`;
       if (field.oneof !== undefined) {
         if (oneofs.has(field.oneof)) {
@@ -145,6 +147,7 @@ export class MessageJsonCodec {
         ? listFromJson(field, value, at, depth)
         : singleFromJson(field, value, at, depth);
     }
+
     return message;
   }
 }

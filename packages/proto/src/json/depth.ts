@@ -24,6 +24,7 @@ export function excessOf(text: string, limits?: DecodeLimits): ProtoError | unde
   let messagesLeft = limits?.messagesMax ?? text.length;
   let fieldsLeft = limits?.fieldsMax ?? text.length;
   if (text.length <= Math.min(JSON_DEPTH_MAX, messagesLeft, fieldsLeft)) return undefined;
+
   const outerWidths: number[] = [];
   let width = 0;
   for (let at = 0; at < text.length; at += 1) {
@@ -40,10 +41,12 @@ export function excessOf(text: string, limits?: DecodeLimits): ProtoError | unde
       if (code === OPEN_OBJECT) messagesLeft -= 1;
       else fieldsLeft -= 1;
     } else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) width = outerWidths.pop() ?? 0;
+
     if (limits !== undefined && (messagesLeft < 0 || fieldsLeft < 0)) {
       return new TooManyPartsError(limits, Math.max(width, ...outerWidths));
     }
   }
+
   return undefined;
 }
 

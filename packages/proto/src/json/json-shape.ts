@@ -58,6 +58,7 @@ function skipMemberName(text: string, start: number): number {
 export function matchBrackets(text: string, depthMax: number): Int32Array | undefined {
   const ends = new Int32Array(text.length);
   const open: number[] = [];
+
   // Each iteration starts at a JSON value.
   for (let at = skipWhitespace(text, 0); at !== INVALID_INDEX; ) {
     const first = text.charCodeAt(at);
@@ -65,6 +66,7 @@ export function matchBrackets(text: string, depthMax: number): Int32Array | unde
     if (isOpening && open.push(at) > depthMax) return undefined;
     at = isOpening ? at + 1 : skipScalar(text, at);
     if (at === INVALID_INDEX) return undefined;
+
     let needsComma = !isOpening;
     at = skipWhitespace(text, at);
     while (open.length > 0 && text.charCodeAt(at) === text.charCodeAt(open.at(-1) as number) + CLOSING_BRACKET_OFFSET) {
@@ -73,9 +75,11 @@ export function matchBrackets(text: string, depthMax: number): Int32Array | unde
       needsComma = true;
     }
     if (open.length === 0) return at === text.length ? ends : undefined;
+
     if (needsComma && text.charCodeAt(at) !== COMMA) return undefined;
     if (needsComma) at = skipWhitespace(text, at + 1);
     if (text.charCodeAt(open.at(-1) as number) === OPEN_OBJECT) at = skipMemberName(text, at);
   }
+
   return undefined;
 }

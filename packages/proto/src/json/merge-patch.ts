@@ -99,12 +99,14 @@ function write(output: Output, target: JsonSpan | undefined, patch: JsonSpan): v
     output.add(patch.text);
     return;
   }
+
   const changes = patch.members();
   let separator = '{';
   const begin = (name: string): void => {
     output.add(`${separator}${name}:`);
     separator = ',';
   };
+
   if (target?.isObject === true) {
     for (const [key, member] of target.members()) {
       const changed = changes.get(key);
@@ -116,12 +118,14 @@ function write(output: Output, target: JsonSpan | undefined, patch: JsonSpan): v
       else write(output, target.valueAt(member), change);
     }
   }
+
   for (const member of changes.values()) {
     const value = patch.valueAt(member);
     if (value.isNull) continue;
     begin(patch.nameAt(member));
     write(output, undefined, value);
   }
+
   output.add(separator === '{' ? '{}' : '}');
 }
 

@@ -54,6 +54,7 @@ function quoteLongIntegers(text: string): string {
       }
     } else at += 1;
   }
+
   return quoted + text.slice(copied);
 }
 

@@ -215,6 +215,7 @@ export class ProtoReader {
     const bytes = this.#bytes;
     const { end } = this;
     let position = this.position;
+
     let low = 0;
     for (let shift = 0; shift < 28; shift += 7) {
       if (position >= end) throw this.#truncated();
@@ -228,6 +229,7 @@ export class ProtoReader {
         return;
       }
     }
+
     this.position = position;
     this.#varintTail(low);
   }
@@ -240,10 +242,12 @@ export class ProtoReader {
     const bytes = this.#bytes;
     const { end } = this;
     let position = this.position;
+
     if (position >= end) throw this.#truncated();
     let byte = bytes[position] as number;
     position += 1;
     this.#low = low | (byte << 28);
+
     let high = (byte & 0x7f) >>> 4;
     for (let shift = 3; byte >= 0x80; shift += 7) {
       if (position >= end) throw this.#truncated();
@@ -252,6 +256,7 @@ export class ProtoReader {
       if (shift === 31 && byte > 1) throw new ProtoError('varint exceeds 64 bits (10 bytes)');
       high |= (byte & 0x7f) << shift;
     }
+
     this.#high = high;
     this.position = position;
   }

@@ -356,12 +356,14 @@ export class Writer {
       this.#writeVarint32(low);
       return;
     }
+
     const memory = this.#memory;
     let position = this.#position;
     for (let shift = 0; shift < 28; shift += 7) {
       memory[position] = ((low >>> shift) & 0x7f) | 0x80;
       position += 1;
     }
+
     // The varint's fifth byte holds the top four bits of `low` and the bottom three bits of `high`.
     const middle = (low >>> 28) | ((high & 0x07) << 4);
     const rest = high >>> 3;
