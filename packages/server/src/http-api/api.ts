@@ -120,6 +120,7 @@ export class HttpApi implements RequestHandler {
     this.#member = member;
     const { limits, traffic } = this.#options;
     const door = servedDoor(member.door);
+
     const { reports } = door;
     this.#reports = reports;
     if (reports) {
@@ -131,6 +132,7 @@ export class HttpApi implements RequestHandler {
     }
     if (traffic) traffic.progress = reports?.progress;
     this.health.diskHang = () => reports?.diskHang;
+
     const handlersOver = (kv: Kv, cluster: Cluster, callerDoor: ServedDoor, noted?: ChangeRecorder): Handlers => ({
       keys: new KeyCalls(kv, callerDoor, limits, this.#onFault),
       cluster: new ClusterRoutes(
@@ -142,6 +144,7 @@ export class HttpApi implements RequestHandler {
       withAudit: (note) =>
         handlersOver(intercepted(kv, KV_CHANGES, note), intercepted(cluster, CLUSTER_CHANGES, note), callerDoor, note),
     });
+
     this.#gate.attach(door, handlersOver(member.kv, member.cluster, door), (callerDoor) =>
       handlersOver(kvThrough(callerDoor, member.kv), clusterForCaller(member.cluster, callerDoor), callerDoor),
     );
@@ -211,12 +214,14 @@ export class HttpApi implements RequestHandler {
         return routeSingleKey(request, path.slice(KEY_PATH.length + 1), query, keys);
       }
     }
+
     const found = findPath(path);
     if (found === undefined) return unknownPath(path);
     const { pattern, methods, segment } = found;
     // /metrics accepts any method, as etcd's does.
     const method = pattern === '/metrics' ? 'GET' : request.method;
     if (!methods.includes(method)) return wrongMethod(pattern, methods.join(', '));
+
     return this.#dispatch(`${method} ${pattern}` as HttpRoute, request, segment, query, handlers);
   }
 
@@ -231,6 +236,7 @@ export class HttpApi implements RequestHandler {
     const serverState = { member: this.#member, stopping: this.#stopping };
     const withMember = (act: (handlers: Handlers) => MaybeAsyncResponse): MaybeAsyncResponse =>
       handlers === undefined ? this.#withoutMember() : act(handlers);
+
     switch (route) {
       case 'GET /hello':
         return responses.HELLO_WORLD;
@@ -323,6 +329,7 @@ function routeSingleKey(
   keys: KeyCalls | undefined,
 ): MaybeAsyncResponse {
   if (segment === '' || segment.includes('/')) return responses.PAGE_NOT_FOUND;
+
   const conditions = Preconditions.of(request.headers);
   switch (request.method) {
     case 'GET':

@@ -87,6 +87,7 @@ export function beginAudit(
 ): AuditedRequest {
   const who = auditIdentityOf(callers, sender);
   let change: object | undefined;
+
   const record = (status: number): void => {
     // A refused join has status 500 unless the caller accepts JSON.
     const isDenied = DENIED.has(status) || (change === undefined && path === '/register-follower' && status === 500);
@@ -96,10 +97,12 @@ export function beginAudit(
     const call = `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX);
     auditTrail(audit, call, sender, who).record(status < 300 ? 'ok' : `HTTP ${status}`, { about }, isDenied);
   };
+
   const note: ChangeRecorder = (noted, make) => {
     change = noted;
     return make();
   };
+
   const finish: AuditedRequest['finish'] = async (pendingResponse) => {
     let response: HttpResponse | undefined;
     try {
@@ -107,6 +110,7 @@ export function beginAudit(
     } finally {
       record(response?.status ?? 500);
     }
+
     const build = response.later;
     if (build === undefined || change !== undefined) return response;
     // A read may lose its permission while it waits for memory for its response.
@@ -116,6 +120,7 @@ export function beginAudit(
       return built;
     });
   };
+
   return { recordChange: note, finish };
 }
 

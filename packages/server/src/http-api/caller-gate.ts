@@ -98,6 +98,7 @@ export class CallerGate {
   ): Promise<HttpResponse> {
     const access = this.#access;
     if (access === undefined) return await route(this.#unrestrictedHandlers);
+
     // A member that has not caught up may have missed `auth enable`. If no client has called it yet, the scrape makes
     // it catch up.
     if (access.door.behind !== undefined && access.door.hasLeader()) {
@@ -105,6 +106,7 @@ export class CallerGate {
       await Promise.race([passed, delay(CATCH_UP_MS_MAX, undefined, { ref: false })]);
     }
     if (!access.gate.isOpen) return await route(undefined);
+
     const { method, headers, peer } = request;
     const authorization = authorizationOf(headers);
     const sender = { authorization, certificateName: peer?.certificateName, address: peer?.address };
@@ -121,6 +123,7 @@ export class CallerGate {
       serve: (handlers) => handlers,
       refuse: (refusal) => refusal,
     });
+
     if (!('outcome' in verdict)) return await route(verdict);
     await auditedRequest?.finish(responseTo(verdict, request, 'monitor'));
     return await route(undefined);
@@ -137,6 +140,7 @@ export class CallerGate {
     const need = requiredAccessOf(method, path);
     const authorization = authorizationOf(headers);
     const sender = { authorization, certificateName: peer?.certificateName, address: peer?.address };
+
     const isMember = this.#admission.isProven(request);
     // The join token or a member certificate grants access to the routes needed for joining.
     const isJoin = method === 'POST' && (path === REGISTER || path === '/cluster/members');
@@ -146,10 +150,12 @@ export class CallerGate {
     const mayBeMember = path === '/cluster/status' && !this.#admission.hasProof && access?.door.hasLeader() === false;
     // Probes and other members have no limit, because an overloaded server must still respond to them.
     const isLimited = !isMember && (need !== 'open' || path.startsWith(REGISTER));
+
     let auditedRequest: AuditedRequest | undefined;
     // The promise turns a handler's exception into a rejection, so that it is audited too.
     const run = (handlers: Handlers | undefined, note = auditedRequest?.recordChange): MaybeAsyncResponse =>
       note === undefined ? route(handlers) : new Promise((resolve) => resolve(route(handlers?.withAudit(note))));
+
     const incoming: IncomingRequest<Handlers, HttpResponse> = {
       sender,
       rule: { isLimited, refusalOf },
@@ -174,6 +180,7 @@ export class CallerGate {
       },
       refuse: (refusal) => responseTo(refusal, request, need),
     };
+
     const response = admit(this.#options, incoming);
     return auditedRequest?.finish(response) ?? response;
   }
@@ -194,18 +201,22 @@ function responseTo(refusal: AdmissionRefusal, request: HttpRequest, need: Acces
       ...(isJoin && responses.jsonError(429, 'busy', 'too many requests')),
     };
   }
+
   if (refusal.outcome === 'unavailable') {
     if (need !== 'keys') return responses.jsonError(503, refusal.failure.code, refusal.failure.message);
     return refusal.failure.code === 'stopped' ? responses.STOPPING : responses.NO_LEADER;
   }
+
   if (refusal.outcome === 'wait') {
     const seconds = Math.ceil(refusal.waitMs / 1000);
     return refused(429, `too many failed logins, try again in ${seconds} s`, { 'retry-after': String(seconds) });
   }
+
   if (refusal.outcome === 'failed') {
     if (!(refusal.error instanceof PasswordsBusyError)) throw refusal.error;
     return refused(503, refusal.error.message, { 'retry-after': '1' });
   }
+
   const reason = LOGIN_REASONS[refusal.outcome === 'denied' ? refusal.code : 'unchecked'];
   return reason === undefined ? refused(403, 'permission denied') : refused(401, reason, CHALLENGE);
 }

@@ -81,9 +81,11 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
       new RequestFailure('unreachable', `${address} is not an address of the form host:port or [IPv6]:port`),
     );
   }
+
   return new Promise((resolve, reject) => {
     let connected = false;
     const fail = (error: Error): void => reject(failureOf(address, error, connected, security !== undefined));
+
     const headers: Record<string, string | number> = {
       ...request.headers,
       accept: 'application/json',
@@ -94,12 +96,14 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
       headers['content-type'] = 'application/json';
       headers['content-length'] = Buffer.byteLength(body);
     }
+
     const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.ceil(timeoutMs));
     const host = at.host === '' ? 'localhost' : at.host;
     const connection =
       security === undefined
         ? { agent: false as const, socketPath }
         : { createConnection: (): Socket => security.connect(host, at.port) };
+
     const outgoing = onDemand.http().request(
       {
         ...connection,
@@ -112,6 +116,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
       },
       (incoming) => {
         if (request.takeOver?.(incoming) === true) return resolve({ status: incoming.statusCode ?? 0, body: '' });
+
         const chunks: Buffer[] = [];
         let bytes = 0;
         incoming.on('data', (chunk: Buffer) => {
@@ -120,6 +125,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
           if (bytes > RESPONSE_BYTES_MAX) incoming.destroy(new Error('the response is too long'));
         });
         incoming.once('error', fail);
+
         incoming.once('end', () => {
           const refusal = incoming.headers[REFUSAL_TRAILER];
           const wait = incoming.statusCode === 429 && { retryAfterMs: retryAfterMsOf(incoming.headers['retry-after']) };
@@ -130,6 +136,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
         });
       },
     );
+
     outgoing.once('socket', (socket) =>
       socket.once(security === undefined ? 'connect' : 'secureConnect', () => (connected = true)),
     );
@@ -164,6 +171,7 @@ function failureOf(address: string, error: Error, connected: boolean, isSecure: 
   if (!connected && code === 'ECONNREFUSED') {
     return new RequestFailure('refused', `${address}: connection refused`, { cause: error });
   }
+
   const isLate = error.name === 'AbortError' || error.name === 'TimeoutError';
   const isReset = connected && code === 'ECONNRESET';
   // Node.js reports OpenSSL's code only in the message if the handshake fails during a write.
@@ -171,6 +179,7 @@ function failureOf(address: string, error: Error, connected: boolean, isSecure: 
     code === 'EPROTO' && /wrong version number/.test(error.message) ? 'ERR_SSL_WRONG_VERSION_NUMBER' : code;
   const known = isReset ? (isSecure ? TLS_RESET_MESSAGE : PLAINTEXT_RESET_MESSAGE) : TLS_REASONS.get(tlsCode);
   const reason = isLate ? 'no response in time' : (known ?? messageOf(error));
+
   // System errors such as ECONNRESET may come from a load balancer without members. The codes of TLS and of
   // certificates have underscores.
   const isTlsMismatch = isSecure && !isLate && (code === 'EPROTO' || (code.includes('_') && !('syscall' in error)));

@@ -60,10 +60,12 @@ export class ClusterRoutes {
         ? badRequest(bodyLimitMessage(request.body) ?? 'the body is not valid JSON')
         : responses.BAD_REGISTRATION_BODY;
     }
+
     const { follower_id: name = '', follower_addr: peerAddress = '', client_addr: clientAddress, instance } = fields;
     if (name === '' || peerAddress === '') {
       return wantsJson ? badRequest('follower_id and follower_addr are required') : responses.REGISTRATION_FAILED;
     }
+
     const join: JoinRequest = {
       name,
       peerAddress,
@@ -71,6 +73,7 @@ export class ClusterRoutes {
       ...(instance === undefined ? {} : { instance }),
       ...(fields.former_id === undefined ? {} : { formerId: Number(fields.former_id) }),
     };
+
     try {
       const result = await this.#cluster.join(join);
       return wantsJson ? responses.json(200, result) : responses.REGISTERED;
@@ -118,6 +121,7 @@ export class ClusterRoutes {
   async add(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = decodeObject(body);
     if (fields === undefined) return badRequest(bodyLimitMessage(body) ?? 'the body is not a JSON object in UTF-8');
+
     const { name, peerAddress, clientAddress, promoteWhenCaughtUp } = fields;
     if (fields['peerUrls'] !== undefined) return this.#addByUrls(fields['peerUrls'], fields['isLearner']);
     if (typeof name !== 'string' || name === '') return badRequest('name must be a non-empty string');
@@ -128,6 +132,7 @@ export class ClusterRoutes {
     if (promoteWhenCaughtUp !== undefined && typeof promoteWhenCaughtUp !== 'boolean') {
       return badRequest('promoteWhenCaughtUp must be true or false');
     }
+
     try {
       const result = await this.#cluster.add({
         name,
@@ -174,11 +179,13 @@ export class ClusterRoutes {
   async transferLeadership(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = body === undefined || body.length === 0 ? {} : decodeObject(body);
     if (fields === undefined) return badRequest(bodyLimitMessage(body) ?? 'the body is not a JSON object in UTF-8');
+
     const { target } = fields;
     const transfer = async (id?: number): Promise<HttpResponse> => {
       await this.#cluster.transferLeadership(id);
       return responses.json(200, { leaderId: this.#cluster.status().leaderId });
     };
+
     if (typeof target === 'number' || typeof target === 'string') {
       return this.#withMember(String(target), (member) => transfer(member.id));
     }
@@ -193,8 +200,9 @@ export class ClusterRoutes {
   async check(): Promise<HttpResponse> {
     try {
       const status = await this.#cluster.check?.();
-      if (status === undefined)
+      if (status === undefined) {
         return responses.jsonError(501, 'unsupported', 'this member does not support consistency checks');
+      }
       return responses.jsonOfState(status);
     } catch (error) {
       return this.#errorResponse(error);
@@ -210,10 +218,12 @@ export class ClusterRoutes {
     if (typeof above !== 'number' || !Number.isSafeInteger(above) || above < 0) {
       return badRequest(bodyLimitMessage(body) ?? '"above" must be a revision (a non-negative integer)');
     }
+
     try {
       const operation = { kind: 'raise-revision', revision: above } as const;
       const response = await this.#kv.execute({ operation, limits: undefined });
       if (response.kind === 'compact') return responses.json(200, { revision: response.revision });
+
       const reason = response.kind === 'error' ? response.code : response.kind;
       if (DENIALS.has(reason)) return responses.jsonError(403, 'permission-denied', 'permission denied');
       return responses.jsonError(409, reason, `the revision cannot be raised above ${above}: ${reason}`);

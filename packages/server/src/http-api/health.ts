@@ -258,6 +258,7 @@ async function runChecks(
 ): Promise<HttpResponse> {
   const parameters = new URLSearchParams(query);
   const excluded = new Set(parameters.getAll('exclude'));
+
   const lines = await Promise.all(
     [...checks].map(async ([name, check]) => {
       if (excluded.has(name)) return `[+]${name} excluded: ok`;
@@ -266,6 +267,7 @@ async function runChecks(
       return failure === undefined ? `[+]${name} ok` : `[-]${name} failed: ${failure}`;
     }),
   );
+
   if (lines.some((line) => line.startsWith('[-]'))) return textError(503, lines.join('\n'));
   return text(200, parameters.has('verbose') ? `${lines.join('\n')}\nok\n` : 'ok\n');
 }

@@ -16,11 +16,13 @@ const KEY_FIELD = ['key'] as const;
 export function httpTraffic(traffic: Traffic): ExchangeListener {
   return ({ request, isWrite, startedAtMs }, response, milliseconds) => {
     if (request === undefined || !traffic.wants(milliseconds)) return;
+
     const { method, headers, peer, body } = request;
     const [path = ''] = request.path.split('?', 1);
     const isKey = path === '/key' || path.startsWith(KEYS);
     const route = isKey ? '/key' : path.startsWith('/cluster/') ? findPath(path)?.pattern : undefined;
     if (route === undefined || route === '/cluster/top') return;
+
     traffic.ended({
       protocol: 'http',
       method: `${method} ${route}`,

@@ -29,9 +29,11 @@ export function decodeStringFields<Name extends string>(
   if (body === undefined || body.length === 0) return undefined;
   const text = asText(body);
   if (!isDecoded(text) && !isUtf8(body)) return undefined;
+
   const value = excessOf(text, BODY_LIMITS) === undefined ? parseFirstValue(text) : undefined;
   if (value === null) return {};
   if (typeof value !== 'object' || Array.isArray(value)) return undefined;
+
   const fields: StringFields<Name> = {};
   for (const name in value) {
     if (!Object.hasOwn(value, name)) continue;
@@ -42,6 +44,7 @@ export function decodeStringFields<Name extends string>(
     if (typeof field !== 'string') return undefined;
     fields[known] = field;
   }
+
   return fields;
 }
 

@@ -119,6 +119,7 @@ export class KeyCalls {
       const modRevision = await this.#modRevisionOf(key);
       const refusal = modRevision === 0 ? responses.KEY_NOT_FOUND : conditions.refuseWrite(modRevision);
       if (refusal !== undefined) return refusal;
+
       const compares = [{ ...range, target: 'mod', result: 'equal', operand: modRevision }] as const;
       const success = [{ ...range, kind: 'delete', returnPrevious: false }] as const;
       const response = await this.#kv.execute({
@@ -139,11 +140,13 @@ export class KeyCalls {
     const key = decodeKeySegment(segment);
     if (key === undefined) return responses.BAD_KEY_ENCODING;
     if (isLongerThan(key, this.#limits.keyBytesMax)) return responses.keyTooLong(this.#limits.keyBytesMax);
+
     const options = readOptions(query);
     if (options === undefined) return responses.BAD_CONSISTENCY;
     const isHistory = query !== '' && flagIn(query, 'history');
     if (isHistory === undefined) return responses.BAD_HISTORY;
     if (isHistory) return await this.#history(key, options);
+
     try {
       // kv.get() would copy a large value for every request that waits.
       if (this.#isLarge(key)) await waitUntilReadable(this.#door, options.consistency ?? 'linearizable');
@@ -281,6 +284,7 @@ function valueResponse(
   const { value, modRevision } = found;
   const refusal = conditions?.refuseRead(modRevision);
   if (refusal !== undefined) return refusal;
+
   const headers = { etag: entityTagOf(modRevision) };
   const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString();
   const head = `{ ${JSON.stringify(key.toString())} : `;
@@ -288,6 +292,7 @@ function valueResponse(
     const body = `${head}${JSON.stringify(text)} }`;
     return { status: 200, contentType: responses.jsonTypeOf(body), body, headers };
   }
+
   const pieces = Array.from(escapedPieces(text), (piece) => Buffer.from(piece));
   const bytes = Buffer.concat([Buffer.from(`${head}"`), ...pieces, Buffer.from('" }')]);
   return { status: 200, contentType: responses.jsonTypeOf(bytes), body: '', bytes, headers };

@@ -36,11 +36,13 @@ function decodeBytes(segment: string): Buffer | undefined {
       bytes.push(code);
       continue;
     }
+
     const digits = segment.slice(index + 1, index + 3);
     if (!/^[0-9A-Fa-f]{2}$/.test(digits)) return undefined;
     bytes.push(Number.parseInt(digits, 16));
     index += 2;
   }
+
   return Buffer.from(bytes);
 }
 

@@ -14,11 +14,13 @@ export async function rotateTokenKey(door: ServedDoor): Promise<HttpResponse> {
   const result = await new Promise<Result<StoreResponse>>((resolve) =>
     door.execute({ operation, limits: undefined }, resolve),
   );
+
   if (!result.ok) {
     return (
       responses.jsonOfError(new QuorateError(result.code, result.outcome, result.message)) ?? responses.INTERNAL_ERROR
     );
   }
+
   if (result.value.kind !== 'error') return responses.json(200, { rotated: true });
   if (result.value.code !== 'auth-invalid') return responses.jsonError(403, 'permission-denied', 'permission denied');
   return responses.jsonError(

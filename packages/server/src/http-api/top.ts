@@ -14,8 +14,10 @@ const DEPTH_MAX = 16;
 const activeMeasurements = new WeakMap<LoadSource, number>();
 
 export async function top(reports: LoadSource | undefined, query: string): Promise<HttpResponse> {
-  if (reports === undefined)
+  if (reports === undefined) {
     return responses.jsonError(501, 'unsupported', 'this member does not provide load reports');
+  }
+
   const parameters = new URLSearchParams(query);
   const seconds = Number(parameters.get('seconds') ?? 2);
   const depth = Number(parameters.get('depth') ?? 2);
@@ -30,10 +32,12 @@ export async function top(reports: LoadSource | undefined, query: string): Promi
   if (!(Number.isInteger(depth) && depth >= 1 && depth <= DEPTH_MAX)) {
     return responses.jsonError(400, 'invalid-argument', `depth must be an integer from 1 to ${DEPTH_MAX}`);
   }
+
   const count = activeMeasurements.get(reports) ?? 0;
   if (count >= MEASUREMENTS_MAX) {
     return responses.jsonError(503, 'busy', `this member is already running ${MEASUREMENTS_MAX} measurements`);
   }
+
   activeMeasurements.set(reports, count + 1);
   try {
     return responses.json(200, await measureCluster(reports, seconds * 1000, depth));

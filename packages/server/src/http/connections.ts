@@ -54,6 +54,7 @@ export class HttpConnections {
     this.#deps = deps;
     this.#http2 = http2;
     this.#pipelines = new Pipelines(deps.claims);
+
     this.server = onDemand.http().createServer({
       maxHeaderSize: HEADER_BYTES_MAX,
       headersTimeout: HEADERS_TIMEOUT_MS,
@@ -64,10 +65,12 @@ export class HttpConnections {
       // margin does not appear in the Keep-Alive header, because node:http rounds that header down to whole seconds.
       keepAliveTimeout: deps.idleMs,
       noDelay: true,
-      // #enter() checks the Host header instead, within the pipelining limit. node:http would queue its own 400 responses without a bound.
+      // #enter() checks the Host header instead, within the pipelining limit. node:http would queue its own 400
+      // responses without a bound.
       requireHostHeader: false,
     });
     allowHalfOpen(this.server);
+
     const [serve] = this.server.listeners('connection') as ((this: Server, socket: Socket) => void)[];
     const serveWhole = (socket: Socket): void => serve?.call(this.server, socket);
     this.#serveByNode = (socket) => {
@@ -79,6 +82,7 @@ export class HttpConnections {
       headerBytesMax: HEADER_BYTES_MAX,
       serve: serveWhole,
     });
+
     this.server.removeAllListeners('connection');
     this.server.on('request', (incoming, outgoing) => this.#enter(incoming, outgoing));
     // Defer `100 Continue` until the exchange starts reading the body.
@@ -117,6 +121,7 @@ export class HttpConnections {
       this.#serveByNode(socket);
       return;
     }
+
     detectProtocol(socket, HEADERS_TIMEOUT_MS, (protocol, head) => {
       if (protocol === 'tls' && tls !== undefined) {
         socket.unshift(head);

@@ -18,6 +18,7 @@ export function detectProtocol(
   onDetected: (protocol: Protocol, head: Buffer) => void,
 ): void {
   let head: Buffer = Buffer.alloc(0);
+
   const cleanUp = (): void => {
     clearTimeout(timer);
     socket.off('readable', read);
@@ -26,6 +27,7 @@ export function detectProtocol(
     socket.off('close', cleanUp);
   };
   const hangUp = (): void => socket.destroySoon();
+
   const read = (): void => {
     const chunk = socket.read() as Buffer | null;
     if (chunk === null) return;
@@ -33,9 +35,11 @@ export function detectProtocol(
     const start = head.subarray(0, PREFACE_START.length);
     const isHttp2 = start.equals(PREFACE_START.subarray(0, start.length));
     if (isHttp2 && start.length < PREFACE_START.length) return;
+
     cleanUp();
     onDetected(isHttp2 ? 'http2' : head[0] === TLS_HANDSHAKE ? 'tls' : 'http1', head);
   };
+
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   socket.on('readable', read);
   socket.on('end', hangUp);

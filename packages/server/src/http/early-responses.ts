@@ -52,6 +52,7 @@ export class EarlyResponses {
       this.#onForeign?.(incoming, 'Host', host);
       return responses.forbiddenHost(host);
     }
+
     if ('encrypted' in socket && GRPC_TYPE.test(headers['content-type'] ?? '')) return responses.GRPC_NEEDS_HTTP2;
     if (method === 'OPTIONS') return responses.OPTIONS;
     const cleaned = cleanedTarget(url);

@@ -138,6 +138,7 @@ export class NodeExchange implements Exchange {
     if (this.#hasResponded) return;
     this.#hasResponded = true;
     this.#stopReading?.();
+
     const outgoing = this.#outgoing;
     // Also close the connection if the client is still waiting for `100 Continue`. That client might still send its
     // body, and the server could not tell the body from a new request.
@@ -152,12 +153,14 @@ export class NodeExchange implements Exchange {
     // A cache would take the length in a 304 for that of its stored response.
     if (response.status === 304) delete headers['content-length'];
     if (cutOff || this.#deps.closing) headers['connection'] = 'close';
+
     outgoing.writeHead(response.status, headers);
     if (cutOff) this.#linger(body);
     else {
       endAndChargeUnread(outgoing, body);
       if (this.#hasBody()) limitUnreadBody(this.#incoming, this.#deps.requestTimeoutMs);
     }
+
     this.#deps.onEnd(this, response.status, response);
   }
 
@@ -195,6 +198,7 @@ export function callHandler(
     deps.onFault(error);
     send(responses.INTERNAL_ERROR);
   };
+
   try {
     const response = deps.handle(request);
     if (response instanceof Promise) response.then(send, fail);

@@ -68,6 +68,7 @@ export class Http2Requests {
     const head = headOf(stream, this.#options.headerBytesMax);
     if (head === undefined) return respondEmpty(stream, 431);
     if (!METHOD.test(head.method)) return respondEmpty(stream, 400);
+
     const [clientSide, serverSide] = StreamSocket.pair(socket);
     let request: ClientRequest;
     try {
@@ -76,9 +77,11 @@ export class Http2Requests {
       // node:http refuses a method, path or header that HTTP/1.1 cannot carry.
       return respondEmpty(stream, 400);
     }
+
     coalesceChunks(serverSide);
     shareCertificate(socket, serverSide as unknown as Socket);
     this.#options.serve(serverSide as unknown as Socket);
+
     stream.onCancel(() => {
       clientSide.destroy();
       serverSide.destroy();
@@ -86,6 +89,7 @@ export class Http2Requests {
     request.on('error', () => relayFailure(stream, serverSide));
     request.on('continue', () => stream.respond(100));
     request.on('response', (response) => relayResponse(response, stream, serverSide));
+
     request.flushHeaders();
     relayBody(stream, request);
   }
@@ -113,6 +117,7 @@ function headOf({ fields, hasBody }: HttpStream, bytesMax: number): Head | undef
     else if (name !== 'host' || !pseudo.has(':authority')) headers.push(name, value);
     if (name === ':authority') headers.push('host', value);
   }
+
   // Every body is delimited, so that none of its bytes can pass for another request.
   if (!hasLength) headers.push(...(hasBody ? ['transfer-encoding', 'chunked'] : ['content-length', '0']));
   return { method: pseudo.get(':method') ?? '', path: pseudo.get(':path') ?? '', headers };
@@ -134,6 +139,7 @@ function relayBody(stream: HttpStream, request: ClientRequest): void {
       stream.resume();
     });
   };
+
   stream.read(
     (bytes) => {
       waiting.push(bytes);
@@ -151,6 +157,7 @@ function relayResponse(response: IncomingMessage, stream: HttpStream, serverSide
     const name = (rawHeaders[at] as string).toLowerCase();
     if (!CONNECTION_HEADERS.has(name)) fields.push([name, rawHeaders[at + 1] as string]);
   }
+
   stream.respond(statusCode, fields);
   stream.onDrain(() => response.resume());
   // Once the server has written everything, the stream takes the rest, so that its timeout for unread responses

@@ -19,6 +19,7 @@ export function throttleParsing(socket: Socket): void {
     // read() parses synchronously, so the time is charged before the next waiter runs.
     socket.resume().read();
   };
+
   // A listener for data makes node:http give up its direct path from the socket to the parser.
   socket.off('data', parse).on('data', (bytes: Buffer) => {
     if (socket.destroyed) return;
@@ -90,6 +91,7 @@ export class TlsRecordThrottle {
       const stopped = this.#records < ITERATION_RECORDS_MAX ? [] : [...this.#sockets];
       this.#records = 0;
       this.#isScheduled = false;
+
       const [next] = this.#waitQueue;
       if (next !== undefined) {
         this.#waitQueue.delete(next);
@@ -97,6 +99,7 @@ export class TlsRecordThrottle {
         stopped.push(next);
         this.#schedule();
       }
+
       for (const handle of stopped.map(handleOf)) if (handle?.reading === true) handle.readStart?.();
     });
   }
@@ -118,6 +121,7 @@ export function coalesceChunks(stream: Readable): void {
     waiting = undefined;
     if (bytes !== undefined) push(bytes);
   };
+
   stream.push = (piece: Uint8Array | null): boolean => {
     if (piece === null || stream.readableLength === 0) {
       flush();
@@ -129,6 +133,7 @@ export function coalesceChunks(stream: Readable): void {
     if (waiting.length >= stream.readableHighWaterMark) flush();
     return hasRoom;
   };
+
   stream.read = (size?: number): unknown => {
     // A stream calls read(0) by itself to fill its buffer, which takes nothing out.
     if (size !== 0) flush();

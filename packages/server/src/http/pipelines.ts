@@ -55,10 +55,12 @@ export class Pipelines {
       dropLaterRequests(socket);
       return;
     }
+
     if (!pipeline.isBusy) {
       this.#run(socket, pipeline, { outgoing, begin, bytes: 0 });
       return;
     }
+
     socket.destroySoon = lingeringClose;
     const bytes = headBytesOf(incoming) + unreadBodyBytesMax(incoming);
     const isCharged = this.#charge(incoming, pipeline, bytes);
@@ -92,6 +94,7 @@ export class Pipelines {
         pipeline.reservation = undefined;
       };
     }
+
     pipeline.bytes += bytes;
     return pipeline.reservation.keep(pipeline.bytes);
   }

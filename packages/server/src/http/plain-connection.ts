@@ -83,6 +83,7 @@ export class PlainConnection {
       this.#putBack(bytes);
       return;
     }
+
     const request = parsePlainRequest(bytes, this.#fields, this.#peer);
     if (
       request === undefined ||
@@ -93,6 +94,7 @@ export class PlainConnection {
       this.#handOverToNode();
       return;
     }
+
     this.#fields = request.fields;
     const { method, path: url } = request;
     const reservation = this.#deps.claims.open(
@@ -102,6 +104,7 @@ export class PlainConnection {
       this,
     );
     this.#reservation = typeof reservation === 'string' ? undefined : reservation;
+
     this.#currentExchange = new PlainExchange(this.#deps, this, request, this.#reservation);
     if (typeof reservation === 'string') this.#currentExchange.refuse(responses.busy(reservation));
     else this.#deps.exchange(this.#currentExchange);
@@ -176,6 +179,7 @@ export class PlainConnection {
       reservation?.release();
       return;
     }
+
     const release = (): void => {
       socket.off('drain', release).off('close', release);
       reservation?.release();

@@ -49,12 +49,15 @@ export function parsePlainRequest(
 ): PlainRequest | undefined {
   const headBytes = bytes.indexOf(HEAD_END);
   if (headBytes === -1 || headBytes > HEAD_BYTES_MAX) return undefined;
+
   const head = bytes.toString('latin1', 0, headBytes);
   const line = REQUEST_LINE.exec(head);
   if (line === null) return undefined;
+
   const text = head.slice(line[0].length);
   const fields = former?.text === text ? former : parseFields(text);
   if (fields === undefined) return undefined;
+
   const [, method = '', path = ''] = line;
   const hasBody = method === 'POST' || method === 'PUT';
   const bodyStart = headBytes + HEAD_END.length;
@@ -69,6 +72,7 @@ function parseFields(text: string): PlainFields | undefined {
   let hosts = 0;
   let name = '';
   let contentLength = -1;
+
   FIELD.lastIndex = 0;
   for (let at = 0; at < text.length; at = FIELD.lastIndex) {
     const field = FIELD.exec(text);
@@ -82,6 +86,7 @@ function parseFields(text: string): PlainFields | undefined {
       contentLength = Number(value);
     } else if (connection !== undefined && value.toLowerCase() !== 'keep-alive') return undefined;
   }
+
   // HTTP/1.1 requires exactly one `Host` header (RFC 9112 3.2).
   return hosts === 1 ? { text, host: name, contentLength: Math.max(0, contentLength) } : undefined;
 }

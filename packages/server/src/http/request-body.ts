@@ -30,6 +30,7 @@ export function readBody(
     done('too-large');
     return () => {};
   }
+
   const reservation = reservationOf(incoming);
   const gathered = new GatheredBytes();
   const stop = (): void => {
@@ -43,12 +44,14 @@ export function readBody(
     stop();
     done(body);
   };
+
   const onData = (chunk: Buffer): void => {
     if (gathered.length + chunk.length > bytesMax) finish('too-large');
     else if (reservation?.keep(gathered.length + chunk.length) === false) stop();
     else gathered.push(chunk);
   };
   const onEnd = (): void => finish(gathered.take());
+
   const timer = timeoutMs === undefined ? undefined : setTimeout(() => finish('too-slow'), timeoutMs);
   reservation?.enter('waiting');
   outgoing.once('close', stop);
@@ -69,6 +72,7 @@ export function discardBody(incoming: IncomingMessage, bytesMax: number, close: 
     clearTimeout(timer);
     close();
   };
+
   const timer = setTimeout(finish, LINGER_MS).unref();
   incoming.on('data', (chunk: Buffer) => {
     bytes += chunk.length;

@@ -141,6 +141,7 @@ export class HttpReservations {
     const held = new HttpReservation(outgoing);
     const reservation = this.open(socket, incoming, headBytesOf(incoming), held);
     if (typeof reservation === 'string') return reservation;
+
     held.reservation = reservation;
     reservations.set(incoming, held);
     // The listener runs before the one that begins the next pipelined request.
@@ -188,11 +189,13 @@ export class HttpReservations {
     const { method = 'GET', url: path = '/', headers } = request;
     const host = socket.remoteAddress ?? '';
     if (method === 'OPTIONS' || isProbePath(path)) return this.budget.probeReservationOptions(host);
+
     const peer = new Peer(socket);
     const isBetweenMembers = path.startsWith('/cluster/') || path.startsWith('/register-follower');
     if (isBetweenMembers && this.#isMember({ method, path, headers, peer, body: undefined })) {
       return this.budget.memberReservationOptions;
     }
+
     const given = headers['grpc-metadata-token'] ?? headers['grpc-metadata-authorization'] ?? headers.authorization;
     const authorization = Array.isArray(given) ? given[0] : given;
     return this.budget.reservationOptionsOf({ host, authorization, certificateName: peer.certificateName });

@@ -145,12 +145,15 @@ export class HttpServer implements ConnectionsDependencies {
     this.bodyBytesMax = options.bodyBytesMax;
     const { budget = new Budget({ ...options, receiveTimeoutMs: options.requestTimeoutMs }) } = options;
     this.claims = new HttpReservations(budget, options.isMember);
+
     this.requestTimeoutMs = options.requestTimeoutMs;
     this.keepAliveMs = options.keepAliveMs ?? KEEP_ALIVE_MS;
     this.idleMs = this.keepAliveMs + KEEP_ALIVE_MARGIN_MS;
+
     const { origins = [], hosts = origins.includes('*') ? ['*'] : undefined } = options;
     this.#hosts = new OwnHosts(hosts, () => handler.advertisedAddresses());
     this.#earlyResponses = new EarlyResponses(origins, this.#hosts, options.onForeign);
+
     this.#readDeadlines = new Deadlines(options.requestTimeoutMs, monotonicMs);
     this.#writeDeadlines = new Deadlines(Math.min(options.requestTimeoutMs, options.writeTimeoutMs), monotonicMs);
     this.#connections = new HttpConnections(this, options.http2);
@@ -199,6 +202,7 @@ export class HttpServer implements ConnectionsDependencies {
     if (!isSecure || tls === undefined) {
       return serves && { serves, refusal: responses.PAGE_NOT_FOUND, tls: undefined };
     }
+
     const secure: ListenerRules = { serves, refusal: responses.PAGE_NOT_FOUND, tls: undefined };
     const acceptor = tls.accept({
       handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
@@ -212,6 +216,7 @@ export class HttpServer implements ConnectionsDependencies {
       },
     });
     this.#acceptors.push(acceptor);
+
     const refusal = servesPlainly === serves ? responses.PAGE_NOT_FOUND : responses.HTTPS_ONLY;
     return { serves: servesPlainly, refusal, tls: acceptor };
   }
@@ -292,11 +297,13 @@ export class HttpServer implements ConnectionsDependencies {
       new NodeExchange(this, incoming, outgoing).rejectAsBusy(refusal);
       return;
     }
+
     const rules = this.#rulesBySocket.get(incoming.socket);
     const isServed = rules?.serves?.(incoming.url) ?? true;
     // A port for metrics is often open to more machines than the client port, so it must not let them guess passwords,
     // or lock users out.
     if (rules !== undefined) incoming.headers.authorization = undefined;
+
     if (isServed && this.#options.page?.(incoming, outgoing) === true) return;
     const response = isServed ? this.#earlyResponses.find(incoming, outgoing) : rules?.refusal;
     if (response !== undefined) this.#respond(incoming, outgoing, response);

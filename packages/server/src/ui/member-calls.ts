@@ -96,10 +96,12 @@ export class MemberCalls {
     if (member === undefined) {
       throw new CallError(503, 'starting', 'this member is starting, or looking for its cluster');
     }
+
     const door = servedDoor(member.door);
     const gate = callers.gateOf(door);
     const serve = (): Promise<void> =>
       this.#serve(active, (body) => this.#run(active, body, { door, gate, cluster: member.cluster }));
+
     await admit(this.#options, {
       sender: pageCaller,
       rule: { isLimited: true, isLasting: true, ignoresCredentials: pageCaller.isOwner, refusalOf: missingLoginCode },
@@ -116,6 +118,7 @@ export class MemberCalls {
           const retryAfterMs = Math.ceil(refusal.waitMs);
           throw new CallError(429, 'too-many-requests', 'too many requests', { retryAfterMs });
         }
+
         const code = 'code' in refusal ? refusal.code : undefined;
         if (code === 'invalid') pageCaller.setIdentity(undefined, door);
         else if (code !== 'user-empty') throw storeError({ kind: 'error', code: 'permission-denied' });
@@ -149,6 +152,7 @@ export class MemberCalls {
     const { callers, environment } = this.#options;
     const { readOnlyReason } = access;
     const isReadOnly = readOnlyReason !== undefined;
+
     // If the permission was denied because the login has ended, report that instead, so that the page shows its login
     // form.
     const fail = (error: unknown): void =>
@@ -160,6 +164,7 @@ export class MemberCalls {
       fail,
     };
     const door = new PageDoor(member.door, pageCaller.caller, rules);
+
     const { isOwner, user } = pageCaller;
     const { signal } = exchange;
     const sessionFields = {
@@ -171,11 +176,13 @@ export class MemberCalls {
       contextOf({ door, rules, cluster: member.cluster, isOwner, callers, signal, user, isReadOnly }),
       { pageCaller, callers, auditor, sessionFields },
     );
+
     const reauthorize = (): void => {
       const loginError = call.needs === 'nobody' ? undefined : pageCaller.recheckLogin();
       if (loginError !== undefined) throw loginError;
       if (call.needs === 'root') door.requirePermission({ kind: 'root' });
     };
+
     const stop = member.door.onStop(() => exchange.interrupt(503, 'stopped', 'this member has stopped'));
     let forgetQuarantine: (() => void) | undefined;
     try {
@@ -184,6 +191,7 @@ export class MemberCalls {
         const interrupt = (): void => exchange.interrupt(503, 'no-leader', quarantined.message);
         forgetQuarantine = servedDoor(member.door).onQuarantine?.(interrupt);
       }
+
       // Join the wait queue only after catching up, so that a call that waits for a leader does not block the others.
       const work = async (): Promise<void> => {
         reauthorize();

@@ -51,6 +51,7 @@ function mount<Request>(
   if (store instanceof Promise) throw invalid(`${functionName} got a promise: await open() first`);
   if (!isPageStore(store)) throw invalid(`${functionName} ${NO_MEMBER}`);
   const { onError = warn, ...options } = checks.optionsOf(functionName, given, OPTIONS) as PageOptions<Request>;
+
   let page: Promise<MountedPage<Request>> | undefined;
   return {
     handle: (request, incoming, outgoing, path) => {
@@ -119,6 +120,7 @@ export function fastifyPage<Request extends FastifyRequest = FastifyRequest>(
     app.removeAllContentTypeParsers();
     app.addContentTypeParser('*', (_request, _body, done) => done(null));
     app.addHook('preClose', async () => page.close());
+
     for (const path of ['/', '/*']) {
       app.all(path, (request, reply) => {
         reply.hijack();

@@ -43,6 +43,7 @@ export class MountedPage<Request> {
   constructor(store: PageStore, options: PageOptions<Request>, onFault: (error: unknown) => void) {
     const { authorize, readOnly, name, color = 'blue', frameAncestors, hosts } = options;
     const readOnlyReason = readOnly === true ? READ_ONLY_BY_APPLICATION : undefined;
+
     const access = async (incoming: IncomingMessage, hasUsers: boolean): Promise<AccessDecision> => {
       if (authorize !== undefined) {
         const result = await authorize(this.#requests.get(incoming) as Request);
@@ -53,6 +54,7 @@ export class MountedPage<Request> {
       if (!isFromDeveloper(incoming)) throw ACCESS_NOT_CONFIGURED;
       return { readOnlyReason: READ_ONLY_BY_DEFAULT };
     };
+
     const environment = name === undefined ? undefined : { name, color };
     this.#handler = new PageHandler({
       responder:

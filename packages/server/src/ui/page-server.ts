@@ -45,6 +45,7 @@ export async function startPageServer(options: PageServerOptions): Promise<PageS
   const session: AnyCallTable<BaseCallContext>[string] = read({}, () => playgroundSession(endpoints()));
   const own = isPlayground === true ? { ...calls, session } : (calls ?? {});
   const handler = new PageHandler({ responder: withLocalCalls(own, relay.respond), timeoutMs, onFault });
+
   const base = `/${randomBytes(SECRET_BYTES).toString('hex')}`;
   const expected = Buffer.from(base);
   const server = onDemand.http().createServer((incoming, outgoing) => {
@@ -53,6 +54,7 @@ export async function startPageServer(options: PageServerOptions): Promise<PageS
     else sendText(outgoing, 403, 'open the full URL that the command printed', { connection: 'close' });
   });
   await once(server.listen(port, HOST), 'listening');
+
   return {
     url: `http://${HOST}:${(server.address() as AddressInfo).port}${base}/`,
     relay,

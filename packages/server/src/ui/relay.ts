@@ -78,9 +78,11 @@ export class Relay {
     if (!/^[a-z][a-z\d/-]{0,99}$/i.test(name)) throw new CallError(404, 'unknown-call', 'unknown call');
     const kind = kindOf(name);
     if (kind === 'write' && readOnlyReason !== undefined) throw new CallError(403, 'read-only', readOnlyReason);
+
     const { signal, incoming } = exchange;
     const { authorization } = incoming.headers;
     if (name === 'session') return exchange.respond(await this.session(signal, authorization, readOnlyReason));
+
     const body = (await exchange.body(BODY_BYTES_MAX[kind]))();
     exchange.isWriting = kind === 'write';
     const { value, events } = await this.#call({ name, body, signal, authorization });
@@ -141,6 +143,7 @@ export class Relay {
     for (const [address, atMs] of this.#failedAtMs) {
       if (performance.now() - atMs > FAILURE_COOLDOWN_MS) this.#failedAtMs.delete(address);
     }
+
     const failedAt = (address: string): number => this.#failedAtMs.get(address) ?? 0;
     for (const address of this.#options.endpoints().toSorted((one, other) => failedAt(one) - failedAt(other))) {
       try {
@@ -148,6 +151,7 @@ export class Relay {
       } catch (error) {
         const isFinal = error instanceof CallError ? error.status !== 503 : !(error instanceof RequestFailure);
         if (isFinal) throw error;
+
         if (!request.signal.aborted) this.#failedAtMs.set(address, performance.now());
         const reason = error instanceof CallError ? `${address}: ${error.message}` : (error as Error).message;
         const isLost = error instanceof CallError ? error.extras.outcome : (error as RequestFailure).kind === 'lost';
@@ -158,6 +162,7 @@ export class Relay {
         if (request.signal.aborted) break;
       }
     }
+
     throw new CallError(503, 'unavailable', reasons.join('; ') || 'no member is running');
   }
 
@@ -169,6 +174,7 @@ export class Relay {
     };
     // Giving up on a write would only make its outcome unknown.
     const watchdog = kindOf(name) === 'write' ? undefined : this.#watchdog(address, giveUp);
+
     let events: IncomingMessage | undefined;
     const takeOver = (incoming: IncomingMessage): boolean => {
       if (incoming.headers['content-type'] !== 'text/event-stream') return false;
@@ -176,6 +182,7 @@ export class Relay {
       incoming.socket.on('data', () => watchdog?.refresh());
       return true;
     };
+
     const headers = { 'quorate-ui': '1', ...(authorization !== undefined && { authorization }) };
     const request = { ...this.#target(address), method: 'POST', path: `/ui/api/1/${name}`, headers, body, takeOver };
     const response = await send({ ...request, signal: attempt.signal }).finally(() => {
@@ -212,11 +219,13 @@ function parseResponse(status: number, body: string): unknown {
   } catch {
     // Not JSON, so the response did not come from the page's API.
   }
+
   if (status === 200 && value !== undefined) return value;
   if (typeof value?.error?.code === 'string') {
     const { code, message, ...extras } = value.error;
     throw new CallError(status, code, message, extras);
   }
+
   if (status !== 404) {
     throw new CallError(503, 'unavailable', `HTTP ${status}: ${body.trim().slice(0, 200)}`, OUTCOME_UNKNOWN);
   }

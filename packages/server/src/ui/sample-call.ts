@@ -15,6 +15,7 @@ export function sampleCalls(member: () => Pick<Member, 'door'> | undefined): Pag
     const { door } = member() as Member;
     const ended = new AbortController();
     const forget = door.onStop(() => ended.abort());
+
     try {
       await startSample((name) => new DoorStore(privilegedDoor(door), name, ended.signal), ended.signal);
     } catch (error) {

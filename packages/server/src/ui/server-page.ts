@@ -32,6 +32,7 @@ export function serverPage(parts: ServerPageDependencies): PageHandler {
     if (ui === 'read-only') return READ_ONLY_BY_SETTING;
     return ui === 'on' || isLocal || users.callers.isAuthEnabled ? undefined : READ_ONLY_BY_DEFAULT;
   };
+
   const calls = new MemberCalls({
     ...users,
     member,
@@ -39,6 +40,7 @@ export function serverPage(parts: ServerPageDependencies): PageHandler {
     access: () => ({ readOnlyReason: readOnlyReason() }),
     environment: uiName === undefined ? undefined : { name: uiName, color: uiColor },
   });
+
   return new PageHandler({
     responder: calls.respond,
     frameAncestors: config.uiFrameAncestors,

@@ -26,8 +26,10 @@ export class PageRoute {
       outgoing.writeHead(302, { location: `${BASE}/`, vary: 'accept', connection: 'close' }).end();
       return true;
     }
+
     if (!PAGE.test(url)) return false;
     if (headers.expect !== undefined) outgoing.writeContinue();
+
     this.#handler ??= import('./server-page.js').then(({ serverPage }) => serverPage(this.#parts));
     this.#handler
       .then((handler) => {

@@ -78,8 +78,10 @@ async function logIn(
     if (!isAdministrator || (error as { readonly code?: string }).code !== 'no-leader') throw error;
     catchUpError = error;
   });
+
   const login = await callers.login(name, password, pageCaller.address, () => !signal.aborted);
   if (login.outcome === 'disabled') throw invalid('authentication is not enabled');
+
   // An unknown name is not logged, because it may be a password in the wrong field.
   const about = callers.hasUser(name) ? { name } : undefined;
   if (login.outcome === 'ok') {
@@ -89,6 +91,7 @@ async function logIn(
     auditor?.record('ok', about);
     return { token: login.token };
   }
+
   const error =
     login.outcome === 'wait'
       ? new CallError(

@@ -36,9 +36,11 @@ export class TrustedHttpServer {
       CALLER_DEFAULTS,
       () => door.header.clusterId,
     );
+
     const { respond } = new MemberCalls({ member: () => member, callers, access: () => FULL_ACCESS });
     this.#page = new PageHandler({ responder: respond, onFault });
     this.#api = new HttpApi(member, { limits: LIMITS, version: VERSION_BODY, onFault });
+
     this.#server = onDemand.http().createServer((incoming, outgoing) => {
       this.#handle(incoming, outgoing).catch((error: unknown) => {
         outgoing.destroy();

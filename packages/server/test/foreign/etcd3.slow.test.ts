@@ -86,7 +86,7 @@ describe('the npm package etcd3', () => {
     it(`loses no increments in software transactions: ${name}`, async () => {
       const key = `stm/${isolation}`;
       await client.put(key).value(0);
-      // oxlint-disable-next-line typescript/no-unsafe-enum-assignment -- a const enum of another package cannot be named here
+      // oxlint-disable-next-line typescript/no-unsafe-enum-assignment -- cannot name another package's const enum
       const options: Parameters<Etcd3['stm']>[0] = { isolation, retries: 1_000 };
       const increment = () =>
         client.stm(options).transact(async (tx) => {

@@ -67,6 +67,7 @@ export class ClusterService {
       reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'Failed', message: NO_PEER_PORT_MESSAGE });
       return;
     }
+
     cluster.add({ peerUrls: request.peerURLs, isLearner: request.isLearner, isStrict: this.#isStrict }).then(
       ({ memberId, members }) => {
         // Report the requested role, because etcdctl prints it. MemberList shows the member as a learner until its

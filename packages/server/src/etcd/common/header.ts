@@ -37,6 +37,7 @@ export class Headers {
     const revisionAt = 2 + this.#encodedIds.length;
     const termAt = revisionAt + varintFieldBytes(revision);
     const end = termAt + varintFieldBytes(raftTerm);
+
     if (this.#responseBuffer.length !== end) {
       this.#responseBuffer = new Uint8Array(end);
       this.#responseBuffer[0] = 0x0a;
@@ -44,6 +45,7 @@ export class Headers {
       this.#responseBuffer[1] = end - 2;
       this.#responseBuffer.set(this.#encodedIds, 2);
     }
+
     writeVarintField(this.#responseBuffer, revisionAt, 0x18, revision);
     writeVarintField(this.#responseBuffer, termAt, 0x20, raftTerm);
     return this.#responseBuffer;

@@ -69,6 +69,7 @@ export class SortMemoryLimiter {
       then(this.reserve(0));
       return true;
     }
+
     if (keys > this.keysMax) return false;
     const begin = (): void => then(this.reserve(keys));
     if (this.#waiting.length === 0 && this.#hasCapacity(keys)) begin();
@@ -80,6 +81,7 @@ export class SortMemoryLimiter {
   reserve(keys: number): SortReservation {
     let reserved = keys;
     this.#keys += keys;
+
     return {
       tryGrow: (sorted) => {
         if (sorted <= Math.max(reserved, SHORT_KEYS_MAX)) return true;
@@ -89,6 +91,7 @@ export class SortMemoryLimiter {
         reserved = sorted;
         return true;
       },
+
       release: () => {
         if (reserved === 0) return;
         this.#keys -= reserved;

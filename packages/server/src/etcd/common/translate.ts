@@ -91,17 +91,22 @@ export function putOperation(request: PutRequest, leaseIds?: LeaseIdGenerator): 
 /** Translates a put request that uses a Quorate extension (`change` or `ttl_ms`). */
 function extendedPutOperation(request: PutRequest, leaseIds: LeaseIdGenerator | undefined): PutOperation {
   const { change, ttlMs, ignoreValue, lease, ignoreLease } = request;
-  if (ignoreValue)
+  if (ignoreValue) {
     throw new InvalidRequestError(invalidArgument('ignore_value cannot be combined with change or ttl_ms'));
+  }
   // Allow `lease` together with `ignore_lease`, although etcd rejects that combination. Quorate's clients set both
   // fields to provoke etcd's rejection. Without it, etcd would accept the put and silently ignore `change` and
   // `ttl_ms`.
-  if (lease !== 0n && !ignoreLease)
+  if (lease !== 0n && !ignoreLease) {
     throw new InvalidRequestError(invalidArgument('lease cannot be combined with change or ttl_ms'));
-  if (ttlMs < 0)
+  }
+  if (ttlMs < 0) {
     throw new InvalidRequestError(invalidArgument(`invalid ttl_ms ${ttlMs}: expected 0 or more milliseconds`));
+  }
+
   const put = requests.putOperation({ ...request, ttlMs: requests.safeInteger(ttlMs) }, leaseIds);
   if (put.update !== undefined) return put;
+
   if (change === 'BOUNDED_INCREMENT') {
     throw new InvalidRequestError(
       invalidArgument('min and max must be empty, or integers between -2^53 and 2^53 written as text'),
@@ -142,6 +147,7 @@ export function txnOperation(
   const operations = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (operations > operationsMax) throw new InvalidRequestError(etcdFailure('TooManyOps'));
   for (const { key } of request.compare) requireKey(key);
+
   const left = operationsMax - operations;
   return {
     kind: 'txn',

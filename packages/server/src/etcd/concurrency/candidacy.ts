@@ -114,6 +114,7 @@ export class Candidacy {
     const createRevision = isNew ? revision : (found[0]?.createRevision ?? revision);
     const isOldest = found.at(-1)?.createRevision === createRevision;
     const candidate: CandidateKey = { key, lease, createRevision, revision, hasWaited: !isOldest };
+
     const { call, name, reply } = this.#options;
     reply.queued?.({ key: keyBytes(key), lease }, !isOldest);
     if (call.isCancelled) {
@@ -123,10 +124,12 @@ export class Candidacy {
       else this.#end(etcdFailure('RequestCanceled'));
       return;
     }
+
     if (isOldest) {
       this.#win(candidate);
       return;
     }
+
     this.#wait = this.#candidates.waitFor(name, createRevision, (outcome) => {
       if (outcome.ok) this.#confirm(candidate);
       else this.#giveUp(candidate, outcome.failure);

@@ -140,6 +140,7 @@ export class Candidates {
         if (response.kind === 'error') done(failed(storeFailure(response.code)));
         else done(succeeded(response.keyValues[0]));
       };
+
       if (!result.ok) done(failed(memberFailure(result)));
       else if (reply === undefined) find();
       else reply.whenCapacity(find);
@@ -193,6 +194,7 @@ export class CandidateWait {
       limit: 1,
       maxCreateRevision: revision - 1,
     });
+
     this.#candidates.readFirst(older, (outcome) => {
       if (this.#isEnded) return;
       if (!outcome.ok) this.#end(outcome);
@@ -211,6 +213,7 @@ export class CandidateWait {
       this.#end(failed(etcdFailure('TooManyRequests')));
       return;
     }
+
     const watcher = door.watch(
       { key, rangeEnd: undefined, startRevision: 0, previous: false, noPut: true, noDelete: false },
       {

@@ -68,6 +68,7 @@ export class ElectionService {
       reply.fail(failed(etcdFailure('EmptyKey')).failure);
       return;
     }
+
     const key = keyOf(leader.key);
     // Copy the value: the request's bytes are valid only until this function returns, and creating a session is
     // asynchronous.
@@ -77,6 +78,7 @@ export class ElectionService {
         reply.fail(session.failure);
         return;
       }
+
       const candidate = { key, revision: safeInteger(leader.rev), lease: session.value };
       proclaim(this.#candidates, candidate, copy, (outcome) => {
         if (outcome.ok) reply.ok({ header: this.#deps.headers.now(outcome.value.revision) });

@@ -35,6 +35,7 @@ export class LockService {
       reply,
       keyLostFailure: SESSION_EXPIRED,
     };
+
     Candidacy.begin(this.#deps, options, (outcome) => {
       if (!outcome.ok) {
         reply.fail(outcome.failure);

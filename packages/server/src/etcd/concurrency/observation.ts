@@ -36,12 +36,14 @@ export class Observation {
     this.#deps = deps;
     this.#candidates = new Candidates(deps);
     this.#stream = leaders;
+
     this.#removeStopListener = deps.onStop(() => this.#fail(etcdFailure('Stopped')));
     call.onCancel(() => {
       this.#close();
       this.#endIfIdle();
     });
     leaders.onDrain(() => this.#onDrain());
+
     leaders.onMessage((request) => {
       call.reservation?.markForWatch();
       const message = call.reservation?.add(NAME_COPIES * request.name.length);
@@ -63,6 +65,7 @@ export class Observation {
     this.#watcher = undefined;
     this.#isLookupDeferred = this.#isFull;
     if (this.#isFull) return;
+
     this.#pendingLookups += 1;
     this.#candidates.readFirst(oldestCandidateRange(this.#name), (outcome) => {
       this.#pendingLookups -= 1;
@@ -92,6 +95,7 @@ export class Observation {
   #follow(leader: KeyValue, revision: number): void {
     this.#watcher?.close();
     this.#sendLeader(leader, revision);
+
     const range = { key: leader.key, rangeEnd: undefined, noPut: false, noDelete: false, startRevision: revision + 1 };
     this.#watch(range, (events, through) => {
       for (const { type, keyValue } of events) {

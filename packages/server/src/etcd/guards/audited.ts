@@ -99,6 +99,7 @@ export function auditedReply(
   const who = auditIdentityOf(callers, call);
   const trail = auditTrail(audit, name, call, who);
   const isAuthenticated = (): boolean => !callers.isAuthEnabled || who().user !== undefined;
+
   // Do not log an unknown user name: it may be a password or token sent in the wrong field.
   const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
   // An unauthenticated caller gets a truncated log line, unless its password proves correct.
@@ -107,6 +108,7 @@ export function auditedReply(
   const reads = name === 'Txn' ? readsOf(request as TxnRequest) : undefined;
   // fieldsOf() lists only a transaction's writes, so a transaction without fields is read-only.
   const isRead = (): boolean => READ_METHODS.has(name) || (name === 'Txn' && fields === undefined);
+
   let release: Release | undefined;
   const refuse = (): false => {
     release?.();
@@ -114,6 +116,7 @@ export function auditedReply(
     reply.fail(RATE_LIMITED);
     return false;
   };
+
   return {
     reserve: (admitted) => {
       if (!hasAllFields && isAuthenticated()) [fields, hasAllFields] = [fieldsOf(admitted), true];
@@ -121,11 +124,13 @@ export function auditedReply(
       // isAuthenticated() comes first, because it also caches the caller's identity before the call can change that
       // caller's password.
       if (!isAuthenticated() || !KEY_WRITES.has(name) || release !== undefined) return true;
+
       const reservation = trail.reserve(fields, call.requestBytes);
       if (!(reservation instanceof Promise)) {
         release = reservation;
         return reservation !== undefined || refuse();
       }
+
       // A write that waits keeps only a brief description on the heap. reserve() is called again when the write runs.
       [fields, hasAllFields] = [describeBriefly(fields) as AuditFields | undefined, false];
       return reservation.then((granted) => {
@@ -133,21 +138,25 @@ export function auditedReply(
         return (granted !== undefined && !call.isCancelled) || refuse();
       });
     },
+
     release: () => release?.(),
     queued: (candidate, mustWait) => {
       fields = { ...fields, ...fieldsOf(candidate) };
       if (mustWait) trail.record('waiting', { about: describeInFull(fields) });
     },
+
     ok: (message) => {
       release?.();
       if (!isRead()) trail.record('ok', detailsOf(name, fields, message));
       reply.ok(message);
     },
+
     list: (list) => {
       release?.();
       if (!isRead()) trail.record('ok', detailsOf(name, fields, responseOf(list)));
       reply.list(list);
     },
+
     fail: (failure) => {
       release?.();
       if (!isRead() || isDenial(failure)) {
@@ -159,6 +168,7 @@ export function auditedReply(
       }
       reply.fail(failure);
     },
+
     whenCapacity: (then) => reply.whenCapacity(then),
   };
 }
@@ -214,6 +224,7 @@ export function auditedStream(
   // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request
   // gets its response before the next request is read.
   let about: object | undefined;
+
   // Audit fields by watch id. Stored off the heap, because the memory budget counts only a watch's keys.
   // Buffer.from() would make each watch keep a whole block of Node's pool.
   const watches = new Map<number, Uint8Array>();
@@ -227,12 +238,14 @@ export function auditedStream(
       if (!created) watches.delete(watchId);
     } else if (created && about !== undefined) watches.set(watchId, new TextEncoder().encode(JSON.stringify(about)));
   };
+
   // A backup begins with its first response, because the caller's permission is checked after the request.
   let isUnreportedBackup = name === 'Snapshot';
   const recordBackupStart = (): void => {
     if (isUnreportedBackup) trail.record('begun');
     isUnreportedBackup = false;
   };
+
   return {
     onMessage: (listener) =>
       duplex.onMessage((request) => {
@@ -247,6 +260,7 @@ export function auditedStream(
         }
         listener(request);
       }),
+
     onHalfClose: (listener) => duplex.onHalfClose(listener),
     send: (message) => {
       if (name === 'Watch') trackWatch(message as WatchResponse);

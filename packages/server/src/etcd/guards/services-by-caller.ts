@@ -60,6 +60,7 @@ export class ServicesByCaller {
     this.#options = options;
     const gate = callers.gateOf(deps.door);
     this.#entryPoint = { callers, door: deps.door, gate, handlersOf: (caller) => this.#byCaller.of(caller) };
+
     const shared = { sortedLists: new SortMemoryLimiter(), loggedRenewals: new LoggedRenewals() };
     this.#byCaller = new HandlersByCaller(deps.door, (door) => {
       const served = make({
@@ -102,11 +103,13 @@ export class ServicesByCaller {
         access === undefined ? reply : authorizedReply(reply, services.door, access),
       );
     };
+
     const direct = (request: Uint8Array, call: DirectCall): boolean => {
       if (this.#wrongMemberFailure(call, false) !== undefined) return false;
       const services = tryAdmitFast(this.#options, this.#entryPoint, call, rule);
       return services !== undefined && callerMethodOf(services).direct?.(request, call) === true;
     };
+
     const admitAndServe = (
       request: unknown,
       call: CallContext,
@@ -115,6 +118,7 @@ export class ServicesByCaller {
     ): void => {
       let audited: AuditedReply | undefined;
       const fail = (failure: RpcFailure): void => (audited ?? reply).fail(failure);
+
       const arrival: IncomingRequest<Services, void> & { request: unknown } = {
         sender: call,
         rule,
@@ -135,6 +139,7 @@ export class ServicesByCaller {
         },
         refuse: (refusal) => fail(failureOf(refusal)),
       };
+
       try {
         if (this.#catchIfAsync(admit(this.#options, arrival), fail)) arrival.request = copyOf(codec, request);
       } catch (error) {
@@ -142,6 +147,7 @@ export class ServicesByCaller {
         throw error;
       }
     };
+
     return {
       ...anonymous,
       direct: anonymous.direct && direct,
@@ -163,6 +169,7 @@ export class ServicesByCaller {
       const fail = (failure: RpcFailure): void => (stream ? stream.refuse(failure) : duplex.end(failure));
       const serve = ({ served, door }: Services): void =>
         opened().begin((served.get(path) as Stream).handler, this.#authorizerOf(policy, door, call));
+
       const wrongMember = this.#wrongMemberFailure(call, policy.isServedByLearner?.(undefined as never));
       const admission = admit(this.#options, {
         sender: call,
@@ -181,8 +188,10 @@ export class ServicesByCaller {
           else fail(failureOf(refusal));
         },
       });
+
       if (this.#catchIfAsync(admission, fail)) opened().wait();
     };
+
     return { ...anonymous, handler };
   }
 

@@ -20,9 +20,11 @@ export function withSmallReadCheck(
   budget: Budget | undefined,
 ): readonly ServedMethod[] {
   if (budget === undefined) return served;
+
   return served.map((one) => {
     const { path } = one.method;
     if (one.kind !== 'unary' || (path !== Range.path && path !== Txn.path)) return one;
+
     const { direct } = one;
     const handler: UnaryMethodHandler<unknown, unknown> = (request, call, reply) => {
       const { reservation } = call;
@@ -30,6 +32,7 @@ export function withSmallReadCheck(
       if (reservation !== undefined && reads !== undefined) reservation.isSmall = () => isSmall(door.store(), reads);
       one.handler(request, call, reply);
     };
+
     // The fast path cannot report that a read is small, so skip it while unread responses are filling the memory
     // budget.
     return {

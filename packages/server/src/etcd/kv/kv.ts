@@ -157,6 +157,7 @@ export class KvService {
       this.#read(true, { fail }, () => then(reservation));
     });
     hasWaited = true;
+
     if (fits) return;
     const message = `etcdserver: this member's heap allows sorting at most ${lists.keysMax} keys per request: request fewer keys`;
     reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message });
@@ -180,6 +181,7 @@ export class KvService {
       this.#execute(operation, 'put', call, reply, putMessage);
       return;
     }
+
     const { door } = this.#deps;
     this.#execute<Extract<WriteResponse, { kind: 'put' }>, PutResponse>(
       withoutPrevious(door, operation),
@@ -275,6 +277,7 @@ export class KvService {
     const failed: Pick<Reply<never>, 'fail'> = { fail: (failure) => parts.end(failure) };
     let hasRequest = false;
     call.onCancel(() => void (hasRequest || parts.end()));
+
     parts.onMessage((request) => {
       hasRequest = true;
       try {
@@ -327,6 +330,7 @@ export class KvService {
     if (call.requestBytes > this.#deps.settings.requestBytesMax) {
       throw new InvalidRequestError(etcdFailure('RequestTooLarge'));
     }
+
     const applied = (response: Response): void => {
       if (response.kind !== kind) return;
       try {
@@ -335,6 +339,7 @@ export class KvService {
         failIfInvalidRequest(error, reply);
       }
     };
+
     executeWrite(this.#deps, operation, call, reply, applied, (respond) => {
       const header = this.#deps.headers.now((respond.response as Expected).revision);
       reply.list(new PendingListResponse(header, respond, this.#sortedLists.reserve(0), true));

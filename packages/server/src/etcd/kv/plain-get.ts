@@ -45,9 +45,11 @@ export interface PlainGet {
 export function parsePlainGet(request: Uint8Array): PlainGet | undefined {
   const keyBytes = request[1] ?? 0;
   if (request[0] !== KEY || keyBytes === 0 || keyBytes > KEY_BYTES_MAX) return undefined;
+
   const keyEnd = 2 + keyBytes;
   const isSerializable = request.length === keyEnd + 2 && request[keyEnd] === SERIALIZABLE && request[keyEnd + 1] === 1;
   if (!isSerializable && request.length !== keyEnd) return undefined;
+
   const operation: RangeOperation = {
     kind: 'range',
     key: nodePlatform.latin1(request, 2, keyEnd),
@@ -77,11 +79,13 @@ export function respondToPlainGet(
     call.okEncoded(header);
     return;
   }
+
   const { key, createRevision, modRevision, version, value, lease } = response.keyValues[0] as KeyValue;
   if (lease !== 0n || value.length === 0 || value.length >= REFERENCED_BYTES_MIN) {
     call.ok(rangeMessage(response, headers.now(response.revision)));
     return;
   }
+
   const numberBytes = 3 + varintBytes(createRevision) + varintBytes(modRevision) + varintBytes(version);
   const valueBytes = 1 + varintBytes(value.length) + value.length;
   responseBuffer.set(header);
@@ -93,6 +97,7 @@ export function respondToPlainGet(
   at = writeField(at, VERSION, version);
   at = writeField(at, VALUE, value.length);
   responseBuffer.set(value, at);
+
   call.okEncoded(new Uint8Array(memory, 0, writeField(at + value.length, COUNT, 1)));
 }
 

@@ -31,6 +31,7 @@ export function streamRange(
       isPaused = true;
       return false;
     }
+
     const kvs = nextSlice(walk).map(keyValueMessage);
     if (walk.isDone) {
       walk.release();
@@ -41,6 +42,7 @@ export function streamRange(
     if (kvs.length > 0) parts.send({ rangeResponse: { header: undefined, kvs, more: false, count: 0 } });
     return true;
   };
+
   walk.retain();
   const resume = (): void => {
     if (!isPaused) return;
@@ -52,5 +54,6 @@ export function streamRange(
     resume();
   });
   parts.onDrain(resume);
+
   if (!slicedWork.mayBegin() || sendPart()) slicedWork.add(sendPart, call.address);
 }

@@ -70,6 +70,7 @@ export class LeaseService {
       reply.fail(etcdFailure('LeaseTtlTooLarge'));
       return;
     }
+
     const lease = request.ID === 0n ? randomLeaseId() : request.ID;
     const ttlSeconds = Math.max(request.TTL, ttlSecondsMin(settings.electionMs));
     // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
@@ -80,6 +81,7 @@ export class LeaseService {
       timeMs: 0,
       ...(request.useReserve && { useReserve: true as const }),
     } as const;
+
     executeWrite(this.#deps, operation, call, reply, (granted) => {
       // Use the lease id from the result: a deduplicated retry has generated a new id, but must return that of its
       // first attempt.
@@ -113,6 +115,7 @@ export class LeaseService {
     const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
     // Report an expired lease as missing, even if it has not been revoked yet [E30].
     if (lease === undefined || leftMs <= 0) return { header, ID, TTL: -1, grantedTTL: 0, keys: [], ofKey: false };
+
     const keys = withKeys ? door.store().leaseKeys(ID).map(keyBytes) : [];
     return {
       header,
@@ -131,6 +134,7 @@ export class LeaseService {
         runThrottled(reply, () => reply.fail(memberFailure(result)));
         return;
       }
+
       runThrottled(reply, () => {
         const leases = door
           .store()
@@ -206,11 +210,13 @@ class KeepAlive {
     this.#stream = stream;
     this.#reservation = call.reservation;
     this.#unpin = call.reservation?.pin();
+
     this.#removeStopListener = deps.onStop(() => this.#end(etcdFailure('Stopped')));
     call.onCancel(() => {
       this.#close();
       this.#endIfIdle();
     });
+
     stream.onMessage((request) => this.#renew(request.ID));
     stream.onDrain(() => {
       this.#isFull = false;
@@ -224,11 +230,13 @@ class KeepAlive {
 
   #renew(ID: LeaseId): void {
     if (this.#isEnded) return;
+
     const number = this.#requestsReceived++;
     this.#pendingRenewals += 1;
     this.#renewals.renew(ID, (result) => {
       this.#pendingRenewals -= 1;
       if (this.#isEnded) return this.#endIfIdle();
+
       if (!result.ok) {
         this.#end(memberFailure(result));
         return;
@@ -237,15 +245,18 @@ class KeepAlive {
         this.#end(storeFailure(result.value.code));
         return;
       }
+
       // For an unknown lease, respond with a TTL of 0 instead of an error [E29].
       const TTL = result.value.kind === 'lease' ? result.value.ttlSeconds : 0;
       if (this.#last?.ID !== ID || this.#last.TTL !== TTL) {
         this.#last = { ID, TTL, encoded: [LeaseKeepAliveResponse.encode({ ID, TTL })] };
       }
+
       if (number === this.#responsesSent) this.#respond(this.#last);
       else this.#queuedResponses.set(number, this.#last);
       this.#send();
     });
+
     this.#applyBackpressure();
   }
 

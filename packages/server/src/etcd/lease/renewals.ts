@@ -49,6 +49,7 @@ export class Renewals {
       this.#renewThroughLog(lease, requestedAt, done);
       return;
     }
+
     const { door } = this.#deps;
     if (door.isCurrentLeader()) this.#renewLocally(lease, ttlSeconds, requestedAt, done);
     else {

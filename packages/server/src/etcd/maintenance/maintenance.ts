@@ -92,6 +92,7 @@ export class MaintenanceService {
     const { leaderId, alarms, quotaBytes } = status;
     // Report a size of at least 1, because etcdctl 3.7 divides by the size.
     const dbSize = Math.max(1, status.storeBytes);
+
     return {
       header: headers.now(),
       version: ETCD_VERSION,
@@ -134,10 +135,12 @@ export class MaintenanceService {
       this.#alarms(alarm, reply);
       return;
     }
+
     if (alarm === undefined || (request.action !== 'ACTIVATE' && request.action !== 'DEACTIVATE')) {
       reply.ok({ header: headers.now(), alarms: [] });
       return;
     }
+
     const action = request.action === 'ACTIVATE' ? 'activate' : 'deactivate';
     const operation = { kind: 'alarm', action, alarm, member: memberIdOf(request.memberID) } as const;
     door.execute({ operation, limits: undefined }, (result) => {
@@ -211,11 +214,13 @@ export class MaintenanceService {
       reply.fail(etcdFailure('NoInflightDowngrade'));
       return;
     }
+
     const target = /^v?(\d+)\.(\d+)(?:\.\d+)?$/.exec(request.version);
     if (target === null) {
       reply.fail(etcdFailure('WrongDowngradeVersionFormat'));
       return;
     }
+
     const [major = 0, minor = 0] = ETCD_VERSION.split('.').map(Number);
     const isOneBelow = Number(target[1]) === major && Number(target[2]) === minor - 1;
     if (!isOneBelow) reply.fail(etcdFailure('InvalidDowngradeTargetVersion'));

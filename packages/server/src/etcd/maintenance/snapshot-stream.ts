@@ -23,6 +23,7 @@ export function streamSnapshot(
   let sentBytes = 0;
   let isOver = false;
   let next: NodeJS.Immediate | undefined;
+
   const send = (blob: Uint8Array): void => {
     sentBytes += blob.length;
     digest.update(blob);
@@ -33,10 +34,12 @@ export function streamSnapshot(
     SnapshotResponse.encodeInto(writer, { remainingBytes, blob, version });
     blobs.sendEncoded(writer.takeParts());
   };
+
   // Send one chunk per event loop iteration, so that a fast reader does not starve other clients.
   const sendChunk = (): void => {
     next = undefined;
     if (isOver || call.isCancelled || blobs.isFull) return;
+
     let chunk: Uint8Array | undefined;
     try {
       chunk = snapshot.next();
@@ -46,6 +49,7 @@ export function streamSnapshot(
       blobs.end({ code: GRPC_CODES.UNAVAILABLE, refusal: 'Interrupted', message: `etcdserver: ${error.message}` });
       return;
     }
+
     if (chunk === undefined) {
       end();
       return;
@@ -53,6 +57,7 @@ export function streamSnapshot(
     for (let from = 0; from < chunk.length; from += BLOB_BYTES) send(chunk.subarray(from, from + BLOB_BYTES));
     next = setImmediate(sendChunk);
   };
+
   const end = (): void => {
     isOver = true;
     send(paddingAfter(sentBytes));
@@ -60,6 +65,7 @@ export function streamSnapshot(
     blobs.end();
     snapshot.release();
   };
+
   call.onCancel(() => {
     snapshot.release();
     blobs.end();
@@ -67,5 +73,6 @@ export function streamSnapshot(
   blobs.onDrain(() => {
     if (next === undefined) sendChunk();
   });
+
   sendChunk();
 }

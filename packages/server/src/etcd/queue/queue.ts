@@ -28,6 +28,7 @@ export class QueueService {
     const deps = this.#deps;
     const controller = new AbortController();
     const cleanUps: (() => void)[] = [];
+
     const end = (failure?: RpcFailure): void => {
       if (controller.signal.aborted) return;
       controller.abort();
@@ -38,6 +39,7 @@ export class QueueService {
       if (failure !== undefined) end(failure);
       return !controller.signal.aborted;
     };
+
     let onRequest = ({ queue, lease, permits, periodMs }: DispatchRequest): void => {
       if (queue === '' || queue.length > NAME_LENGTH_MAX || permits < 0) {
         return end(
@@ -46,11 +48,13 @@ export class QueueService {
           ),
         );
       }
+
       // The dispatcher reads and deletes the queue's keys on the worker's behalf, so the worker must be allowed to do
       // both.
       const name = keyOf(Buffer.from(queue));
       const access = { kind: 'delete', key: `${name}/`, rangeEnd: `${name}0`, returnPrevious: true } as const;
       if (!passes(deps.checkPermission?.(access, call))) return;
+
       let sendToDispatcher: SendToDispatcher | undefined;
       onRequest = (request) => void (passes(deps.recheckPermission?.(access)) && sendToDispatcher?.(request));
       const receive = (response: DispatchResponse, given: SendToDispatcher): void => {
@@ -62,9 +66,11 @@ export class QueueService {
         (error: unknown) => end({ code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'Failed', message: String(error) }),
       );
     };
+
     call.reservation?.markForWatch();
     cleanUps.push(whenLeaderless(deps, () => end(etcdFailure('NoLeader'))));
     cleanUps.push(deps.onStop(() => end(etcdFailure('Stopped'))));
+
     duplex.onMessage((request) => onRequest(request));
     duplex.onHalfClose(() => end());
     call.onCancel(() => end());

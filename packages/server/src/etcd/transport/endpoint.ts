@@ -128,10 +128,12 @@ export class EtcdEndpoint {
       watchTimes: this.counts.watchTimes,
       onStop: (listener) => this.#onStop(door, listener),
     };
+
     door.onStop(() => this.beginStop());
     this.#permissions = () => door.rights();
     const callers =
       this.#options.callers ?? new Callers(this.#permissions, CALLER_DEFAULTS, () => door.header.clusterId);
+
     this.#services = etcdServices(deps, callers, this.#options);
     this.#server = grpcServer(this.#services, this.counts, {
       messageBytesMax: this.#messageBytesMax,
@@ -142,6 +144,7 @@ export class EtcdEndpoint {
       accountantOf: (socket) => new GrpcMemoryAccountant(budget, socket),
       onHandlerError: onFault,
     });
+
     this.#health = new HealthService(this.#server, healthCounts(this.counts));
     this.#health.set('', ServingStatus.serving);
     this.gateway.serve(this.#services);
@@ -184,6 +187,7 @@ export class EtcdEndpoint {
       listener();
       return () => {};
     }
+
     let forgetQuarantine: (() => void) | undefined;
     const forget = (): void => {
       this.#stopListeners.delete(once);
@@ -193,6 +197,7 @@ export class EtcdEndpoint {
       forget();
       listener();
     };
+
     this.#stopListeners.add(once);
     // A quarantine ends streams with the shutdown error, so that etcd's clients move their watches to another member.
     // `NoLeader` would end the watches permanently.

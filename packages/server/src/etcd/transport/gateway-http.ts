@@ -57,6 +57,7 @@ export class HttpCallContext implements CallContext {
     this.#incoming = incoming;
     this.#outgoing = outgoing;
     this.reservation = reservationOf(incoming);
+
     const abort = (failure: RpcFailure): void => {
       if (this.isDone) return;
       this.#isCancelled = true;
@@ -64,9 +65,11 @@ export class HttpCallContext implements CallContext {
       expired(failure);
       this.#onCancel?.();
     };
+
     const timeoutMs = timeoutOf(incoming);
     if (typeof timeoutMs === 'number') this.#timer = setTimeout(() => abort(DEADLINE), timeoutMs);
     onEviction(incoming, (reason, cause) => abort(evictionFailure(reason, cause, !this.isServed)));
+
     const { socket } = incoming;
     const stopListening = onInputEnd(socket, () => this.#onHalfClose(socket));
     outgoing.once('close', () => {

@@ -84,10 +84,12 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#incoming = incoming;
     this.#outgoing = outgoing;
     this.#options = options;
+
     this.#objects = new JsonObjectSplitter(options.messageBytesMax, (text) => {
       this.#inbox.push(text);
       this.#inboxChars += text.length;
     });
+
     this.call = new HttpCallContext(incoming, outgoing, (failure) => this.#finish(failure));
     this.#unpin = this.call.reservation?.pin();
     const startedMs = performance.now();
@@ -96,6 +98,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     outgoing.once('close', () => {
       if (!this.#isEnded) options.count.end(GRPC_CODES.CANCELED, startedMs);
     });
+
     // Do not drop slow readers of duplex streams, such as watches. A stalled watch costs little memory, because the
     // server keeps only the watch's position in the history.
     this.#sender = new JsonSender(outgoing, this.#isDuplex ? undefined : options.unreadMs);
@@ -134,6 +137,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
         });
         return;
       }
+
       this.#hasBodyEnded = true;
       this.#deliverInbox();
     });
@@ -159,6 +163,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
 
   #sendJson(json: () => readonly JsonPart[]): boolean {
     if (this.#isDone) return true;
+
     let result: readonly JsonPart[];
     try {
       result = json();
@@ -166,9 +171,11 @@ export class GatewayStream implements Duplex<unknown, unknown> {
       encodingFailed(error, { fail: (failure) => this.stop(failure) });
       return true;
     }
+
     const { count } = this.#options;
     count.streamedOut += 1;
     if (count.traffic?.isMeasured === true) count.traffic.recordStreamMessage(this.call, 0, lengthOf(result));
+
     this.#writeHead(200);
     this.#sendLine([RESULT_PREFIX, ...result, RESULT_SUFFIX]);
     return !this.#sender.isFull;
@@ -298,6 +305,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     // The text is freed at once, because the inbox may stay for as long as the stream is paused.
     this.#inbox[this.#delivered++] = '';
     this.#inboxChars -= text.length;
+
     let message: unknown;
     try {
       message = this.#request.fromJson(parseJson(text, PLAIN_LIMITS));
@@ -306,6 +314,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
       this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message: error.message });
       return;
     }
+
     this.#hasReceived = true;
     this.#options.count.streamedIn += 1;
     this.#options.count.traffic?.recordStreamMessage(this.call, 1, text.length);

@@ -110,6 +110,7 @@ export class Gateway {
     const path = gatewayPath(incoming.url ?? '');
     if (path === undefined) return false;
     this.#observe(incoming, outgoing, path);
+
     const method = METHODS_BY_HTTP_PATH.get(path);
     const served = method && this.#methods.get(method.path);
     const timeout = timeoutOf(incoming);
@@ -124,6 +125,7 @@ export class Gateway {
       if (served.kind === 'unary') this.#unary(served, incoming, outgoing);
       else this.#stream(served, incoming, outgoing);
     }
+
     return true;
   }
 
@@ -132,12 +134,14 @@ export class Gateway {
       sendFailure(outgoing, failure, true);
       call.finish();
     });
+
     if (incoming.headers.expect !== undefined) {
       // There is no body to drain, because the client is still waiting for `100 Continue`.
       sendFailure(outgoing, failure, true);
       call.finish();
       return;
     }
+
     const limits = { bytesMax: REFUSED_BODY_BYTES_MAX, timeoutMs: this.#options.receiveTimeoutMs };
     readBody(incoming, outgoing, limits, (body) => {
       call.reservation?.enter('working');
@@ -153,6 +157,7 @@ export class Gateway {
       this.#refuse(incoming, outgoing, evictionFailure(refusal));
       return;
     }
+
     const call = new HttpCallContext(incoming, outgoing, (failure) => reply.abort(failure));
     const { response } = served.method;
     const count = this.#options.counts.of(served.method);
@@ -162,6 +167,7 @@ export class Gateway {
       isLast: () => this.#isStopping,
       unreadMs: this.#unreadMs,
     });
+
     this.#receive(served.method.request, outgoing, call, reply, (message) => {
       count.traffic?.recordRequest(reply, message);
       call.isServed = true;
@@ -179,6 +185,7 @@ export class Gateway {
     });
     this.#streams.add(stream);
     outgoing.once('close', () => this.#streams.delete(stream));
+
     stream.call.isServed = true;
     try {
       served.handler(stream, stream.call);
@@ -186,6 +193,7 @@ export class Gateway {
       this.#fault(error, { fail: (failure) => stream.end(failure) });
       return;
     }
+
     if (served.method.kind === 'duplex') stream.listen();
     else {
       const failed = { fail: (failure: RpcFailure) => stream.stop(failure) };
@@ -205,6 +213,7 @@ export class Gateway {
     readBody(outgoing.req, outgoing, limits, (body) => {
       call.reservation?.enter('working');
       if (call.isDone) return;
+
       if (body === 'too-slow') {
         reply.fail(SLOW_BODY);
         return;
@@ -214,6 +223,7 @@ export class Gateway {
         reply.fail(tooLarge(declaredBytes, this.#options.messageBytesMax));
         return;
       }
+
       // Keep the memory reserved: the queue of throttled requests references the body even if the client disconnects.
       const unpin = call.reservation?.pin();
       const serve = (): void => {
@@ -241,6 +251,7 @@ export class Gateway {
     const parts = new RequestDecodeLimits(codec, txnOperationsMax);
     const message = decodeOrFail(codec, parts, body, reply);
     if (message === undefined) return undefined;
+
     // The size limits apply to the request's protobuf encoding. That encoding is never longer than the JSON, so encode
     // and measure the request only if the JSON exceeds the limit.
     call.requestBytes = body.length > requestBytesMax ? codec.encode(message).length : body.length;
@@ -252,6 +263,7 @@ export class Gateway {
       reply.fail(weight);
       return undefined;
     }
+
     return weight > 0 && call.reservation?.keep(body.length + weight) === false ? undefined : message;
   }
 
@@ -378,6 +390,7 @@ class HttpReply<Response> implements Reply<Response>, RequestDetails {
   ok(message: Response): void {
     this.#unpin?.();
     if (this.#isEnded) return;
+
     const { codec, unreadMs, isLast } = this.#options;
     let parts: readonly JsonPart[];
     try {
@@ -386,6 +399,7 @@ class HttpReply<Response> implements Reply<Response>, RequestDetails {
       encodingFailed(error, this);
       return;
     }
+
     const bytes = parts.reduce((sum, part) => sum + jsonPartLength(part), 0);
     this.#recordEnd(GRPC_CODES.OK, bytes);
     const [only] = parts;
@@ -395,6 +409,7 @@ class HttpReply<Response> implements Reply<Response>, RequestDetails {
       this.#call.finish();
       return;
     }
+
     writeHead(this.#outgoing, 200, bytes, isLast());
     const sender = new JsonSender(this.#outgoing, unreadMs);
     sender.send(parts);
@@ -409,6 +424,7 @@ class HttpReply<Response> implements Reply<Response>, RequestDetails {
       this.#unpin?.();
       return;
     }
+
     this.#options.count.traffic?.recordListStart(this, this.#startedMs);
     const walk = response.kind === 'range' ? walks.get(response) : undefined;
     let kvs: KeyValue[] = [];
@@ -420,6 +436,7 @@ class HttpReply<Response> implements Reply<Response>, RequestDetails {
         return;
       }
     }
+
     for (const each of walks.values()) each.retain();
     writeHead(this.#outgoing, 200, undefined, this.#options.isLast());
     const sender = new JsonSender(this.#outgoing, this.#options.unreadMs);

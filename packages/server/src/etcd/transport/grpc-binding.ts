@@ -37,6 +37,7 @@ export function grpcServer(
     const { path, kind, request, response } = one.method;
     const count = counts.of(one.method);
     const parts = new RequestDecodeLimits(request, txnOperationsMax);
+
     if (one.kind === 'unary') {
       const serve = unaryOf(one, count, parts);
       server.unary(path, (call, bytes) => serve(call, bytes, undefined));
@@ -57,6 +58,7 @@ export function grpcServer(
       });
     }
   }
+
   return server;
 }
 
@@ -74,6 +76,7 @@ function unaryOf(
       if (direct?.(bytes, reply) === true) return;
       const message = decodeOrFail(request, parts, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
       if (message === undefined) return;
+
       count.traffic?.recordRequest(reply, message);
       const weight = parts.estimateHeapBytes(message);
       if (typeof weight !== 'number') reply.fail(weight);
@@ -274,6 +277,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, RequestDetails
       this.#recordEnd(GrpcStatus.ok, 0);
       return;
     }
+
     writer.clear();
     try {
       this.#codec.encodeInto(writer, message as MessageInit<Response>);
@@ -282,6 +286,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, RequestDetails
       encodingFailed(error, this);
       return;
     }
+
     const parts = writer.hasReferences ? writer.takeParts() : undefined;
     this.#recordEnd(GrpcStatus.ok, parts === undefined ? writer.length : lengthOf(parts));
     if (parts !== undefined) this.#call.replyParts(parts);
@@ -350,6 +355,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
     this.#parts = parts;
     this.#response = response;
     this.#count = count;
+
     count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
     context.onEnd(() => {
       if (!this.#isEnded) count.end(cancelStatusOf(call) ?? GrpcStatus.cancelled, this.#call.startedMs);

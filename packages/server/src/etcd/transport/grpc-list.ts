@@ -75,11 +75,13 @@ export class GrpcListSender {
       }
       at = writeKeyValue(shared, at, walk);
     }
+
     this.#resultBytes.set(walk, at - head.length);
     if (!walk.isDone) return false;
     const tail = RangeResponse.encode({ more: walk.more, count: walk.count });
     if (at + tail.length > SHORT_BYTES_MAX) return false;
     shared.set(tail, at);
+
     this.bytes = at + tail.length;
     this.#ended(GrpcStatus.ok);
     this.#call.reply(shared.subarray(0, this.bytes));
@@ -89,6 +91,7 @@ export class GrpcListSender {
 
   readonly #measure = (): boolean => {
     if (this.#hasEnded()) return false;
+
     const walk = this.#walks.find(({ isDone }) => !isDone);
     if (walk !== undefined) {
       let bytes = 0;
@@ -100,12 +103,14 @@ export class GrpcListSender {
       this.#refuse(this.#measuredBytes);
       return false;
     }
+
     this.#pieces = piecesOf(this.#list, this.#resultBytes);
     const length = lengthOf(this.#pieces);
     if (length > MESSAGE_BYTES_MAX) {
       this.#refuse(length);
       return false;
     }
+
     for (const each of this.#walks) each.rewind();
     this.bytes = length;
     this.#call.replyBegin(length);
@@ -123,6 +128,7 @@ export class GrpcListSender {
       this.#call.onDrain(() => slicedWork.add(this.#write, this.#call.peer));
       return false;
     }
+
     const [piece] = this.#pieces;
     if (piece === undefined) {
       this.#flush();
@@ -131,6 +137,7 @@ export class GrpcListSender {
       this.#call.end(GrpcStatus.ok);
       return false;
     }
+
     if (piece instanceof Uint8Array) {
       this.#addEncoded(piece);
       this.#pieces.shift();

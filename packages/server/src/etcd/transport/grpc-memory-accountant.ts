@@ -36,6 +36,7 @@ export class GrpcMemoryAccountant implements Accountant {
     if (isHttp ? isProbePath(path) : path === HEALTH_CHECK) {
       return Reservation.open(this.#budget.probeReservationOptions(this.#host), cost + headBytes, claimant);
     }
+
     const authorization = head.metadata.get('token') ?? head.metadata.get('authorization');
     const bytes = cost + headBytes;
     if (authorization !== this.#authorization || nowMs >= this.#cachedUntilMs) {
@@ -47,10 +48,12 @@ export class GrpcMemoryAccountant implements Accountant {
       const refusal = this.#connectionSlot?.use(terms);
       if (refusal !== undefined) return refusal;
       if (terms.hasLongCredentials === true) return this.#reserveUncached(terms, bytes, claimant);
+
       this.#terms = terms;
       this.#authorization = authorization;
       this.#cachedUntilMs = terms.identity.isUnauthenticated ? 0 : nowMs + IDENTITY_CACHE_MS;
     }
+
     return Reservation.open(this.#terms, bytes, claimant);
   }
 

@@ -37,6 +37,7 @@ export function piecesOf(list: ListResponse, resultBytes: ReadonlyMap<RangeWalk,
     if (response.kind === 'txn') {
       return [TxnResponse.encode({ header, succeeded: response.succeeded }), ...response.responses.flatMap(nested)];
     }
+
     const walk = walks.get(response) as RangeWalk;
     const length = resultBytes.get(walk) ?? 0;
     if (response.kind === 'delete') {
@@ -45,12 +46,14 @@ export function piecesOf(list: ListResponse, resultBytes: ReadonlyMap<RangeWalk,
     const tail = RangeResponse.encode({ more: walk.more, count: walk.count });
     return [RangeResponse.encode({ header }), { walk, tag: KVS, length }, tail];
   };
+
   const nested = (response: Response): Piece[] => {
     if (!hasPostponedReads(response, walks)) return encodeNested(response);
     const { kind, revision } = response as Nested;
     // As in etcd, the headers of a transaction's nested responses contain only the revision [E13].
     return withTagAndLength(RESPONSES, withTagAndLength(NESTED_TAGS[kind], split(response, { revision })));
   };
+
   return split(list.response, list.header);
 }
 

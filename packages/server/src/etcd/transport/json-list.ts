@@ -45,6 +45,7 @@ export function sendJsonList(
   ended: (isComplete: boolean) => void,
 ): void {
   const pieces = piecesOf(list.response, list.header, list);
+
   let hasResults = false;
   const sendResults = (kvs: KeyValues, field: Results['field']): void => {
     if (kvs.length === 0) return;
@@ -57,11 +58,13 @@ export function sendJsonList(
     sender.send([text(`${hasResults ? ']' : ''}${last.length > 0 ? ',' : ''}`), ...last]);
     hasResults = false;
   };
+
   const end = (isComplete: boolean): false => {
     list.release();
     ended(isComplete);
     return false;
   };
+
   const connection = outgoing.socket;
   let isPaused = false;
   const next = (): boolean => {
@@ -71,11 +74,13 @@ export function sendJsonList(
       isPaused = true;
       return false;
     }
+
     const [piece] = pieces;
     if (piece === undefined) {
       sender.end();
       return end(true);
     }
+
     if ('walk' in piece) {
       sendResults(nextSlice(piece.walk).map(keyValueMessage), piece.field);
       if (!piece.walk.isDone) return true;
@@ -86,6 +91,7 @@ export function sendJsonList(
     pieces.shift();
     return true;
   };
+
   const resume = (): void => {
     if (!isPaused) return;
     isPaused = false;
@@ -93,6 +99,7 @@ export function sendJsonList(
   };
   sender.onDrain(resume);
   outgoing.once('close', resume);
+
   sender.send(pieces.shift() as readonly JsonPart[]);
   sendResults(first, 'kvs');
   slicedWork.add(next, connection);
@@ -106,6 +113,7 @@ function piecesOf(response: Response, header: MessageInit<ResponseHeader>, list:
     return [cut(head, 0, 1), { walk, field: 'prev_kvs' }, [text('}')]];
   }
   if (response.kind !== 'txn') return [[text('{'), ...fieldsOf({ header })], { walk, field: 'kvs' }, [text('}')]];
+
   const nested = response.responses.flatMap((one, index): Piece[] => {
     const comma = index > 0 ? ',' : '';
     if (!hasPostponedReads(one, list.walks)) {
@@ -116,6 +124,7 @@ function piecesOf(response: Response, header: MessageInit<ResponseHeader>, list:
     // As in etcd, the headers of a transaction's nested responses contain only the revision [E13].
     return [[text(`${comma}{"${NESTED_FIELDS[kind]}":`)], ...piecesOf(one, { revision }, list), [text('}')]];
   });
+
   const head = cut(TxnResponse.toJsonParts({ header, succeeded: response.succeeded }), 0, 1);
   return [[...head, text(',"responses":[')], ...nested, [text(']}')]];
 }

@@ -65,6 +65,7 @@ export class JsonObjectSplitter {
         this.#onObject(this.#partialObject.take().toString('utf8'));
       }
     }
+
     return this.#depth === 0 || this.#append(chunk.subarray(start)) ? 'ok' : 'too-large';
   }
 

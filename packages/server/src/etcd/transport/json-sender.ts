@@ -116,8 +116,10 @@ export class JsonSender {
       const slice = Buffer.from(bytes.buffer, bytes.byteOffset + this.#offset, end - this.#offset);
       this.#outgoing.write(slice.toString('base64'), 'latin1');
     } else this.#outgoing.write(bytes.subarray(this.#offset, end));
+
     this.#offset = end;
     if (end < bytes.length) return;
+
     this.#offset = 0;
     this.#at += 1;
     if (!this.hasQueuedParts) {

@@ -50,15 +50,18 @@ export function writeKeyValue(into: Uint8Array, offset: number, walk: RangeWalk,
   let at = offset;
   into[at++] = tag;
   at = writeVarint(into, at, bodyBytes(walk));
+
   into[at++] = KEY;
   at = writeVarint(into, at, walk.keyBytes);
   at += walk.copyKey(into, at);
+
   into[at++] = CREATE_REVISION;
   at = writeVarint(into, at, record.createRevision);
   into[at++] = MOD_REVISION;
   at = writeVarint(into, at, record.modRevision);
   into[at++] = VERSION;
   at = writeVarint(into, at, record.version);
+
   const { valueLength } = record;
   if (valueLength > 0 && !operation.keysOnly) {
     into[at++] = VALUE;
@@ -66,6 +69,7 @@ export function writeKeyValue(into: Uint8Array, offset: number, walk: RangeWalk,
     record.copyValue(into, at);
     at += valueLength;
   }
+
   if (!record.hasLease) return at;
   into[at++] = LEASE;
   return writeInt64(into, at, record.lease);

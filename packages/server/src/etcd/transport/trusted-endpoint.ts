@@ -55,6 +55,7 @@ export class TrustedEndpoint {
       watchTimes: counts.watchTimes,
       onStop: (listener) => onAbort(this.#stopping.signal, listener),
     };
+
     const served = [KvService, LeaseService, WatchService].flatMap((Service) => new Service(deps).methods());
     this.#server = grpcServer(served, counts, {
       messageBytesMax: REQUEST_BYTES_MAX,

@@ -160,6 +160,7 @@ export class SlicedEncoding {
       parts.push(...next);
       bytes += lengthOf(next);
     }
+
     this.#add(parts);
   }
 

@@ -129,6 +129,7 @@ export class SingleWatch implements WatchSink {
     this.#detail = keysOnly ? 'keys' : options.previous ? 'previous' : 'plain';
     this.#mayFragment = mayFragment;
     this.#range = { key: options.key, rangeEnd: options.rangeEnd };
+
     this.#checkedAuthStateId = authStateIdOf(deps.etcd.door.rights().auth);
     this.watcher = deps.etcd.door.watch(options, this);
     this.sentRevision = this.watcher.revision;
@@ -246,6 +247,7 @@ export class SingleWatch implements WatchSink {
       // instead, which can make a client miss events if it resumes from that revision.
       this.#sendBuffered(before.through);
     }
+
     this.#buffered ??= { batches: [], events: 0, revisions: 0, bytes: 0, through: 0 };
     const buffered = this.#buffered;
     buffered.batches.push(events);
@@ -254,6 +256,7 @@ export class SingleWatch implements WatchSink {
     buffered.revisions += revisions;
     buffered.bytes += bytes;
     buffered.through = revision;
+
     if (!this.watcher.isBehind || bufferedEventCount > BUFFERED_EVENTS_MAX) this.#sendBuffered(revision);
   }
 

@@ -77,6 +77,7 @@ export class WatchStream implements WatchDependencies {
     this.etcd = etcd;
     this.stream = watches;
     this.fail = fail;
+
     watches.onMessage((request) => this.#receive(request));
     watches.onDrain(() => {
       this.#hasDrained = true;
@@ -113,6 +114,7 @@ export class WatchStream implements WatchDependencies {
     const rangeEnd = rangeEndOf(request.rangeEnd);
     const { watchId } = request;
     const startRevision = safeInteger(request.startRevision);
+
     const denial = this.etcd.checkPermission?.({ kind: 'watch', key, rangeEnd }, this.#call);
     const refusal = denial ? reasonOf(denial) : this.#refusal(key, rangeEnd, startRevision, watchId);
     // Count the keys twice: watches of one range share a group, which retains the first watch's strings even after that
@@ -124,6 +126,7 @@ export class WatchStream implements WatchDependencies {
       else this.#send(response);
       return;
     }
+
     // Do not retain the request's byte fields: they would pin the whole receive buffer.
     const { prevKv, fragment, progressNotify, keysOnly } = request;
     // Confirm the new watch before sending any of its events, even if the stream is full.
@@ -132,6 +135,7 @@ export class WatchStream implements WatchDependencies {
       this.#removeWatch(id);
       return;
     }
+
     const options = {
       key,
       rangeEnd,
@@ -147,6 +151,7 @@ export class WatchStream implements WatchDependencies {
       keysOnly,
     });
     this.#watches.set(id, watch);
+
     if (!progressNotify) return;
     this.#scheduleProgress();
     startProgressChecks(this);

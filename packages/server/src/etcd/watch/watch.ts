@@ -24,6 +24,7 @@ export class WatchService {
       watches.end(etcdFailure('NoLeader'));
       return;
     }
+
     const cleanUps: (() => void)[] = [];
     const end = (failure?: RpcFailure): void => {
       watchStream.close();
@@ -32,6 +33,7 @@ export class WatchService {
     };
     const watchStream = new WatchStream(this.#deps, watches, end, call);
     call.onCancel(() => end());
+
     const endWithProgress = (reason: 'Stopped' | 'NoLeader'): void => {
       watchStream.keepResumable(door.header.revision);
       end(etcdFailure(reason));

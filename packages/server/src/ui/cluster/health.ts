@@ -45,6 +45,7 @@ export function assessHealth(
     health: { level, state, ...counts },
     problems,
   });
+
   const views = round.members.flatMap(({ report }) =>
     report ? { ...report.status, givesWay: report.server?.givesWay } : [],
   );
@@ -62,6 +63,7 @@ export function assessHealth(
     ...certificates(true),
   ];
   const problems = [...refusals, ...warnings, ...certificates(false), ...advisories(round)];
+
   const leader = members.find(({ role }) => role === 'leader');
   // A leader without a quorum steps down, so another member that reports being the leader reaches voters that this
   // member does not.
@@ -69,12 +71,14 @@ export function assessHealth(
   if (counts.reachable < counts.quorum && !isLedElsewhere) {
     return verdict('bad', 'no-quorum', [lostQuorum(round), ...problems]);
   }
+
   if (leader === undefined) {
     const isLong = (leaderships.at(-1)?.toAgoMs ?? 0) >= LEADERLESS_WARNING_MS;
     return isLong
       ? verdict('bad', 'electing', [{ ...NO_LEADER, level: 'bad' }, ...problems])
       : verdict('warn', 'electing', problems);
   }
+
   if (refusals.length > 0) return verdict('bad', 'refusing', problems);
   return warnings.length > 0 ? verdict('warn', 'degraded', problems) : verdict('ok', 'healthy', problems);
 }

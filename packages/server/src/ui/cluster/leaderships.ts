@@ -36,6 +36,7 @@ export function leadershipsOf({ members }: PollRound, leaderId: number | undefin
       });
     }
   }
+
   const terms = [...byTerm].toSorted(([left], [right]) => left - right);
   return terms.map(([term, span], index) => {
     const next = terms[index + 1]?.[1];

@@ -65,6 +65,7 @@ export function slowRequestsOf({ members }: PollRound): readonly SlowRequestView
     counts.set(view.id, count);
     return { ...view, id: `${view.id}-${count}` };
   };
+
   return members
     .flatMap(({ info, report, reportAgoMs = 0 }) =>
       (report?.server?.slowRequests ?? []).map((request) => slowViewOf(memberIdText(info.id), request, reportAgoMs)),
@@ -109,6 +110,7 @@ export function dataProblems({ status, members }: PollRound): readonly Problem[]
   if (status.check?.result !== 'not-checked') {
     problems.push(...differences.map((one): Problem => ({ ...one, level: 'bad', page: 'checks' })));
   }
+
   for (const { status: own, diskHang, files } of reports) {
     if (diskHang !== undefined) {
       const title = `the disk on ${own.name} is stalled`;
@@ -120,6 +122,7 @@ export function dataProblems({ status, members }: PollRound): readonly Problem[]
       problems.push({ level: 'warn', title: `${own.name} has a damaged file`, remedy, page: 'checks' });
     }
   }
+
   return problems;
 }
 
@@ -129,12 +132,15 @@ export function advisories({ status, members }: PollRound, dateMs: number = Date
   if (status.check?.result === 'not-checked' && status.members.length > 1) {
     problems.push(...checkProblems(status.check).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));
   }
+
   if (dateMs - (status.backup?.verifiedMs ?? status.backup?.earliestMs ?? dateMs) > UNVERIFIED_WARNING_MS) {
     const title = 'no test restore has succeeded in the last two days';
     problems.push({ level: 'warn', title, remedy: 'run `quorate backup verify` each day', page: 'backups' });
   }
+
   const healed = members.flatMap(({ report }) => (report?.status.fileDamage?.isReplaced === true ? report.status : []));
   problems.push(...fileProblems(healed).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));
+
   const slow = members
     .flatMap(({ report }) => report?.server?.slowRequests ?? [])
     .filter(({ agoMs }) => agoMs < SLOW_PERIOD_MS);
@@ -142,5 +148,6 @@ export function advisories({ status, members }: PollRound, dateMs: number = Date
     const remedy = `the requests spent the most time ${SLOW_CAUSES[longestPhaseOf(slow)]}. \`quorate top\` shows where the load comes from`;
     problems.push({ level: 'warn', title: 'requests were slow in the last minute', remedy, page: 'slow-requests' });
   }
+
   return problems;
 }

@@ -23,6 +23,7 @@ export function overviewOf(round: PollRound): Overview {
     .map((member) => viewOf(member, round, leaderId))
     .toSorted((left, right) => left.name.localeCompare(right.name, 'en', { numeric: true }));
   const leaderships = leadershipsOf(round, leaderId);
+
   return {
     clockMs: Math.round(round.nowMs),
     selfId: memberIdText(status.id),
@@ -88,6 +89,7 @@ function memberLag(
       members.flatMap((other) => other.report?.status ?? []),
     );
   }
+
   const leader = members.find((other) => other.info.id === leaderId)?.report?.status;
   const stored = leader?.matchIndex[info.id];
   // A new leader has match index 0 for a member that it has not heard from.

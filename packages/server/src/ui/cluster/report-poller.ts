@@ -128,11 +128,13 @@ export class ReportPoller {
   #begin(): void {
     this.#startedMs = performance.now();
     this.#nextRoundTimer = setTimeout(() => this.#begin(), ROUND_MS);
+
     const withWatchers = [...this.#listeners].some(({ wantsWatchers }) => wantsWatchers);
     const { id: self, members } = this.#reports.status();
     for (const id of this.#peers.keys()) {
       if (id !== self && !members.some((one) => one.id === id)) this.#peers.delete(id);
     }
+
     // Always request the slow requests, because the overview warns if there are many.
     const requestTo = ({ run, eventNumber }: PeerReports): ReportRequest => ({
       run,
@@ -142,6 +144,7 @@ export class ReportPoller {
     });
     for (const { id } of members) if (id !== self) this.#requestReport(id, requestTo(this.#peer(id)));
     this.#storeReport(self, this.#reports.own(requestTo(this.#peer(self))));
+
     clearTimeout(this.#deadline);
     if (this.#awaitedMembers.size === 0) this.#end();
     else this.#deadline = setTimeout(() => this.#end(), WAIT_MS);

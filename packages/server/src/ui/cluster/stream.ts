@@ -29,6 +29,7 @@ export async function streamOverview(
 ): Promise<void> {
   const { reports } = door;
   if (reports === undefined) throw new CallError(501, 'unsupported', 'this member does not provide status reports');
+
   let unsent: PollRound | undefined;
   let wake: (() => void) | undefined;
   const stop = ReportPoller.of(reports).listen({
@@ -41,10 +42,12 @@ export async function streamOverview(
     },
   });
   signal.addEventListener('abort', () => wake?.(), { once: true });
+
   try {
     for (let position = 0; !signal.aborted; ) {
       // A repair has replaced the member's report source. End the stream, so that the page reconnects to the new one.
       if (door.reports !== reports) throw new CallError(503, 'stopped', 'this member has been repaired');
+
       const round = unsent;
       unsent = undefined;
       if (round === undefined) {
@@ -53,10 +56,12 @@ export async function streamOverview(
         });
         continue;
       }
+
       const overview = overviews.get(round) ?? overviewOf(round);
       overviews.set(round, overview);
       const events = eventsAfter(position, round, memberNameLookup(round));
       position = Math.max(position, ...round.events.map((event) => event.position));
+
       await send({
         overview:
           door.stillMay(EVERY_KEY) || door.stillMay(MONITOR) ? { ...overview, keys: round.status.keys } : overview,

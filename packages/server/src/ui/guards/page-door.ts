@@ -54,6 +54,7 @@ export class PageDoor extends UserDoor {
       super.execute(command, done, long);
       return;
     }
+
     const run = (release: Release | undefined): void => {
       const finish = (result: Result<Response>): void => {
         release?.();
@@ -68,6 +69,7 @@ export class PageDoor extends UserDoor {
         finish({ ok: true, value: response.response });
         long?.(response, resultsMax);
       };
+
       try {
         if (release === undefined) onResult(AUDIT_FULL);
         else super.execute(command, onResult, long && onLongResponse);
@@ -76,6 +78,7 @@ export class PageDoor extends UserDoor {
         throw error;
       }
     };
+
     const reservation = auditor.reserve(command);
     if (reservation instanceof Promise) reservation.then(run).catch((error: Error) => this.#rules.fail(error));
     else run(reservation);
@@ -107,6 +110,7 @@ export class PageDoor extends UserDoor {
     const access = { kind: 'watch', key: options.key, rangeEnd: options.rangeEnd } as const;
     this.#requireServing();
     this.requirePermission(access);
+
     return super.watch(options, {
       events: (events, revision) => {
         if (this.stillMay(access)) return sink.events(events, revision);

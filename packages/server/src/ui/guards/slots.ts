@@ -69,6 +69,7 @@ export class FairQueue {
         // Yield to the event loop between calls.
         await nextTurn();
       }
+
       this.#queuesByCaller.delete(caller);
       if (queue.size > 0) this.#queuesByCaller.set(caller, queue);
     }

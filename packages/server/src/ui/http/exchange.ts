@@ -67,11 +67,13 @@ export class PageExchange {
     this.incoming = incoming;
     this.#outgoing = outgoing;
     this.#onFault = onFault;
+
     const onTimeout = (): void => this.interrupt(504, 'timeout', `the call took longer than ${timeoutMs} ms`);
     this.#deadline = setTimeout(onTimeout, timeoutMs).unref();
     onEviction(incoming, (reason) => {
       this.fail(new CallError(429, 'too-many-requests', reason, { retryAfterMs: 1000 }));
     });
+
     // A member's port allows half-closed connections, so a closed tab shows only as the end of the socket's input.
     const { socket } = incoming;
     const stopListening = onInputEnd(socket, () => void (this.isWriting || outgoing.destroy()));
@@ -113,6 +115,7 @@ export class PageExchange {
         reservationOf(incoming)?.enter('working');
         resolve(body);
       });
+
       onAbort(this.signal, () => {
         stopReading();
         reject(CALL_ENDED);
@@ -145,6 +148,7 @@ export class PageExchange {
   async stream(run: (send: (text: string) => Promise<void>) => Promise<void>, reauthorize?: () => void): Promise<void> {
     clearTimeout(this.#deadline);
     reservationOf(this.incoming)?.enter('standing');
+
     // Poll whether the application's server is closing: server.close() waits for every response, and emits no event
     // when it is called.
     const { server } = this.incoming.socket as { readonly server?: { readonly listening: boolean } };
@@ -159,8 +163,10 @@ export class PageExchange {
       }
       return this.signal.aborted ? Promise.resolve() : this.#write(text);
     };
+
     const heartbeat = setInterval(() => void send(':\n\n'), HEARTBEAT_MS).unref();
     onAbort(this.signal, () => clearInterval(heartbeat));
+
     const running = run(send);
     // Delay the headers by one event loop iteration, so that invalid arguments can still set the HTTP status.
     const head = setImmediate(() => void send(':\n\n'));
@@ -175,6 +181,7 @@ export class PageExchange {
     if (outgoing.writableLength > UNSENT_BYTES_MAX) outgoing.destroy();
     else if (outgoing.write(text)) return Promise.resolve();
     chargeUnread(outgoing);
+
     this.#drained ??= new Promise((resolve) => {
       const stalled = setTimeout(() => outgoing.destroy(), STALLED_MS).unref();
       const done = (): void => {
@@ -182,6 +189,7 @@ export class PageExchange {
         this.#drained = undefined;
         resolve();
       };
+
       const stop = onAbort(this.signal, done);
       outgoing.once('drain', () => {
         chargeUnread(outgoing);
@@ -189,6 +197,7 @@ export class PageExchange {
         done();
       });
     });
+
     return this.#drained;
   }
 

@@ -22,11 +22,14 @@ export async function sendFile(
   const { PAGE_FILES } = await import('@quorate/ui/files');
   const file = Object.hasOwn(PAGE_FILES, name) ? PAGE_FILES[name] : undefined;
   if (file === undefined) return sendText(outgoing, 404, 'file not found');
-  if (method !== 'GET' && method !== 'HEAD')
+  if (method !== 'GET' && method !== 'HEAD') {
     return sendText(outgoing, 405, 'method not allowed: use GET', { allow: 'GET, HEAD' });
+  }
+
   const encoding = ['br', 'gzip'].find((one) => accepts(headers['accept-encoding'] ?? '', one));
   const packed = Buffer.from(encoding === 'br' ? file.brotli : file.gzip, 'base64');
   const body = encoding === undefined ? gunzipSync(packed) : packed;
+
   outgoing.writeHead(200, {
     'cache-control': MUTABLE.has(name) ? 'no-cache' : 'private, max-age=31536000, immutable',
     ...(encoding !== undefined && { 'content-encoding': encoding }),

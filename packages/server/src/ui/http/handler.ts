@@ -80,6 +80,7 @@ export class PageHandler {
     const exchange = new PageExchange(incoming, outgoing, timeoutMs, onFault);
     this.#exchanges.add(exchange);
     void exchange.closed.then(() => this.#exchanges.delete(exchange));
+
     const unpin = reservationOf(incoming)?.pin();
     try {
       if (mayBeDnsRebinding(incoming, this.#hosts)) {
@@ -89,11 +90,13 @@ export class PageHandler {
         const shown = JSON.stringify(host.slice(0, 253));
         throw new CallError(421, 'foreign-host', `host ${shown} is not allowed${advice}`);
       }
+
       const reason = crossOriginReason(incoming.headers);
       if (reason !== undefined) {
         onForeign?.(incoming, 'Origin', incoming.headers.origin ?? '');
         throw new CallError(403, 'foreign-origin', reason);
       }
+
       if (incoming.method !== 'POST') {
         outgoing.setHeader('allow', 'POST');
         throw new CallError(405, 'method-not-allowed', 'method not allowed: use POST');
@@ -102,6 +105,7 @@ export class PageHandler {
         outgoing.setHeader('connection', 'close');
         throw STOPPING;
       }
+
       await responder(name, exchange);
     } catch (error) {
       exchange.fail(error);
@@ -121,12 +125,14 @@ export async function execute<Context>(
 ): Promise<void> {
   exchange.signal.throwIfAborted();
   exchange.isWriting = call.kind === 'write';
+
   if (call.kind === 'stream') {
     await exchange.stream(async (send) => {
       await call.run(body, context, (message) => send(`data: ${JSON.stringify(message)}\n\n`));
     }, reauthorize);
     return;
   }
+
   const response = await call.run(body, context, async () => {});
   // A write is not authorized again, because it may have ended its own caller's login.
   if (call.kind === 'read') reauthorize();

@@ -15,6 +15,7 @@ export const RESULT_BYTES_MAX: number = 64 * 1024 * 1024;
 export function encodeResult(result: unknown, bytesMax: number = RESULT_BYTES_MAX): Buffer {
   const pieces: Buffer[] = [];
   let [text, bytes] = ['', 0];
+
   const flush = (): void => {
     const piece = Buffer.from(text);
     text = '';
@@ -23,6 +24,7 @@ export function encodeResult(result: unknown, bytesMax: number = RESULT_BYTES_MA
     if (bytes <= bytesMax) return;
     throw new CallError(400, 'answer-too-large', `the result is too large to show: the limit is ${bytesMax} bytes`);
   };
+
   const write = (given: unknown): void => {
     const value = (given as { toJSON?: () => unknown } | null | undefined)?.toJSON?.() ?? given;
     if (typeof value === 'string' && value.length > PIECE_CHARS) {
@@ -50,6 +52,7 @@ export function encodeResult(result: unknown, bytesMax: number = RESULT_BYTES_MA
     } else text += JSON.stringify(value) ?? 'null';
     if (text.length >= PIECE_CHARS) flush();
   };
+
   write(result);
   flush();
   return Buffer.concat(pieces);

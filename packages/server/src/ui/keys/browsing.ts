@@ -34,6 +34,7 @@ export async function browse<Response extends object>(
     let busyUntilMs = 0;
     let count = 0;
     const deadlineMs = performance.now() + SOFT_DEADLINE_MS;
+
     const advance = (): boolean => {
       signal.throwIfAborted();
       if (view.isAborted) throw new CallError(503, 'busy', 'the member aborted this read to free memory; try again');
@@ -43,6 +44,7 @@ export async function browse<Response extends object>(
       revision = door.header.revision;
       return step.done !== true && performance.now() >= busyUntilMs;
     };
+
     while (step.done !== true) {
       if (busyUntilMs > 0) await rest(PAUSE_MS);
       await slicedWork.run(advance, browse);

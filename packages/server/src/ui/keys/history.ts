@@ -38,6 +38,7 @@ export const HISTORY_CALLS: PageCallTable<Pick<KeysCalls, 'keys/changes' | 'keys
     (given, context) => {
       if ((given.key === undefined) === (given.prefix === undefined)) throw invalid('specify either prefix or key');
       if (given.key !== undefined) context.requirePermission(rangeOf(given.key, undefined));
+
       return browse(context, function* (view) {
         const query = {
           through: given.through ?? view.revision,

@@ -97,6 +97,7 @@ export const READ_CALLS: PageCallTable<Pick<KeysCalls, 'keys/children' | 'keys/s
       const at = requireReadableRevision(view, given.revision);
       const version = yield* view.versionAt(view.walk(view.visibleIntervals([keyInterval(given.key)]), at).head, at);
       if (version === NO_VERSION) return {};
+
       const { value, createRevision, modRevision, version: count, lease } = view.keyValue(version);
       const found: KeyDetails = {
         value: modRevision === given.knownRevision ? undefined : jsonBytes(value),

@@ -21,6 +21,7 @@ export function* inRestoreOrder(walk: Walk, first: Key, visitor: DifferenceVisit
     refused ??= sorted.find((one, at) => at >= begin && !visitor.visit(one))?.key;
     return refused === undefined;
   };
+
   const next = yield* walk(groupPrefixOf(first) ?? first, {
     visit: (one) => {
       const group = groupPrefixOf(one.key);

@@ -53,6 +53,7 @@ function isSkipped({ prefix, dropsLeases }: RestoreRequest, difference: Differen
   // For a key that the user has named and whose lease is the same, this is an ordinary edit, such as the Undo of a
   // saved value.
   if (prefix === undefined && left !== undefined && left.lease === right?.lease) return false;
+
   const reason = reasonToSkip({
     // Without a prefix, the user has named each key.
     isRecord: hasRecipePrefix(key) && !hasRecipePrefix(prefix ?? key),
@@ -121,11 +122,13 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
         const withoutChoice = { ...given, dropsLeases: false };
         const steps = new RestoreSteps();
         let [leaseGone, leftAlone, keyBytes] = [0, 0, 0];
+
         const isMore = yield* scanChanges(view, given, '', steps, (one) => {
           if (isSkipped(withChoice, one)) {
             leftAlone++;
             return;
           }
+
           const { key, left, right } = one;
           if (!isSkipped(given, one)) {
             counts[left === undefined ? 'created' : right === undefined ? 'deleted' : 'changed']++;
@@ -134,6 +137,7 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
           if (shown.length < LIMIT_DEFAULT && keyBytes < RESULT_KEY_BYTES_MAX) shown.push(one);
           keyBytes += key.length;
         });
+
         steps.requireHistoryCapacity(context, given.revision);
         const differences = yield* rowsOf(view, shown, differenceRow);
         return { differences, counts, leaseGone, leftAlone, steps: steps.count, isMore };
@@ -157,6 +161,7 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
         },
         shouldStop: () => false,
       });
+
       // The first step checks the history's capacity for all steps, so that a refusal comes before any write. Each
       // later step checks only its own write.
       if (given.from === '' && following !== undefined) {
@@ -167,6 +172,7 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
       steps.requireHistoryCapacity(context, given.revision);
       return { ...step, next: following, operations: step.changes.map(operationOf) };
     });
+
     const compares = changes.map(({ key, left }) => modRevisionEquals(key, left?.modRevision ?? 0));
     const otherwise = 'a key was modified in the meantime, and that change would be lost';
     const done = changes.length === 0 ? latest : (await transact(context, compares, operations, otherwise)).revision;

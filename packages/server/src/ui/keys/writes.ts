@@ -30,6 +30,7 @@ export async function transact(
   const result = await new Promise<Result<StoreResponse>>((resolve) =>
     door.execute({ operation, limits: undefined }, resolve),
   );
+
   if (!result.ok) throw new QuorateError(result.code, result.outcome, result.message);
   if (result.value.kind === 'error') throw storeError(result.value);
   const response = result.value as TxnResponse;

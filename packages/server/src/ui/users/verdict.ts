@@ -24,9 +24,11 @@ export function verdictOf(auth: AuthState, clusterVersion: number, user: User, a
     const authorizer = new Authorizer(state, NO_LEASES, () => clusterVersion);
     return authorizer.refusalOf({ user: user.name, revision: auth.revision }, access) === undefined;
   };
+
   if (!allow(user.roles)) return { isAllowed: false, roles: [], isJoint: false };
   const enough = user.roles.filter((role) => allow([role]));
   if (enough.length > 0) return { isAllowed: true, roles: enough.map(jsonKey), isJoint: false };
+
   let needed = user.roles;
   for (const role of needed.length > MINIMIZED_ROLES_MAX ? [] : needed) {
     const others = needed.filter((other) => other !== role);

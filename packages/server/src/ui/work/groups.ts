@@ -24,6 +24,7 @@ export async function largestGroups(
   // This read also checks the caller's permission, which the walk does not.
   const { count } = await store.kv.range({ prefix: keys.groups, countOnly: true, signal });
   if (count === 0) return { rows: [], total: 0, isMore: false };
+
   const found = await rank(keys, context);
   const withFirst = async (group: JobGroup): Promise<JobGroup> => ({
     ...group,
@@ -44,20 +45,24 @@ function rank(keys: QueueKeys, context: PageCallContext): Promise<LargestGroups>
     const walk = view.walk(view.visibleIntervals([prefixInterval(prefix)]), view.revision);
     for (let left = COMPARED_MAX, key = walk.key; key !== undefined && left > 0; left--, key = walk.key) {
       if (view.spend(2 * SEEK_WORK + key.length / BYTES_PER_WORK)) yield;
+
       const slash = key.indexOf('/', prefix.length);
       if (slash === -1) {
         walk.next();
         continue;
       }
+
       walk.seek(prefixInterval(key.slice(0, slash + 1)).end);
       const escaped = Buffer.from(key.slice(prefix.length, slash), 'latin1').toString();
       const name = escaped.replaceAll(/%25|%2F/g, decodeURIComponent);
       const jobs = isGroup(name) ? countUnderPrefix(context, keys.groupPrefix(name)) : 0;
       if (jobs === 0) continue;
+
       total += 1;
       rows.splice(rows.findLastIndex((other) => other.jobs >= jobs) + 1, 0, { name, jobs });
       rows.splice(SHOWN_MAX);
     }
+
     return { rows, total, isMore: walk.key !== undefined };
   });
 }

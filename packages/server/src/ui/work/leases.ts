@@ -71,6 +71,7 @@ export function listLeases({ filter = '', after }: NamesRequest, context: PageCa
   const from = Math.max(0, Math.trunc(Number(after)) || 0);
   const matches = matcherOf(keyOf(filter));
   const seesAll = isRoot(context);
+
   return inSlices(context, function* (view) {
     const all = view.keyspace.leases.freeze();
     const rows: Lease[] = [];
@@ -79,15 +80,18 @@ export function listLeases({ filter = '', after }: NamesRequest, context: PageCa
       if (view.spend(seesAll ? 1 : 2)) yield;
       if (filter !== '' && !matches(id.toString(16)) && !(yield* hasKey(id, matches, view))) continue;
       if (!isVisible(id, view, context)) continue;
+
       count += 1;
       if (count <= from) continue;
       if (rows.length === PAGE_ROWS || bytes >= RESULT_KEY_BYTES_MAX) {
         return { rows, next: String(from + rows.length), total: seesAll && filter === '' ? all.size : undefined };
       }
+
       const row = leaseOf(id, 1, view, context);
       rows.push(row);
       bytes += Buffer.byteLength(row.keys[0]?.base64 ?? '', 'base64');
     }
+
     return { rows, total: count };
   });
 }

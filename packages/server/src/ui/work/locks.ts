@@ -68,6 +68,7 @@ function* scanLockKeys(
     if (found?.lease === lease) visit(name, found);
     view.work += 8;
   };
+
   for (const { lease, ttlMs } of leases.freeze()) {
     if (view.spend(1)) yield;
     if (ttlMs !== undefined || lease < 0n) continue;
@@ -91,6 +92,7 @@ function lockOf(name: Key, queue: LockQueue, context: PageCallContext): Lock | u
       length -= 1;
       continue;
     }
+
     const participant = parseParticipant(found.value);
     const who = participant === undefined ? found.value : Buffer.from(participant.process);
     if (participant !== undefined) lockType ??= { kind: participant.kind, count: participant.count ?? 1 };
@@ -98,6 +100,7 @@ function lockOf(name: Key, queue: LockQueue, context: PageCallContext): Lock | u
     const process = who.length === 0 ? undefined : jsonBytes(who.subarray(0, NAME_BYTES_MAX));
     places.push({ process, askedAt: participant?.askedAt, revision, lease });
   }
+
   return length === 0 ? undefined : { name: jsonKey(name), kind: 'lock', count: 1, ...lockType, length, places };
 }
 
@@ -117,6 +120,7 @@ export function listLocks({ filter = '', after }: NamesRequest, context: PageCal
     let fitting = 0;
     const isWanted = (name: Key): boolean =>
       (after === undefined || name > after) && name <= (names[fitting] ?? name) && matches(name);
+
     yield* scanLockKeys(view, context, isWanted, (name, entry) => {
       if (!queues.has(name)) {
         // Keep the next two waiters too, in case the holder releases the lock during the scan.
@@ -127,6 +131,7 @@ export function listLocks({ filter = '', after }: NamesRequest, context: PageCal
       }
       queues.get(name)?.add(entry);
     });
+
     const listed = names.slice(0, fitting);
     const rows = listed.flatMap((name) => lockOf(name, queues.get(name) as LockQueue, context) ?? []);
     const next = names.length > listed.length ? listed.at(-1) : undefined;
@@ -152,6 +157,7 @@ export async function showLock(name: Key, context: PageCallContext): Promise<Loc
       if (found !== undefined && found.lease > 0n && found.key === name + leaseSuffixOf(found.lease)) queue.add(found);
       if (view.spend(4)) yield;
     }
+
     return lockOf(name, queue, context);
   });
 }

@@ -50,6 +50,7 @@ async function oldestOf(request: Request, reader: Store, signal: AbortSignal): P
   const cursor = { id, revision: Number(revision) };
   const { failed } = await reader.queue(queue).counts({ signal });
   const most = Math.max(JOBS_PER_CALL_MAX, Math.floor(failed * RETRIED_SHARE));
+
   let jobs: JobRef[] = [];
   let after: string | undefined;
   do {
@@ -59,6 +60,7 @@ async function oldestOf(request: Request, reader: Store, signal: AbortSignal): P
     if (after === undefined || jobs.length > 2 * most) jobs = jobs.toSorted(byAge).slice(0, most);
     await nextTurn();
   } while (after !== undefined);
+
   const last = jobs[most - 1];
   return { jobs, next: last && cursorOf(request, last) };
 }
@@ -79,11 +81,13 @@ async function changeJobs(request: Request, context: PageCallContext): Promise<C
   const { state, group, change, seenRevision, after } = request;
   const reader = boundedStore(context, READ_BYTES_MAX);
   const [queue, keys] = [store.queue(request.queue), new QueueKeys(request.queue)];
+
   const withGroup = async (found: JobRef): Promise<JobRef & { readonly group?: string | undefined }> => {
     if (change === 'remove' && group === undefined) return found;
     const job = await jobOf(store, keys, found.id, { signal }, unparsedJobIn);
     return job?.state === state ? { ...found, group: job.group } : found;
   };
+
   const retry = ({ id }: JobRef): Promise<boolean> => queue.retry(id, { signal });
   const remove = async ({ id, revision }: JobRef): Promise<boolean> => {
     if (state !== 'failed') return await queue.remove(id, { signal });
@@ -94,9 +98,11 @@ async function changeJobs(request: Request, context: PageCallContext): Promise<C
     const txn = store.txn().when(...isUnchanged);
     return (await txn.do(...deletions).commit({ signal })).succeeded;
   };
+
   const { jobs, next } = await (change === 'retry'
     ? oldestOf(request, reader, signal)
     : windowOf(reader, keys, { state, after, keysMax: JOBS_PER_CALL_MAX, signal }));
+
   const endMs = store.clock.nowMs() + CALL_MS_MAX;
   let changed = 0;
   for (let from = 0; from < jobs.length; from += BATCH_SIZE) {
@@ -107,5 +113,6 @@ async function changeJobs(request: Request, context: PageCallContext): Promise<C
     changed += results.filter(Boolean).length;
     await nextTurn();
   }
+
   return { changed, next };
 }

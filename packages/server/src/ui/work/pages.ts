@@ -85,12 +85,15 @@ export async function listRows<Row>(
   // The empty transaction waits until this member has all earlier writes.
   await context.store.txn().commit({ signal: context.signal });
   const page = await namesOf(request, context, registry);
+
   const read = async (name: string): Promise<Row | undefined> => {
     const bad = (problem: string): Row => registry.errorRowOf(name, problem);
-    if (name.length > NAME_CHARS_MAX)
+    if (name.length > NAME_CHARS_MAX) {
       return bad(`the name is too long to show: the limit is ${NAME_CHARS_MAX} characters`);
+    }
     return await readOrFallback(registry.rowOf(name), bad);
   };
+
   const rows = await rowsOf(page.rows, read, registry.batchSize);
   return { ...page, rows: rows.filter((row) => row !== undefined) };
 }
@@ -106,6 +109,7 @@ function namesOf(
     /** The smallest names so far, in order: those of the page, and one more. */
     const names: string[] = [];
     let total = 0;
+
     const keys = view.walk(view.visibleIntervals([prefixInterval(prefix)]), view.revision);
     for (let key = keys.key; key !== undefined; keys.next(), key = keys.key) {
       if (view.spend(4 + key.length / BYTES_PER_WORK)) yield;
@@ -114,12 +118,14 @@ function namesOf(
       if (whole === undefined || !matches(whole) || !mayRead(context, prefixInterval(keyOf(dataPrefixOf(whole))))) {
         continue;
       }
+
       const name = whole.length > NAME_CHARS_MAX ? `${Buffer.from(whole.slice(0, NAME_CHARS_MAX)).toString()}…` : whole;
       total += 1;
       if ((after !== undefined && name <= after) || name > (names[PAGE_ROWS] ?? name) || names.includes(name)) continue;
       names.splice(names.findLastIndex((other) => other < name) + 1, 0, name);
       names.splice(PAGE_ROWS + 1);
     }
+
     const rows = names.slice(0, PAGE_ROWS);
     return { rows, next: names.length > PAGE_ROWS ? rows.at(-1) : undefined, total };
   });

@@ -88,11 +88,13 @@ async function scheduleProblemsOf(context: PageCallContext): Promise<SchedulePro
   const failedSchedules = new Tally();
   const schedules = new Tally();
   const withoutProcesses: string[] = [];
+
   const isCut = await visitKeys(context, SCHEDULES_PREFIX, (key) => {
     const name = scheduleNameOf(key);
     if (name === undefined) return;
     const keys = keysOf(name);
     if (String(key) !== keys.settings || !mayRead(context, prefixInterval(keyOf(keys.prefix)))) return;
+
     const runs = context.door.store().get(keyOf(keys.runs));
     const latest = runs && parseRuns(parseRecord(runs.value))?.[0];
     if (latest?.error !== undefined && !isMissed(latest)) failedSchedules.add(name);
@@ -101,9 +103,11 @@ async function scheduleProblemsOf(context: PageCallContext): Promise<SchedulePro
       withoutProcesses.push(name);
     }
   });
+
   // A schedule without processes records nothing, so its pattern must be evaluated, which can take milliseconds.
   const rows = await rowsOf(withoutProcesses.slice(0, PAGE_ROWS), (name) => showSchedule(name, context), 2);
   for (const row of rows) if (row?.missedAt !== undefined) schedules.add(row.name);
+
   schedules.isMore = isCut || withoutProcesses.length > PAGE_ROWS;
   failedSchedules.isMore = isCut;
   return { schedules, failedSchedules };

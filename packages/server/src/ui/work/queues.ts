@@ -75,10 +75,12 @@ export async function showQueue({ name }: RequestOf<'queue'>, context: PageCallC
   const { signal } = context;
   const { revision } = context.door.header;
   const queue = await rowOf(name, boundedStore(context, READ_BYTES_MAX), signal);
+
   const read = workerRecordsOf(boundedStore(context, WORKERS_BYTES_MAX), new QueueKeys(name), { signal });
   const records = await readOrFallback(read, () => [undefined]);
   const workers = records.filter((worker) => worker !== undefined).slice(0, WORKERS_MAX);
   const problem = `a value under ${name}/.queue/workers/ is too large or is not a valid worker record`;
+
   return {
     queue: records.includes(undefined) ? { problem, ...queue } : queue,
     revision,
@@ -178,6 +180,7 @@ async function candidatesOf(request: RequestOf<'jobs'>, store: Store, signal: Ab
       after: (count) => (count < ids.length ? OFFSET_CURSOR_PREFIX + (from + count) : undefined),
     };
   }
+
   const ids: string[] = [];
   for (let windows = 0; windows < WINDOWS_MAX; windows += 1) {
     // Most lists fill a page with their first window, so that one is small.
@@ -187,6 +190,7 @@ async function candidatesOf(request: RequestOf<'jobs'>, store: Store, signal: Ab
     last = next;
     if (last === undefined || ids.length >= readMaxOf(request)) break;
   }
+
   return { order: 'id', ids, after: (count) => (count < ids.length ? `>${ids[count - 1]}` : last && `>${last}`) };
 }
 
@@ -194,6 +198,7 @@ export async function listJobs(request: RequestOf<'jobs'>, context: PageCallCont
   const { signal } = context;
   const [store, keys] = [boundedStore(context, READ_BYTES_MAX), new QueueKeys(request.queue)];
   const { order, ids, after } = await candidatesOf(request, store, signal);
+
   const jobOrBad = (id: string): Promise<Job | undefined> =>
     readOrFallback(jobOf(store, keys, id, signal), (error) => ({
       id,
@@ -204,6 +209,7 @@ export async function listJobs(request: RequestOf<'jobs'>, context: PageCallCont
       failures: 0,
       error,
     }));
+
   const rows: Job[] = [];
   let [read, bytes] = [0, 0];
   const readMax = Math.min(ids.length, readMaxOf(request));
@@ -220,6 +226,7 @@ export async function listJobs(request: RequestOf<'jobs'>, context: PageCallCont
     read += some.length;
     await nextTurn();
   }
+
   return { rows, order, next: after(read) };
 }
 

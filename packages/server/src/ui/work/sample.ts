@@ -34,6 +34,7 @@ export async function startSample(
 ): Promise<void> {
   const webs = await Promise.all([storeOf('web-1/4120'), storeOf('web-2/3877'), storeOf('web-3/5209')]);
   const workers = await Promise.all([storeOf('worker-1/812'), storeOf('worker-2/790')]);
+
   const { clock } = webs[0];
   const running = linkSignals(signal);
   const endMs = clock.nowMs() + SETUP_TIMEOUT_MS;
@@ -51,6 +52,7 @@ export async function startSample(
       }
     },
   };
+
   try {
     await writeKeys(webs[0]);
     await Promise.all([startQueues(shop), startSchedules(shop), startLocks(shop), startServices(shop)]);
@@ -80,6 +82,7 @@ async function writeKeys(store: Store): Promise<void> {
   if (!succeeded) {
     throw new StoreError('conflict', 'rejected', `the sample data needs the prefix ${ROOT}, which is in use`);
   }
+
   for (const [key, value] of CHANGES) {
     if (value === undefined) await store.kv.deleteRange({ prefix: ROOT + key });
     else await store.kv.put(ROOT + key, textOf(value));
@@ -101,6 +104,7 @@ async function startQueues({ webs: [web], workers, signal, run, until }: Shop): 
     const value = { template: 'review', order, to: `customer-${order}@example.com` };
     await emails.add(value, { id: `review-${order}`, delayMs: (2 + 5 * index) * HOUR_MS });
   }
+
   // Each error lasts for all attempts, and is gone when a user retries the job.
   const attempts = 3;
   const send = ({ id, attempt }: { readonly id: string; readonly attempt: number }): void => {
@@ -123,6 +127,7 @@ async function startQueues({ webs: [web], workers, signal, run, until }: Shop): 
   for (const month of ['07', '08', '09']) {
     await web.queue(`${ROOT}exports`).add({ report: 'vat', month }, { id: `vat-${month}` });
   }
+
   const webhooks = web.queue(`${ROOT}webhooks`);
   const announce = (...orders: readonly number[]): Promise<unknown> =>
     webhooks.addMany(
@@ -136,6 +141,7 @@ async function startQueues({ webs: [web], workers, signal, run, until }: Shop): 
     keepDoneMs: 24 * HOUR_MS,
   });
   run(limited.work(() => ({ status: 200 }), { ttlMs, signal }));
+
   await announce(10_478, 10_479);
   await until(async () => (await webhooks.counts()).done === 2);
   await webhooks.pause();
@@ -166,6 +172,7 @@ async function startSchedules({ workers, signal, run, until }: Shop): Promise<vo
     for (const worker of workers) {
       run(worker.schedule(ROOT + name, pattern, work, { timeZone, signal, onError: () => {} }));
     }
+
     const schedule = first.scheduled(ROOT + name);
     await until(async () => (await schedule.status())?.processes.length === workers.length);
     for (let done = 1; done <= runs; done += 1) {
@@ -173,6 +180,7 @@ async function startSchedules({ workers, signal, run, until }: Shop): Promise<vo
       await until(async () => ((await schedule.status())?.runs.length ?? 0) >= done);
     }
   });
+
   await Promise.all(started);
   await first.scheduled(`${ROOT}newsletter`).pause();
 }
@@ -184,6 +192,7 @@ async function startLocks({ webs, workers, signal, run, until }: Shop): Promise<
     await untilAborted(either.signal);
     either.end();
   };
+
   const queueUp = async (
     name: string,
     stores: readonly Store[],
@@ -194,6 +203,7 @@ async function startLocks({ webs, workers, signal, run, until }: Shop): Promise<
       await until(async () => (await store.kv.range({ prefix: `${ROOT}${name}/`, countOnly: true })).count > ahead);
     }
   };
+
   await Promise.all([
     queueUp('locks/migration', webs, (store, name) => store.lock(name, options, hold)),
     queueUp('locks/payment-api', [...workers, ...webs], (store, name) =>
