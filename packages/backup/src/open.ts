@@ -71,6 +71,7 @@ async function openCredentials(
     );
   }
   if (role !== undefined) return role;
+
   const credentials = named ?? defaultCredentials(env, warnIdentity);
   await credentials();
   return credentials;
@@ -85,6 +86,7 @@ async function openBucket(
   const env = withFileVariables(given, target.s3?.variables, warnIdentity);
   const location = checkBackupTarget(target, env);
   if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist, lastGeneration);
+
   const { s3 = {} } = target;
   const ca = s3.caFile === undefined ? undefined : await readCaFile(s3.caFile);
   const credentials =

@@ -86,12 +86,14 @@ export function planRetention(fulls: readonly FullBackup[], window: RetentionOpt
   // of the original.
   const replacesLater = (full: UsableFullBackup): boolean =>
     usable.some(({ index, record }) => index < full.index && record.timeMs > full.record.timeMs);
+
   // Every full backup after an unresolved mismatch may have the same wrong state, and only an operator can decide.
   const conflictIndex = fulls.find(hasUnresolvedMismatch)?.index ?? Infinity;
   const base = oldestBackupToKeep(
     usable.filter((full) => full.index < conflictIndex && !isSuspect(full) && !replacesLater(full)),
     window,
   );
+
   const isAbandoned = (full: FullBackup): boolean =>
     !isFinished(full) && full.writer === window.writer && full.index < (usable.at(-1)?.index ?? 0);
   const oldest = base ?? usable[0];
@@ -117,21 +119,25 @@ export async function verifyRetentionPlan(
 ): Promise<void> {
   if (!plan.fulls.some(isFinished)) return;
   requireDecryptable(plan.fulls);
+
   // The whole log is listed to detect a second cluster on this timeline, because the full backup that stays could be
   // that cluster's.
   const timeline = await listSingleTimeline(archive, id, signal);
   const fulls = timeline.fulls.filter(({ name }) => !plan.fulls.some((full) => full.name === name));
   const { highestRevision } = timeline;
   const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
+
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
   if (timeline.fulls.some((one) => hasUnresolvedMismatch(one) && one.index <= (plan.earliest?.index ?? 0))) {
     throw new ArchiveError('ambiguous', 'a full backup has an unresolved state mismatch');
   }
   if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full backup to be retained is missing');
+
   // The plan may have missed that a clone of the cluster could have written this backup, because only the whole log
   // shows that.
   const full = oldest.find((one) => !isSuspect(one))?.name;
   if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full backup to be retained is in doubt');
+
   await requireRestorable(archive, remaining, { depth: 'listed', signal });
   await requireRestorable(archive, remaining, { depth: 'read', full, isFullBackupOnly: true, checkState, signal });
 }
@@ -246,12 +252,14 @@ function timelinesReplacedBefore(catalog: Catalog, startMs: number): string[] {
       .filter(({ earliest }) => earliest !== undefined && earliest.timeMs <= startMs)
       .flatMap((timeline) => ancestorsOf(catalog, timeline)),
   );
+
   // A timeline's own cluster may still be alive, and a child that began inside the retention period finds its earlier
   // moments in its parent.
   const isInUse = ({ id, latest, fulls }: Timeline): boolean =>
     [latest, ...fulls.map(({ record }) => record)].some((moment) => moment !== undefined && moment.timeMs > startMs) ||
     catalog.timelines.some(({ record }) => record?.parent?.timeline === id && record.timeMs > startMs);
   for (const timeline of replaced) if (isInUse(timeline)) replaced.delete(timeline);
+
   // A timeline goes only with all its ancestors. An ancestor that stayed would otherwise look unrelated to the later
   // timelines.
   return [...replaced]
@@ -275,19 +283,23 @@ export async function planPrune(
   const startMs = nowMs - Math.max(keepMs, ...catalog.timelines.map(({ notes }) => longestKeepMs(notes.ends)));
   const ids = timelinesReplacedBefore(catalog, startMs);
   if (ids.length === 0) return ids;
+
   // This check uses all timelines, because the deletion could otherwise hide an ambiguity that the operator must
   // resolve.
   for (const { parent, problem } of droppedEntryWarnings(catalog, chooseTimeline(catalog))) {
     if (ids.includes(parent)) throw new ArchiveError('ambiguous', problem, { choices: [parent] });
   }
   requireDecryptable(catalog.timelines.flatMap(({ id, fulls }) => (ids.includes(id) ? fulls : [])));
+
   const remaining = withoutTimelines(catalog, ids);
   const latest = await requireRestorable(archive, remaining, { depth: 'read', checkState });
+
   const { reader } = await checkRestorable(archive, catalog, { depth: 'listed' });
   // If the current backup may hold wrong data, an earlier timeline may have the only correct state, or the only
   // evidence.
   const [caveat] = reader?.caveats ?? [];
   if (caveat !== undefined) throw new ArchiveError('ambiguous', caveat, { choices: ids });
+
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
   const oldest = fulls.findLast(({ record }) => record.timeMs <= startMs);
   if (oldest === undefined || oldest.name === latest.reader?.full.name) return ids;

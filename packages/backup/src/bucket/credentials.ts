@@ -119,9 +119,11 @@ function fromFile(
   const file = expandHome(given, env);
   const wanted = env['AWS_PROFILE'] || 'default';
   let last: { readonly text: string; readonly credentials: BucketCredentials } | undefined;
+
   return async () => {
     const text = await readSettingFile('credentials file', file);
     if (text === last?.text) return last.credentials;
+
     const sections = parseSections(text, file);
     const profile = chooseProfile(sections, wanted);
     const isReplaced = profile !== wanted && !isOwn;
@@ -130,12 +132,15 @@ function fromFile(
         `the profile named by AWS_PROFILE is not in ${file}; profiles in ~/.aws/config are not read`,
       );
     }
+
     const credentials = parseCredentials(text, file, profile);
     last = { text, credentials };
+
     const warnAboutProfile = (problem: string): void =>
       warnIdentity?.(`the profile [${profile}] of ${file} ${problem}`, credentials.accessKeyId);
-    if (isReplaced)
+    if (isReplaced) {
       warnAboutProfile('is used because it is the only one, but the AWS tools would not select it; set AWS_PROFILE');
+    }
     if (sections.filter(({ name }) => name === profile).length > 1) {
       warnAboutProfile(
         'is defined more than once: Quorate uses the first section and the AWS SDK the last; keep only one',
@@ -148,6 +153,7 @@ function fromFile(
         "has a role_arn, but Quorate does not assume that role; use a profile without one, or set the role's environment variables",
       );
     }
+
     return credentials;
   };
 }
@@ -177,6 +183,7 @@ export function withFileVariables(
       `the profile [${profile}] takes precedence over the env file's AWS_ credentials; to use those, unset AWS_PROFILE`,
     );
   }
+
   const hasSource = Boolean(profile) || hasCredentialSource(env);
   const isOverridden = (name: string): boolean =>
     Boolean(env[name]) || (hasSource && (KEY_VARIABLE.test(name) || SOURCE_VARIABLE.test(name)));
@@ -206,10 +213,12 @@ export function credentialSource(
   if (hasKey && s3.credentialsFile !== undefined) {
     throw invalidSetting('specify either an S3 access key or a credentials file, not both');
   }
+
   const hasVariables = Boolean(env['AWS_ACCESS_KEY_ID'] || env['AWS_SECRET_ACCESS_KEY']);
   const file = s3.credentialsFile ?? (hasKey || hasVariables ? undefined : env['AWS_SHARED_CREDENTIALS_FILE']);
   if (file) return fromFile(file, env, warnIdentity, s3.credentialsFile !== undefined);
   if (!hasKey && !hasVariables) return undefined;
+
   const credentials = hasKey
     ? checkedCredentials('the backup settings', s3.accessKeyId, s3.secretAccessKey, s3.sessionToken)
     : checkedCredentials(

@@ -153,11 +153,13 @@ export class DirectoryBucket implements Bucket {
     return this.#run(`writing ${name}`, signal, async () => {
       const path = join(this.#root, name);
       const temporary = join(this.#root, TEMP_FOLDER, randomUUID());
+
       await this.#checkRoot();
       for (const file of [temporary, path]) await this.#refuseSymlinks(file);
       await makeDirectory(dirname(temporary));
       if (this.#checkedRootIdentity === undefined) await this.#checkRoot();
       await this.#removeStaleTempFiles();
+
       try {
         await sync(temporary, bytes);
         await makeDirectory(dirname(path));
@@ -204,6 +206,7 @@ export class DirectoryBucket implements Bucket {
       await this.#checkRoot();
       return found ?? [];
     });
+
     const page: string[] = [];
     const flush = (): Promise<ListedFile[]> => this.#run(what, signal, () => this.#statFiles(page.splice(0)));
     for (const name of names) {
@@ -254,9 +257,11 @@ export class DirectoryBucket implements Bucket {
       if (!this.#mustExist && last === undefined) return;
       throw new BucketError('no-bucket', `the directory ${root} does not exist: mount its disk, or create it`);
     }
+
     this.#mustExist = true;
     const identity = `${identityOf(found)}:${last}`;
     if (identity === this.#checkedRootIdentity) return;
+
     // The content decides, and not the device number, which may change when the same disk is mounted again.
     const isCurrent = last ? Math.max(...(await this.#listGenerationNumbers())) >= last : await this.#hasHeldBackup();
     if (isCurrent) this.#checkedRootIdentity = identity;

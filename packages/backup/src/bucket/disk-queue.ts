@@ -23,6 +23,7 @@ export class DiskQueue {
   run<Result>(work: () => Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
+
       const abort = (): void => {
         this.#waiting.delete(start);
         reject(signal?.reason);
@@ -38,6 +39,7 @@ export class DiskQueue {
             this.#waiting.values().next().value?.();
           });
       };
+
       signal?.addEventListener('abort', abort, { once: true });
       if (this.#running < RUNNING_MAX) start();
       else this.#waiting.add(start);

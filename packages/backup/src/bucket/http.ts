@@ -59,6 +59,7 @@ export async function send(options: BucketRequest): Promise<BucketResponse> {
     url.protocol === 'https:'
       ? secureRequest(url, { ...common, agent: HTTPS_AGENT, ca })
       : request(url, { ...common, agent: HTTP_AGENT });
+
   let timeout: Error | undefined;
   const giveUp = (problem: string): void => {
     timeout = new Error(problem);
@@ -69,6 +70,7 @@ export async function send(options: BucketRequest): Promise<BucketResponse> {
   outgoing.on('timeout', () => giveUp(`no response for ${timeoutMs} ms`));
   // An error after the response has begun reaches the reader of the body too.
   outgoing.on('error', () => undefined);
+
   try {
     const [response] = (await once(outgoing.end(body), 'response')) as [IncomingMessage];
     const status = response.statusCode ?? 0;
@@ -76,6 +78,7 @@ export async function send(options: BucketRequest): Promise<BucketResponse> {
     // The length in a response to HEAD is the file's, and no body follows.
     if (method === 'HEAD') delete response.headers['content-length'];
     const received = await readBody(response, bytesMax);
+
     // A server may refuse a request before it has read the body.
     if (!outgoing.writableFinished) outgoing.destroy();
     return { status, headers: response.headers, body: received };

@@ -26,8 +26,9 @@ export class MemoryBucket implements Bucket {
     return this.#request('put', name, signal, () => {
       const stored = this.files.get(name);
       if (stored === undefined) this.files.set(name, new Uint8Array(bytes));
-      else if (Buffer.compare(stored, bytes) !== 0)
+      else if (Buffer.compare(stored, bytes) !== 0) {
         throw new BucketError('exists', `${name} already exists with different content`);
+      }
     });
   }
 

@@ -150,6 +150,7 @@ export class RetryingBucket implements Bucket {
       });
       return open.pages.next();
     };
+
     for (;;) {
       const page = await this.#retry(next, this.#readDeadlines(0), signal);
       if (page.done === true) return;
@@ -196,6 +197,7 @@ export class RetryingBucket implements Bucket {
     const hooks = this.#hooks;
     const request = {};
     const begunMs = hooks.nowMs();
+
     try {
       for (let failures = 1; ; failures += 1) {
         try {
@@ -206,11 +208,13 @@ export class RetryingBucket implements Bucket {
           signal?.throwIfAborted();
           if (!(error instanceof BucketError) || error.kind !== 'unavailable') throw error;
           this.#hasResponded ||= error.isFromService;
+
           const { retryForMs, firstContactMs } = this.#policy;
           if (hooks.nowMs() - begunMs >= (this.#hasResponded ? retryForMs : firstContactMs)) throw error;
           // A mistyped address soon fails with its own error, so its retries are not reported.
           if (this.#hasResponded || firstContactMs >= retryForMs) hooks.onDelay(request, error.message);
         }
+
         await this.#abortable<void>(signal, (resolve) => [hooks.after(retryDelayMs(failures, this.#policy), resolve)]);
       }
     } finally {
@@ -229,6 +233,7 @@ export class RetryingBucket implements Bucket {
     const hooks = this.#hooks;
     const stop = new AbortController();
     let running = 0;
+
     try {
       const result = await this.#abortable<Result>(signal, (resolve, reject) => {
         const start = (): void => {
@@ -238,6 +243,7 @@ export class RetryingBucket implements Bucket {
           });
         };
         start();
+
         const timers = [hooks.after(limitMs, () => reject(new BucketError('unavailable', timeoutMessage(limitMs))))];
         if (hedgeAfterMs !== undefined) timers.push(hooks.after(hedgeAfterMs, start));
         if (overdueMs !== undefined) {
@@ -245,6 +251,7 @@ export class RetryingBucket implements Bucket {
         }
         return timers;
       });
+
       if (running > 1) stop.abort();
       return result;
     } catch (error) {

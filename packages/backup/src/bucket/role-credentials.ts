@@ -45,12 +45,14 @@ function webIdentityFetcher(env: Environment): CredentialFetcher | undefined {
   const { AWS_WEB_IDENTITY_TOKEN_FILE: file, AWS_ROLE_ARN: role } = env;
   if (!file) return undefined;
   if (!role) throw invalidSetting('AWS_WEB_IDENTITY_TOKEN_FILE requires AWS_ROLE_ARN');
+
   const url = urlFromEnv(env, 'AWS_ENDPOINT_URL_STS') ?? urlFromEnv(env, 'AWS_ENDPOINT_URL');
   if (url === undefined) {
     throw invalidSetting(
       'web identity credentials require AWS_ENDPOINT_URL_STS, such as https://sts.eu-central-1.amazonaws.com, or QUORATE_BACKUP_S3_AWS_SDK=true',
     );
   }
+
   return async (ca) => {
     const form = new URLSearchParams({
       Action: 'AssumeRoleWithWebIdentity',
@@ -62,6 +64,7 @@ function webIdentityFetcher(env: Environment): CredentialFetcher | undefined {
     });
     const headers = { 'content-type': 'application/x-www-form-urlencoded' };
     const xml = await requestCredentials({ method: 'POST', url, headers, body: Buffer.from(form.toString()) }, ca);
+
     const [id, secret, token] = ['AccessKeyId', 'SecretAccessKey', 'SessionToken'].map((name) =>
       elementText(xml, name),
     );
@@ -79,6 +82,7 @@ function containerFetcher(env: Environment): CredentialFetcher | undefined {
         "to the agent's address followed by that path, or set QUORATE_BACKUP_S3_AWS_SDK=true",
     );
   }
+
   const { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_AUTHORIZATION_TOKEN: given } = env;
   return async (ca) => {
     const token = (file ? await readSettingFile('authorization token file', file) : given)?.trim();
@@ -96,6 +100,7 @@ async function requestCredentials(
   ca: string | undefined,
 ): Promise<string> {
   const failed = (problem: string): string => `failed to get credentials from ${request.url.origin}: ${problem}`;
+
   const limits = { bytesMax: RESPONSE_BYTES_MAX, timeoutMs: TIMEOUT_MS, ca: undefined, signal: undefined };
   const response = await send({ ...request, ...limits })
     .catch((error: NodeJS.ErrnoException) => {
@@ -108,6 +113,7 @@ async function requestCredentials(
       throw new BucketError('unavailable', failed(code ?? message));
     });
   if (response.status === 200) return response.body?.toString() ?? '';
+
   const { kind, code = '' } = failureOf(response);
   const isTransient = kind === 'unavailable' || code === 'IDPCommunicationError';
   throw new BucketError(
@@ -125,6 +131,7 @@ export function withRenewal(fetch: () => Promise<TemporaryCredentials>, dateMs: 
   let cached: { readonly credentials: BucketCredentials; readonly expiresMs: number } | undefined;
   let renewAtMs = 0;
   let running: Promise<BucketCredentials> | undefined;
+
   const renew = async (): Promise<BucketCredentials> => {
     try {
       const { credentials, expiration = '' } = await fetch();
@@ -136,6 +143,7 @@ export function withRenewal(fetch: () => Promise<TemporaryCredentials>, dateMs: 
       running = undefined;
     }
   };
+
   return async () => {
     if (cached === undefined || dateMs() >= cached.expiresMs) return await (running ??= renew());
     if (dateMs() >= renewAtMs) (running ??= renew()).catch(() => undefined);

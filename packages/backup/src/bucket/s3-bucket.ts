@@ -98,10 +98,12 @@ export class S3Bucket implements Bucket {
       yield wanted;
     }
     if (isSorted) return;
+
     this.#isUnsorted = true;
     const all: ListedFile[] = [];
     for await (const page of this.#pages(folder, '', signal)) all.push(...page.filter(({ name }) => name > after));
     const rest = all.filter(({ name }) => name > last).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+
     // Some names belong before those already yielded. A retry would resume after them, so the whole listing must fail.
     if (all.length - rest.length > count) {
       const problem = 'the service returned names out of order partway through the listing; try again';
@@ -115,6 +117,7 @@ export class S3Bucket implements Bucket {
     const what = `listing ${folder || 'the prefix'}`;
     const query = `${this.#location.base.split('/').length > 3 ? '' : '/'}?list-type=2&prefix=${uriEncode(prefix + folder)}`;
     let from = after === '' ? '' : `&start-after=${uriEncode(prefix + after)}`;
+
     for (;;) {
       const { body } = await this.#attempt({
         method: 'GET',
@@ -123,6 +126,7 @@ export class S3Bucket implements Bucket {
         bytesMax: LISTING_BYTES_MAX,
         signal,
       });
+
       const xml = body?.toString() ?? '';
       const listing = parseListing(xml);
       // S3 sends its status before it has the whole listing, and may fail after that.
@@ -136,6 +140,7 @@ export class S3Bucket implements Bucket {
           this.#message(what, 'the response is not an S3 listing: check the endpoint'),
         );
       }
+
       yield listing.files
         .filter(({ name }) => name.startsWith(prefix + folder))
         .map(({ name, bytes }) => ({ name: name.slice(prefix.length), bytes }));
@@ -161,6 +166,7 @@ export class S3Bucket implements Bucket {
     signal?.throwIfAborted();
     const url = new URL(this.#location.base + path);
     const headers = await this.#sign(method, url, body, what);
+
     const { ca, timeoutMs = TIMEOUT_MS } = this.#options;
     const response = await send({ method, url, headers, body, ca, bytesMax, timeoutMs, signal }).catch(
       (error: unknown) => {
@@ -171,6 +177,7 @@ export class S3Bucket implements Bucket {
       },
     );
     if (response.status === 200 || (response.status === 204 && method !== 'GET')) return response;
+
     const { kind, code, problem } = failureOf(response);
     // A response to HEAD has no body, and so no code.
     if (response.status === 404 && (method === 'HEAD' || (code === 'NoSuchKey' && method !== 'PUT'))) return response;
@@ -182,6 +189,7 @@ export class S3Bucket implements Bucket {
       const { kind = 'denied', isFromService = false } = error instanceof BucketError ? error : {};
       throw new BucketError(kind, this.#message(what, (error as Error).message), isFromService);
     });
+
     if (this.#signingKeys.size > 1) this.#signingKeys.clear();
     const sha256 = await THREAD_POOL_CODEC.sha256(body ?? NO_BYTES);
     const signer = new AwsV4Signer({
@@ -194,6 +202,7 @@ export class S3Bucket implements Bucket {
       region: this.#location.region,
       cache: this.#signingKeys,
     });
+
     const headers = Object.fromEntries((await signer.sign()).headers as Iterable<[string, string]>);
     return body === undefined ? headers : { ...headers, 'content-length': String(body.length) };
   }

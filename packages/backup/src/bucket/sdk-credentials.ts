@@ -27,13 +27,16 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
   if ((s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken ?? s3.credentialsFile) !== undefined) {
     throw invalidSetting(`${SETTING} cannot be combined with an S3 access key or a credentials file`);
   }
+
   const { defaultProvider } = (await importOptional(PACKAGE).catch(({ code, message }: NodeJS.ErrnoException) => {
     throw invalidSetting(
       `${SETTING} requires a package that failed to load (${code ?? message}): run \`npm install ${PACKAGE}\` where Quorate is installed`,
     );
   })) as typeof Sdk;
+
   // The SDK reads only the process's environment, and would miss the AWS_ variables of a server's env file.
   for (const name of Object.keys(s3.variables ?? {})) if (env[name]) process.env[name] = env[name];
+
   return withRenewal(async () => {
     // Each renewal gets a new provider chain, because a reused one would make it wait for an earlier request that
     // hangs.
@@ -43,6 +46,7 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
     });
     const result = chain().catch(throwBucketError);
     if (!(await waitAtMost(TIMEOUT_MS, result))) throwBucketError(new Error('timed out waiting for a response'));
+
     const { accessKeyId, secretAccessKey, sessionToken, expiration } = await result;
     const credentials = checkedCredentials(
       'the credentials returned by the AWS SDK',

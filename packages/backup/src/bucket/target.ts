@@ -74,16 +74,19 @@ function s3Location(url: string, s3: S3Settings, env: Environment): S3Location {
   if (!/^[a-z0-9][\w.-]*$/i.test(bucket)) {
     throw invalidSetting("the bucket name in the backup URL must contain only letters, digits, '.', '-' and '_'");
   }
+
   const prefix = segments.map((segment) => `${segment}/`).join('');
   if (segments.some((segment) => /^\.{0,2}$/.test(segment)) || Buffer.byteLength(prefix) > PREFIX_BYTES_MAX) {
     throw invalidSetting(
       `the prefix in the backup URL must be at most ${PREFIX_BYTES_MAX} bytes long, with no empty, '.' or '..' segments`,
     );
   }
+
   const given = s3.endpoint ?? (env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL'] || undefined);
   const region = s3.region ?? (env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || DEFAULT_REGION);
   if (!/^[\w-]+$/.test(region)) throw invalidSetting('the S3 region must be a name such as eu-central-1');
   const endpoint = endpointOf(given ?? `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`);
+
   // Amazon's certificate does not cover a bucket's name with dots.
   const addressing = s3.addressing ?? (given === undefined && /^[a-z0-9-]+$/.test(bucket) ? 'host' : 'path');
   const path = endpoint.pathname.replace(/\/+$/, '');

@@ -18,9 +18,11 @@ export async function* prefetch<Item, Result>(
   const abort = (): void => requests.abort(signal?.reason);
   setMaxListeners(0, requests.signal);
   signal?.addEventListener('abort', abort);
+
   const running: Promise<Result>[] = [];
   let started = 0;
   let bytes = 0;
+
   try {
     for (const item of items) {
       signal?.throwIfAborted();
@@ -32,6 +34,7 @@ export async function* prefetch<Item, Result>(
         result.catch(() => undefined);
         running.push(result);
       }
+
       yield [item, await (running.shift() as Promise<Result>)];
       bytes -= bytesOf(item);
     }

@@ -72,21 +72,26 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
   try {
     const before = await handle.stat();
     if (log !== undefined) requireStopped(before);
+
     const hasDigest = hasDigestSize(before.size);
     const digest = hasDigest ? await checkedDigest(handle, before.size - DIGEST_BYTES) : undefined;
     const database = new EtcdDatabase(new FileWindow(handle.fd, before.size - (hasDigest ? DIGEST_BYTES : 0)));
     if (log !== undefined) requireApplied(log, database.applied);
+
     const indexing = database.index(digest ?? (await digestOf(handle, database.usedBytes)));
     let step = indexing.next();
     for (; step.done !== true; step = indexing.next()) await setImmediate();
+
     async function* withEventLoopYields(pieces: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for (const piece of pieces) {
         yield piece;
         await setImmediate();
       }
-      if ((await handle.stat()).mtimeMs !== before.mtimeMs)
+      if ((await handle.stat()).mtimeMs !== before.mtimeMs) {
         throw new EtcdFileError('the file changed while it was being read');
+      }
     }
+
     const isWhole = hasDigest || log !== undefined;
     return {
       header: step.value,
@@ -114,8 +119,10 @@ function warningsOf(
   isSnapshot: boolean,
 ): readonly string[] {
   const warnings: string[] = [];
-  if (orphans > 0)
+  if (orphans > 0) {
     warnings.push(`${orphans} keys refer to a lease that does not exist in etcd; they are imported without a lease`);
+  }
+
   if (oversized.length > 0) {
     const names = oversized
       .slice(0, KEYS_SHOWN_MAX)
@@ -125,8 +132,10 @@ function warningsOf(
       `${oversized.length} keys exceed the request limit of ${COMMAND_BYTES_MAX} bytes, so they can be read, but not written or imported again at that size: ${names.join(', ')}${rest}`,
     );
   }
-  if (isCorrupt)
+
+  if (isCorrupt) {
     warnings.push("etcd's CORRUPT alarm is active: the member that wrote this file may have incorrect data");
+  }
   if (lockedOut > 0) {
     warnings.push(`${lockedOut} users need a new password: their hashes have a bcrypt cost above ${BCRYPT_COSTS.max}`);
   }

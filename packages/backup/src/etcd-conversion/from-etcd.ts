@@ -89,18 +89,21 @@ export class EtcdDatabase {
       history.add(row);
       if (history.count % SLICE_ROWS === 0) yield;
     }
+
     const appendix = AppendixReader.find(this.#file, bolt.meta);
     if (appendix !== undefined) {
       history.reorder(() => appendix.order());
       this.#header = this.#copyAppendix(appendix.backup());
       return this.#header;
     }
+
     const { compactRevision, index } = this.applied;
     const revision = Math.max(history.revision, compactRevision);
     const derived = createHash('sha256').update('key for tokens:').update(digest).digest();
     const auth = { ...this.#auth, tokenKey: this.#auth.isEnabled ? derived : new Uint8Array(0) };
     this.#writer.header({ revision, compactRevision, leases: this.#leases.size }, auth);
     for (const [lease, ttlSeconds] of this.#leases) this.#writer.lease(lease, ttlSeconds);
+
     const ids = { clusterId: 1 + digest.readUIntBE(0, 6), memberId: 1 + digest.readUIntBE(6, 6) };
     this.#header = { ids, metadata: { index, term: 1, config: EMPTY_CONFIG } };
     return this.#header;
@@ -141,10 +144,12 @@ export class EtcdDatabase {
       flush: () => {},
       end: () => {},
     };
+
     const store = new StateReader(nodePlatform, sink);
     const stream = new StateStream(store);
     const unframer = new SnapshotUnframer(nodePlatform, 'the appendix', (block) => stream.push(block));
     for (const piece of backup) unframer.push(piece);
+
     const { ids, metadata } = unframer.finish();
     store.finish();
     this.#memberList = stream.finish();

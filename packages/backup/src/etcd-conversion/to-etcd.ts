@@ -27,6 +27,7 @@ export function* etcdDatabaseOf(ids: ClusterAndMemberIds, state: FrozenState): G
   const { store } = state;
   const versions = yield* withPauseChunks(store.orderVersions());
   const leases = yield* withPauseChunks(sortLeases(store.control.leases));
+
   const compactionKeys = store.compactRevision === 0 ? [] : ['finishedCompactRev', 'scheduledCompactRev'];
   const meta = compactionKeys.map((name) => rowOf(Buffer.from(name), encodeRevision(store.compactRevision)));
   yield* writeBolt([
@@ -39,6 +40,7 @@ export function* etcdDatabaseOf(ids: ClusterAndMemberIds, state: FrozenState): G
     emptyBucket('members_removed'),
     { name: 'meta', rows: () => meta.values() },
   ]);
+
   yield* writeAppendix(versions, framedState(nodePlatform, ids, state.metadata, state.chunks({ hasKeys: false })));
 }
 
@@ -65,6 +67,7 @@ function* sortLeases(all: FrozenStore['control']['leases']): Generator<void, Sor
   const { size } = all;
   const [ids, seconds] = [new BigInt64Array(size), new Float64Array(size)];
   const [lows, highs] = [new Uint32Array(size), new Uint32Array(size)];
+
   let at = 0;
   for (const { lease, ttlSeconds } of all) {
     ids[at] = lease;
@@ -73,6 +76,7 @@ function* sortLeases(all: FrozenStore['control']['leases']): Generator<void, Sor
     highs[at] = Number(BigInt.asUintN(32, lease >> 32n));
     if (++at % SLICE_LEASES === 0) yield;
   }
+
   const order = yield* sortRowIndexes(size, [
     [lows, 2 ** 32 - 1],
     [highs, 2 ** 32 - 1],
@@ -106,10 +110,12 @@ export function conversionWarnings({ control }: FrozenStore): readonly string[] 
     if (ttlMs !== undefined) ttlKeyCount++;
     if (user !== undefined) ownedLeaseCount++;
   }
+
   const lockedOut = [...control.auth.users.values()].filter(
     ({ passwordHash }) => passwordHash !== LOCKED_HASH && !/^(?:$|\$2)/.test(passwordHash),
   );
   const roles = [...control.auth.roles.values()].filter(({ permissions }) => !permissions.every(coversKeys));
+
   const losses: readonly (readonly [number, string])[] = [
     [
       lockedOut.length,

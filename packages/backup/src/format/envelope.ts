@@ -77,6 +77,7 @@ export async function seal(options: SealOptions, name: string, content: Uint8Arr
   const compressed = await codec.compress(content);
   const isCompressed = compressed.length < content.length;
   const body = isCompressed ? compressed : content;
+
   const bytes = Buffer.allocUnsafeSlow(body.length + (key === undefined ? HEADER_BYTES : ENVELOPE_BYTES));
   const header = bytes.subarray(0, HEADER_BYTES).fill(0);
   header.set(MAGIC);
@@ -84,6 +85,7 @@ export async function seal(options: SealOptions, name: string, content: Uint8Arr
   header[FLAGS_OFFSET] = (isCompressed ? FLAG_COMPRESSED : 0) | (key === undefined ? 0 : FLAG_ENCRYPTED);
   header.writeUInt32LE(content.length, SIZE_OFFSET);
   header.set(nameDigest(name), NAME_DIGEST_OFFSET);
+
   if (key === undefined) {
     header.set(checksum(header, name, sha256), SALT_OFFSET);
     await codec.inSlices(body, (slice, offset) => bytes.set(slice, HEADER_BYTES + offset));
@@ -93,6 +95,7 @@ export async function seal(options: SealOptions, name: string, content: Uint8Arr
     header.set(salt, SALT_OFFSET);
     await codec.encrypt(key.forFile(salt), additionalData(header, name), body, bytes.subarray(HEADER_BYTES));
   }
+
   return { name, bytes, sha256, contentBytes: content.length };
 }
 
@@ -123,9 +126,11 @@ function keyFor(keys: readonly BackupKey[], name: string, header: Buffer): Backu
     // An unencrypted file is refused, because anybody who can write to the bucket could have forged it.
     throw fileError('plain', name, 'is not encrypted, although a key is set');
   }
+
   const id = header.toString('hex', KEY_ID_OFFSET, SALT_OFFSET);
   const key = keys.find((one) => one.id === id);
   if (key !== undefined) return key;
+
   const given =
     keys.length === 0 ? 'no key is set' : `the configured key ids are ${keys.map((one) => one.id).join(', ')}`;
   throw fileError('wrong-key', name, `is encrypted with the key whose id is ${id}, but ${given}`);
@@ -143,6 +148,7 @@ export async function unseal(
   if (size > contentBytesMax) {
     throw damagedFileError(name, `its declared size of ${size} bytes exceeds the limit of ${contentBytesMax}`);
   }
+
   const salt = header.subarray(SALT_OFFSET);
   let content = bytes.subarray(HEADER_BYTES);
   if (key !== undefined) {
@@ -155,6 +161,7 @@ export async function unseal(
       throw damagedFileError(name, `it does not decompress to ${size} bytes`);
     });
   }
+
   if (content.length !== size) {
     throw damagedFileError(name, `it has ${content.length} bytes of content instead of ${size}`);
   }

@@ -73,13 +73,16 @@ export async function encodeLog(codec: BackupCodec, ref: LogFileRef, log: LogCon
     previous === undefined || parseLogName(previous.name)?.timeline === ref.timeline,
     'a log file must link to a file in the same timeline',
   );
+
   const head = encodeHeader(log);
   let size = head.length;
   for (const { term, data } of entries) size += varintBytes(term) + 1 + varintBytes(data.length) + data.length;
   assert(size <= LOG_BYTES_MAX && entries.length <= LOG_ENTRIES_MAX, 'a log file is too large');
+
   const bytes = Buffer.allocUnsafeSlow(size);
   bytes.set(head);
   let at = head.length;
+
   let pausedAt = at;
   let next = ref.first;
   for (const { index, term, type, data } of entries) {
@@ -101,8 +104,9 @@ function decodeLink(reader: ByteReader, ref: LogFileRef): LogLink | undefined {
   const link = Buffer.from(reader.bytes());
   if (link.length === 0) return undefined;
   const name = link.toString('latin1', SHA256_BYTES);
-  if (parseLogName(name)?.timeline !== ref.timeline)
+  if (parseLogName(name)?.timeline !== ref.timeline) {
     reader.fail('its predecessor is not a log file of the same timeline');
+  }
   return { name, sha256: link.toString('hex', 0, SHA256_BYTES) };
 }
 
@@ -110,11 +114,14 @@ function decodeLink(reader: ByteReader, ref: LogFileRef): LogLink | undefined {
 export async function decodeLog(codec: BackupCodec, ref: LogFileRef, bytes: Uint8Array): Promise<LogContent> {
   const malformed = (problem: string): Error => damagedFileError(logName(ref), problem);
   const reader = new ByteReader({ malformed, truncated: () => malformed('its content is truncated') }, bytes);
+
   const count = ref.last - ref.first + 1;
   const clusterVersion = reader.varint();
   const markCount = reader.count(3, 'marks');
-  if (count > LOG_ENTRIES_MAX || markCount > count)
+  if (count > LOG_ENTRIES_MAX || markCount > count) {
     reader.fail(`its header has invalid counts: ${count} entries and ${markCount} time marks`);
+  }
+
   const marks = reader.items(markCount, () => ({
     index: reader.varint(),
     revision: reader.varint(),
@@ -123,6 +130,7 @@ export async function decodeLog(codec: BackupCodec, ref: LogFileRef, bytes: Uint
   const problem = validateTimeMarks(marks, ref);
   if (problem !== undefined) reader.fail(problem);
   const previous = decodeLink(reader, ref);
+
   const entries: LogEntry[] = [];
   for (let index = ref.first; index <= ref.last; index++) {
     entries.push({ index, term: reader.varint(), type: reader.boolean() ? 'config' : 'normal', data: reader.bytes() });

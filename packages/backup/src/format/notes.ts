@@ -107,17 +107,20 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
   const clocks: ClockSkewNote[] = [];
   const bad: string[] = [];
   let unprovenIndex = 0;
+
   for await (const page of archive.bucket.list(notesFolder(timeline), '', signal)) {
     for (const { name } of page) {
       const [, index, keepMs, writer] = LOG_END_PATTERN.exec(name) ?? [];
       if (writer !== undefined) ends.push({ index: Number(index), keepMs: Number(keepMs), writer });
       autoBranches.push(...(AUTO_BRANCH_PATTERN.exec(name)?.slice(1) ?? []));
+
       const [, child, lastIndex] = BRANCH_PATTERN.exec(name) ?? [];
       if (child !== undefined) branches.set(child, Number(lastIndex));
       const [, restored, seen, clusterId = ANY_CLUSTER] = RESTORED_PATTERN.exec(name) ?? [];
       if (restored !== undefined) {
         restores.push({ index: Number(restored), lastIndex: Number(seen), clusterId: Number(clusterId) });
       }
+
       const [, file] = DAMAGED_FILE_PATTERN.exec(name) ?? [];
       if (file !== undefined) bad.push(`${timeline}/${file.replace('_', '/')}`);
       const [, fromMs, untilMs] = CLOCK_SKEW_PATTERN.exec(name) ?? [];
@@ -125,6 +128,7 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
       unprovenIndex = Math.max(unprovenIndex, Number(UNPROVEN_ORIGIN_PATTERN.exec(name)?.[1] ?? 0));
     }
   }
+
   ends.sort((one, other) => one.index - other.index);
   return { ends, autoBranches, branches, restores, clocks, bad, unprovenIndex };
 }

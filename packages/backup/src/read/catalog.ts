@@ -127,15 +127,18 @@ async function listTimeline(
   const recordProblem = (error: unknown): undefined => void problems.push(toFileError(error));
   const own = await archive.readTimeline(id, signal).catch(recordProblem);
   if (own === undefined && problems.length === 0) problems.push(fileError('missing', timelineName(id), 'is missing'));
+
   // These records name indexes that the log has reached. They are read before the log is listed, or a new upload would
   // look like a lost file.
   let verificationWarning: string | undefined;
   const verification = await archive.readVerification(id, signal).catch((error: unknown): undefined => {
     verificationWarning = `cannot read the recorded result of \`quorate backup verify\`: ${toFileError(error).message}`;
   });
+
   const notes = await readNotes(archive, id, signal);
   const fulls = await listFullBackups(archive, id, signal, recent?.fulls);
   problems.push(...fulls.flatMap(({ problem }) => problem ?? []));
+
   const finished = fulls.filter(isFinished).map(({ index }) => index);
   const usable = fulls.filter(isUsable).map(({ record }) => record);
   const seen = usable.findLast(({ timeMs }) => timeMs <= (recent?.sinceMs ?? Infinity)) ?? usable[0];
@@ -151,6 +154,7 @@ async function listTimeline(
     if (last !== end && last !== lastIndex && !forks.some(({ writers }) => writers.includes(writer))) continue;
     marks.push(...((await archive.readLog(lastFile, signal).catch(recordProblem))?.marks.slice(-1) ?? []));
   }
+
   const record = newest?.timeline ?? own;
   const latest = [...usable.slice(-1), ...marks].find(({ index }) => index === end);
   return {
@@ -189,9 +193,11 @@ export async function readCatalog(
           ...(await timelineIdsFromFolders(archive, signal)),
         ])
       : [recent.timeline];
+
   const listed: Omit<Timeline, 'children'>[] = [];
   for (const id of ids) listed.push(await listTimeline(archive, id, signal, recent));
   listed.sort((one, other) => (one.record?.timeMs ?? 0) - (other.record?.timeMs ?? 0));
+
   const timelines = listed.map((timeline) => ({
     ...timeline,
     children: listed.filter(({ record }) => record?.parent?.timeline === timeline.id).map(({ id }) => id),

@@ -67,6 +67,7 @@ export function* wrongDataWarnings(
   ];
   const conflict = mismatchWarning(conflicting, 'the restored data');
   if (conflict !== undefined) yield conflict;
+
   if (isSuspect(start)) yield `${describeSuspectBackup(start)}, so the restored data may be wrong`;
   else if (newest !== undefined && isSuspect(newest)) {
     yield `${describeSuspectBackup(newest)}, so this restore starts from ${start.name}`;
@@ -74,12 +75,15 @@ export function* wrongDataWarnings(
   if (timeline.notes.bad.includes(start.name)) {
     yield `\`quorate backup verify\` failed on ${start.name}, so the restored data may be wrong`;
   }
+
   yield* cloneWarnings(timeline, start);
   yield* unprovenOriginWarnings(timeline, start);
+
   for (const { timeline: earlier, index } of ancestorBranchPoints(catalog, timeline.record)) {
     // A child timeline with its parent's cluster id took its state from the members' disks, so the parent's files
     // cannot have affected it.
     if (earlier.record?.clusterId === timeline.record?.clusterId) continue;
+
     const usable = earlier.fulls.filter(isUsable);
     const origin = index === Infinity ? usable[0] : usable.findLast((full) => full.index <= index);
     for (const caveat of [

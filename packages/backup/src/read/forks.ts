@@ -78,6 +78,7 @@ async function compareOverlap(
   const range = { first: later.first, last: Math.min(earlier.last, later.last) };
   const ones = readRunFiles(archive, earlier, range, signal);
   const others = readRunFiles(archive, later, range, signal);
+
   try {
     let one = await ones.next();
     let other = await others.next();
@@ -147,6 +148,7 @@ export async function resolveForks(
     const [loser, otherLoser] = writers.filter((writer) => !chosen.includes(writer));
     if (loser !== undefined && otherLoser === undefined) limit(loser, index - 1);
   }
+
   // Files encrypted with an unknown key cannot be compared, so their overlap with a chosen writer is treated as a fork.
   const chosenRuns = runs.filter(({ writer }) => chosen.includes(writer));
   for (const run of runs) {
@@ -156,9 +158,11 @@ export async function resolveForks(
       limit(run.writer, Math.max(run.first, chosenOverlap.first) - 1);
     }
   }
+
   const common = Math.min(...limits.values());
   // A writer with a full backup but no log files could be on either side, so it is trusted only up to the first fork.
   const lastUsableIndex = (writer: string): number => limits.get(writer) ?? common;
+
   for (const { writer, first, firstFile } of runs) {
     if (limits.has(writer)) continue;
     let isUsed = first <= common || chosen.includes(writer);
@@ -171,6 +175,7 @@ export async function resolveForks(
     }
     limit(writer, isUsed ? Infinity : common);
   }
+
   for (const writer of chosen) limit(writer, Infinity);
   return {
     lastUsableIndex,

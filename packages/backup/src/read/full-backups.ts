@@ -82,6 +82,7 @@ async function withManifest(
 ): Promise<FullBackup> {
   const names = new Set(full.files.map(({ name }) => name));
   if (!names.has(manifestName(full))) return full;
+
   try {
     const record = known ?? (await archive.readManifest(full, signal));
     const missing = record.parts.map((_part, at) => partName(full, at)).find((name) => !names.has(name));
@@ -118,6 +119,7 @@ export async function listFullBackups(
       full.bytes += file.bytes;
     }
   }
+
   const listed = await mapInParallel(
     [...fulls.values()],
     (full, requestSignal) => withManifest(archive, full, known.get(full.name), requestSignal),

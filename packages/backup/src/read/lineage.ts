@@ -197,6 +197,7 @@ export function* droppedEntryWarnings(
     const branch = record?.parent;
     const missed = missedParentWritesWarning(catalog, record);
     if (branch !== undefined && missed !== undefined) yield { parent: branch.timeline, problem: missed };
+
     if (branch === undefined || branch.index >= branch.lastIndex) continue;
     if (lineage[at + 1]?.record?.clusterId !== record?.clusterId) continue;
     const entries = `entries ${branch.index + 1} to ${branch.lastIndex} of ${branch.timeline}`;
@@ -212,17 +213,20 @@ export function* droppedEntryWarnings(
 export function chooseTimeline(catalog: Catalog): Timeline {
   const newest = catalog.timelines.at(-1);
   if (newest === undefined) throw new ArchiveError('empty', `${catalog.url} holds no backup`);
+
   const withData = catalog.timelines.filter(hasData);
   const ancestors = new Set(withData.flatMap((timeline) => ancestorsOf(catalog, timeline)));
   const leaves = withData.filter((timeline) => !ancestors.has(timeline));
   const [unknown] = leaves.flatMap(({ record, problems }) => (record === undefined ? problems : []));
   if (unknown !== undefined) throw unknown.withLastGood(undefined);
+
   const [current] = leaves;
   if (withData.length === 0) throw noFullBackupError(newest);
   if (current === undefined) throw ambiguousTimelineError("the timelines' parent links form a cycle", withData);
   if (leaves.length > 1) {
     throw ambiguousTimelineError(`${catalog.url} holds ${leaves.length} timelines without children`, leaves);
   }
+
   let child = current;
   for (const parent of ancestorsOf(catalog, current)) {
     requireParentEnded(parent, child, [parent, current]);

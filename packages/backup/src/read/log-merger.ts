@@ -94,6 +94,7 @@ export class LogMerger {
   #batchesOf(file: LogFile, through: number): EntryBatch[] {
     const { entries, first, clusterVersion } = file;
     const upTo = (index: number): LogEntry[] => entries.slice(this.#lastMergedIndex + 1 - first, index + 1 - first);
+
     // Terms never fall in one history, and equal indexes have equal terms.
     const next = entries[this.#lastMergedIndex + 1 - first] as LogEntry;
     if (next.term < this.#term || (entries[this.#lastMergedIndex - first]?.term ?? this.#term) !== this.#term) {
@@ -104,6 +105,7 @@ export class LogMerger {
         this.#moment,
       );
     }
+
     const batches: EntryBatch[] = [];
     for (const mark of file.marks) {
       if (mark.index <= this.#lastMergedIndex || mark.index > through) continue;
@@ -113,6 +115,7 @@ export class LogMerger {
       this.#pendingEntries = [];
       this.#lastMergedIndex = mark.index;
     }
+
     this.#pendingEntries = this.#pendingEntries.concat(upTo(through));
     this.#lastMergedIndex = through;
     this.#term = (entries[through - first] as LogEntry).term;

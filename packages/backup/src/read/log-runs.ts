@@ -73,6 +73,7 @@ export async function listRuns(
     (range, requestSignal) => listRunsInRange(archive, timeline, range, requestSignal),
     signal,
   );
+
   const byWriter = new Map<string, LogFileRun[]>();
   for (const run of pieces.flat()) appendRun(byWriter, run);
   return [...byWriter.values()].flat().toSorted((one, other) => one.first - other.first);

@@ -87,15 +87,18 @@ export async function ownerOf(
 ): Promise<TimelineOwner> {
   const { log, fulls, lastIndex } = tail;
   if (lastIndex > own.appliedIndex()) return 'copy';
+
   const logIndex = log?.last ?? 0;
   const logOwner = await ownerOfLog(archive, tail, own, signal);
   if (logOwner === 'copy') return 'copy';
+
   // A matching log does not vouch for another writer's later full backup, which a clone of the cluster may have
   // uploaded after a gap.
   const writer = lastIndex > logIndex ? fulls.findLast(isFinished)?.writer : log?.writer;
   const isProven = logOwner === 'own' && writer === log?.writer;
   const full = fulls.findLast(isUsable)?.record;
   if (full !== undefined && (!isProven || full.index > logIndex) && manifestContradicts(full, own)) return 'copy';
+
   if (writer === undefined || isProven) return 'own';
   return writer === own.heardWriter || isRecordedUpload({ writer, last: lastIndex }, own) ? 'own' : 'unproven';
 }
@@ -111,10 +114,12 @@ async function ownerOfLog(
   signal: AbortSignal,
 ): Promise<TimelineOwner> {
   if (log === undefined || last === undefined) return 'unproven';
+
   let file = last instanceof ArchiveError ? await readToCompare(archive, log, signal) : last;
   for (let count = 1; !(file instanceof ArchiveError); count += 1) {
     if (logContradicts(file, own)) return 'copy';
     if (isRecordedUpload(file, own) || file.entries.some(({ index }) => own.dateAt(index) !== undefined)) return 'own';
+
     const previous = parseLogName(file.previous?.name ?? '');
     if (previous === undefined || own.dataAt(previous.last) === undefined || count === FILES_COMPARED_MAX) break;
     file = await archive.readLog(previous, signal).catch(toFileError);
@@ -196,12 +201,14 @@ export function mayBeFromClone(full: FullBackup, runs: readonly LogFileRun[], fu
   const { index } = full;
   const known = lastIndexSeenByUploader(full, runs);
   const others = fulls.filter((other) => isUsable(other) && logWriterIdOf(other) !== logWriterIdOf(full));
+
   // Release 0.6.0 wrote this backup. If it follows one of a later release, it comes from a downgrade or from an old
   // image of the disks.
   if (known === undefined) {
     return others.some((other) => other.index <= index && other.record?.leadership !== undefined);
   }
   if (known >= index) return false;
+
   // The other leader may also have left only a full backup: between `known` and this one, or later but without having
   // seen this one.
   const isRival = (other: FullBackup): boolean =>

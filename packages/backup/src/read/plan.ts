@@ -103,14 +103,17 @@ function timelineFor(catalog: Catalog, target: RestoreTarget, options: ArchiveRe
     const ids = catalog.timelines.map((timeline) => timeline.id).join(', ');
     throw new ArchiveError('out-of-range', `${catalog.url} has no timeline ${id}; its timelines are: ${ids || 'none'}`);
   }
+
   const lineage = [named, ...ancestorsOf(catalog, named)];
   const hasBegun = ({ record, earliest }: Timeline): boolean =>
     record === undefined || !isAfter(record, target) || (earliest !== undefined && !isAfter(earliest, target));
   const found = lineage.find(hasBegun) ?? lineage.findLast(({ earliest }) => earliest !== undefined) ?? named;
+
   for (const [at, parent] of lineage.slice(1, lineage.indexOf(found) + 1).entries()) {
     requireParentEnded(parent, lineage[at] as Timeline, [found]);
   }
   if (id === undefined && target.kind === 'time') requireUnambiguousTime(catalog, found, target.timeMs);
+
   // Naming a full backup must not switch to its timeline, or the restore would silently lack the writes of later
   // timelines.
   const owner = catalog.timelines.find(({ fulls }) => fulls.some(({ name }) => name === options.full)) ?? found;
@@ -143,9 +146,11 @@ function chooseFullBackup(
       `${name} is not one of the usable full backups: ${names.join(', ') || 'none'}`,
     );
   }
+
   const usable = candidates.filter(isUsable);
   const [oldest] = usable;
   if (oldest === undefined) throw noFullBackupError({ ...timeline, fulls: candidates });
+
   const full = newestBackupUpTo(usable, target);
   if (full === undefined) {
     const problem = candidates.findLast((one) => one.index < oldest.index && one.problem)?.problem;
@@ -155,12 +160,15 @@ function chooseFullBackup(
     }
     throw new ArchiveError('out-of-range', `the backup does not reach back to ${describeTarget(target)}: ${earliest}`);
   }
+
   const problem = candidates.findLast((one) => one.index > full.index && one.problem)?.problem;
   if (problem !== undefined && target.kind === 'latest') throw withFallbackAdvice(problem, full);
+
   // With two clusters on one timeline, the operator may choose this backup's writer. The other cluster's earlier log
   // must then not be replayed.
   const isChosen = writers.includes(logWriterIdOf(full)) && !isFromDivergedMember(full);
   if (!isSuspect(full) || isChosen) return full;
+
   // A corrupt leader still uploads a correct log, so a replay from an older full backup avoids the suspect one.
   const older = usable.findLast((one) => one.index < full.index && !isSuspect(one));
   const isJoined =
@@ -176,6 +184,7 @@ async function chooseLogFiles(
 ): Promise<Pick<RestorePlan, 'files' | 'afterGap'>> {
   const { timeline } = full;
   const end = (resolution.fork?.index ?? Infinity) - 1;
+
   const listed: PlannedLogFile[] = [];
   // Interns the writer ids. Each is a substring of a file name, and would keep that whole name in memory.
   const writers = new Map<string, string>();
@@ -185,6 +194,7 @@ async function chooseLogFiles(
     const through = Math.min(last, end, resolution.lastUsableIndex(writer));
     if (through >= first && through > full.index) listed.push({ timeline, writer, first, last, bytes, through });
   }
+
   // Files that end first come first, so that overlapping entries get the old leader's timestamps, and not its
   // successor's later ones.
   listed.sort((one, other) => one.through - other.through);
@@ -210,24 +220,29 @@ function collectLogEndEvidence(
   resolution: ForkResolution,
 ): LogEndEvidence[] {
   const proofs = fulls.filter(isFinished).map(({ index, name }) => ({ index, source: `the full backup ${name}` }));
+
   // Listings may be eventually consistent, so the plan's listing may lack files that the catalog's had.
   const listed = timeline.runs.reduce(
     (most, { writer, last }) => Math.max(most, Math.min(last, resolution.lastUsableIndex(writer))),
     0,
   );
   const listing = { index: listed, source: 'an earlier listing' };
+
   const isForked = timeline.forks.length > 0 || timeline.runs.some(({ last }) => last > listed);
   const ends = timeline.notes.ends.filter(({ writer }) => !isForked || resolution.lastUsableIndex(writer) === Infinity);
   const end = ends.at(-1);
   const noted =
     end === undefined ? [] : [{ index: end.index, source: `the end-of-log marker of writer ${end.writer}` }];
+
   // After a fork, the index recorded by `backup verify` or by a child timeline may belong to the other side, so neither
   // is used.
   if (isForked) return [...proofs, ...noted, listing];
+
   if (timeline.verification !== undefined) {
     proofs.push({ index: timeline.verification.index, source: 'the last `quorate backup verify`' });
   }
   proofs.push(...noted);
+
   for (const child of catalog.timelines) {
     const index = parentEndRecordedByChild(timeline, child);
     // A timeline's record is not authenticated, so it counts only if a usable full backup holds a copy of it.
@@ -249,6 +264,7 @@ function* warningsOf(
       yield `entries ${from} to ${last} of writer ${writer} are skipped: they do not continue the chosen writers' log`;
     }
   }
+
   for (const { parent, problem } of droppedEntryWarnings(catalog, timeline)) {
     const { highestRevision = 0 } = catalog.timelines.find(({ id }) => id === parent) ?? {};
     if (target.kind === 'latest') yield problem;
@@ -256,18 +272,21 @@ function* warningsOf(
       yield `${problem}; timeline ${parent} may have a different state at revision ${target.revision}`;
     }
   }
+
   // A writer whose log files are missing cannot be assigned to either side of a fork.
   for (const { writer, index } of [...timeline.notes.ends, ...timeline.fulls.filter(isFinished)]) {
     if (index > resolution.lastUsableIndex(writer) && !timeline.runs.some((run) => run.writer === writer)) {
       yield `writer ${writer} had reached entry ${index}, but is skipped: no log file shows which side of the fork it followed`;
     }
   }
+
   if (target.kind !== 'latest') return;
   for (const full of timeline.fulls) {
     if (full.index > timeline.lastIndex) {
       yield `${manifestName(full)} is missing: the cluster had reached entry ${full.index}, but the backup ends at ${timeline.lastIndex}`;
     }
   }
+
   for (const child of catalog.timelines) {
     if (timeline.children.includes(child.id) && !hasData(child)) {
       yield `timeline ${child.id} continued this one but has no full backup, so any writes that it accepted are not in the backup`;
@@ -286,12 +305,15 @@ export async function planRestore(
     catalog.timelines.flatMap(({ runs, fulls }) => [...runs, ...fulls].map(({ writer }) => writer)),
   );
   const unknown = writers.find((writer) => !known.has(writer));
-  if (unknown !== undefined)
+  if (unknown !== undefined) {
     throw new ArchiveError('out-of-range', `${catalog.url} has no files from writer ${unknown}`);
+  }
+
   const timeline = timelineFor(catalog, target, options);
   const resolution = await resolveForks(archive, timeline, writers, signal);
   const fork = resolution.fork && forkError(resolution.fork);
   const forkIndex = resolution.fork?.index ?? Infinity;
+
   const fulls = timeline.fulls.filter(({ index, writer }) => index <= resolution.lastUsableIndex(writer));
   const full = chooseFullBackup(timeline, fulls, target, options);
   const usable = fulls.filter(isUsable);
@@ -299,6 +321,7 @@ export async function planRestore(
     const common = usable.findLast(({ index }) => index < forkIndex);
     throw fork.withLastGood(common && momentOf(common.record));
   }
+
   const newest = options.full === undefined ? newestBackupUpTo(usable, target) : full;
   const isAtFull = target.kind === 'revision' && full.record.revision === target.revision;
   return {

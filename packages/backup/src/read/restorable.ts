@@ -71,18 +71,22 @@ export async function checkRestorable(
     const revision = options.isFullBackupOnly === true ? full?.revision : undefined;
     const target = revision === undefined ? ({ kind: 'latest' } as const) : ({ kind: 'revision', revision } as const);
     reader = await RestoreReader.open(archive, catalog, target, options);
+
     if (options.depth === 'read') {
       await (options.checkState ?? readFiles)(reader);
       for await (const _batch of reader.log());
     }
+
     if (target.kind !== 'latest') {
       return { reader, problem: damageInNeededFiles(reader, false), reachableIndex: reader.full.index };
     }
+
     const { latest, problems } = reader.timeline;
     const unreadable = latest === undefined ? problems.at(-1) : undefined;
     if (unreadable !== undefined) return { reader, problem: unreadable, reachableIndex: 0 };
     const bad = damageInNeededFiles(reader, true);
     if (bad !== undefined) return { reader, problem: bad, reachableIndex: 0 };
+
     return {
       reader,
       problem: (await reader.incompleteLogError())?.withLastGood(latest),

@@ -99,6 +99,7 @@ export class RestoreReader {
     const target = this.#target;
     const hasRevision = (): boolean => target.kind === 'revision' && this.reached.revision >= target.revision;
     if (hasRevision()) return;
+
     try {
       for await (const batch of this.#batches()) {
         if (target.kind === 'time' && isAfter(batch.moment, target)) {
@@ -116,6 +117,7 @@ export class RestoreReader {
       if (target.kind === 'time' && target.timeMs === this.reached.timeMs) return;
       throw problem.withLastGood(this.reached);
     }
+
     if (target.kind === 'time' && this.batchSpanningTarget !== undefined) {
       this.#requireReliableTimestamps(target.timeMs, this.batchSpanningTarget.moment);
       return;
@@ -124,6 +126,7 @@ export class RestoreReader {
       const problem = `the backup has no revision ${target.revision}: timeline ${this.timeline.id} ends at ${describeMoment(this.reached)}`;
       throw new ArchiveError('out-of-range', problem);
     }
+
     const isDated = this.timeline.fulls.some(({ record }) => record !== undefined && isAfter(record, target));
     this.isPastEnd = target.kind === 'time' && target.timeMs > this.reached.timeMs && !isDated;
   }

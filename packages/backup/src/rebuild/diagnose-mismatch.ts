@@ -102,21 +102,25 @@ export async function diagnoseMismatch(evidence: ReplayResults): Promise<StateMi
   const agreeing = fulls.slice(0, unmatched && fulls.indexOf(unmatched));
   const [first] = fulls as [NamedManifest];
   const last = agreeing.at(-1) ?? first;
+
   const suspects = await findDivergedUploaders(evidence);
   const outvoted = fulls.filter((full) => suspects.get(full)?.hasMajority === true);
   const conflicting = fulls.filter((full) => suspects.get(full)?.hasMajority === false);
   const suspect = `${last.name} ${describeUploader(suspects.get(last))}`;
+
   if (unmatched === undefined) {
     if (suspects.size < fulls.length) return undefined;
     return new StateMismatchError(`${suspect}, and no other full backup confirms it`, outvoted, conflicting, {
       file: last.name,
     });
   }
+
   const difference = `${unmatched.name} does not match the state replayed from ${first.name}`;
   if (agreeing.every((full) => outvoted.includes(full)) && outvoted.includes(last) && !suspects.has(unmatched)) {
     const problem = `${suspect}, and replaying from it does not reproduce ${unmatched.name}: do not use it to restore any moment between the two`;
     return new StateMismatchError(problem, outvoted, conflicting, { file: last.name });
   }
+
   if (outvoted.includes(unmatched) && !suspects.has(last)) {
     // The first full backup was only loaded and never compared, so it cannot be called the last good moment.
     const details = { file: unmatched.name, lastGood: last === first ? undefined : last };
@@ -127,6 +131,7 @@ export async function diagnoseMismatch(evidence: ReplayResults): Promise<StateMi
       details,
     );
   }
+
   const problem = `${difference}: one of the two is wrong, and no consistency check shows which`;
   return new StateMismatchError(problem, outvoted, [...new Set([last, unmatched, ...conflicting])]);
 }

@@ -45,6 +45,7 @@ export async function prepareForNewCluster(
       `cannot bump the revision: the bucket's highest revision, ${highestRevision}, is too large`,
     );
   }
+
   // An alarm names a member of the old cluster, and would refuse writes. The new leader raises its own if the quota is
   // still exceeded.
   for (const alarm of store.alarms()) applyAsSystem(store, { kind: 'alarm', action: 'deactivate', ...alarm });
@@ -52,9 +53,11 @@ export async function prepareForNewCluster(
   if (store.auth.isEnabled) {
     applyAsSystem(store, { kind: 'auth', change: 'rotate-key', tokenKey: randomBytes(store.auth.tokenKey.length) });
   }
+
   store.raiseRevision(raisedRevision - store.revision);
   // The compacted history would otherwise count towards the new cluster's quota.
   while (store.sweep(KEYS_PER_SWEEP_STEP)) await setImmediate();
+
   const at = new Date(moment.timeMs).toISOString();
   return { timeline, at, revision: moment.revision, raisedRevision, keys: store.keyCount, advice: ADVICE };
 }

@@ -31,6 +31,7 @@ export async function omittedAuthChangeWarnings(reader: RestoreReader, moment: M
     if (!(error instanceof ArchiveError || error instanceof BucketError)) throw error;
     changes.add('any changes in an unreadable file');
   }
+
   if (changes.size === 0) return [];
   const more = changes.size > CHANGES_SHOWN_MAX ? ` and ${changes.size - CHANGES_SHOWN_MAX} more` : '';
   const list = `${[...changes].slice(0, CHANGES_SHOWN_MAX).join(', ')}${more}`;

@@ -52,17 +52,20 @@ export async function readFullBackup(
 ): Promise<SnapshotHeader> {
   const { name, clusterVersion, index, timeline, stateHash } = reader.full;
   requireSupportedVersion(clusterVersion, undefined);
+
   const hash = createHash('sha256');
   const unframer = new SnapshotUnframer(nodePlatform, name, (block) => {
     hash.update(block);
     take(block);
   });
+
   for await (const part of reader.state()) {
     for (let at = 0; at < part.length; at += SLICE_BYTES) {
       withDamageError(name, () => unframer.push(part.subarray(at, at + SLICE_BYTES)));
       await pause();
     }
   }
+
   const header = withDamageError(name, () => unframer.finish());
   if (header.metadata.index !== index || header.ids.clusterId !== timeline.clusterId) {
     throw new ArchiveError('foreign', `the state in ${name} does not match its manifest`, { file: name });

@@ -88,23 +88,27 @@ export async function rebuild(
     await (options.pause ?? setImmediate)();
     options.signal?.throwIfAborted();
   };
+
   const { state, memberId } = await loadFullBackup(reader, pause);
   const checks: CheckRecord[] = [];
   const checked = (check: CheckRecord): void => {
     checks.push(check);
     options.checked?.(check);
   };
+
   const lastRevision = target.kind === 'revision' ? target.revision : Number.POSITIVE_INFINITY;
   const replay = new Replay(state, lastRevision, pause, options.stops, checked);
   const marked = await replay.run(reader);
   const moment = target.kind === 'time' ? await replay.continueToTime(reader, marked, target.timeMs) : marked;
   state.store.releasePreallocated();
+
   const { isPastEnd } = reader;
   if (options.uploaded !== undefined && timeline === options.timeline && !isPastEnd) {
     requireUploaded(options.uploaded, target, moment);
   }
   const left = options.uploaded && pastBranchPointWarning(catalog, options.timeline, reader, moment);
   if (left !== undefined && target.kind === 'revision') throw new ArchiveError('out-of-range', left);
+
   const caveats = divergedUploaderWarnings(reader.full, memberId, checks);
   const warnings = [
     ...reader.warnings,
@@ -114,6 +118,7 @@ export async function rebuild(
       : []),
     ...(left === undefined ? [] : [`${left}: retry with --at instead of --revision`]),
   ];
+
   const current = currentTimeline(catalog);
   const replaced = current instanceof ArchiveError ? (options.timeline ?? timeline) : current.id;
   const { highestRevision } = catalog;
@@ -169,6 +174,7 @@ function pastBranchPointWarning(
     .flatMap((one) => [one, ...ancestorsOf(catalog, one)]);
   const child = lineage.find(({ record }) => record?.parent?.timeline === full.timeline.id)?.record;
   if (child === undefined || moment.index <= (child.parent?.index ?? 0)) return undefined;
+
   // Revisions cannot overlap if the new cluster began far above this one. A restore from an old snapshot file may have
   // jumped too little.
   if (child.clusterId !== full.timeline.clusterId && child.revision >= moment.revision + REVISION_GAP / 2) {
@@ -217,9 +223,11 @@ class Replay {
     let reached: Moment = { index: state.appliedIndex, revision: store.revision, timeMs: reader.full.timeMs };
     if (this.#breakpoints?.indexes.has(state.appliedIndex) === true) await this.#breakpoints.visit(state);
     if (store.revision >= this.#targetRevision) return reached;
+
     for await (const { entries, moment, clusterVersion } of reader.log()) {
       requireSupportedVersion(clusterVersion, reached);
       await this.#applyAll(entries, moment.revision > this.#targetRevision);
+
       if (store.revision === this.#targetRevision) {
         return { ...moment, index: state.appliedIndex, revision: store.revision };
       }
@@ -231,6 +239,7 @@ class Replay {
         const problem = `replaying the log up to index ${moment.index} produces revision ${store.revision}, but the cluster had ${moment.revision}`;
         throw new ArchiveError('damaged', problem, { lastGood: reached });
       }
+
       reached = moment;
     }
     return reached;

@@ -56,12 +56,14 @@ export async function testRestore(
   const listed = await checkRestorable(archive, catalog, { ...options, depth: 'listed' });
   if (listed.reader === undefined || listed.problem !== undefined) throw listed.problem;
   const { timeline, full } = listed.reader;
+
   // The full backups from before encryption was turned on stay until retention deletes them, and no restore with a key
   // uses them.
   const firstUsable = timeline.fulls.find(({ record }) => record !== undefined)?.index ?? 0;
   const plain = timeline.fulls.filter(({ index, problem }) => problem?.kind === 'plain' && index <= firstUsable);
   const problem = timeline.problems.find((one) => !plain.some((full) => full.problem === one));
   if (problem !== undefined) throw problem;
+
   const usable = timeline.fulls.flatMap(({ name, record }) => (record === undefined ? [] : [{ ...record, name }]));
   const isWhole = options.isWhole === true;
   const warnings = isWhole ? orphanedLogWarnings(timeline) : [];
@@ -72,10 +74,12 @@ export async function testRestore(
   );
   const all = await splitAtGaps(archive, timeline, usable.slice(isWhole ? 0 : Math.max(0, start)), warnings);
   const ranges = isWhole ? all : all.slice(-1);
+
   let rebuilt: RebuildResult | undefined;
   for (const range of ranges) rebuilt = await replay(archive, catalog, range, { ...options, timeline: timeline.id });
   const { moment: to, state, warnings: found } = rebuilt as RebuildResult;
   const isRecorded = await recordSuccess(archive, timeline.id, to, warnings);
+
   // A full backup that gaps in the log separate from all others was not compared, and is not counted.
   const compared = ranges.flatMap(({ fulls }) => (fulls.length > 1 ? fulls : []));
   const { index, revision, timeMs } = (ranges[0] as GaplessRange).fulls[0] as NamedManifest;
@@ -103,12 +107,14 @@ async function replay(
 ): Promise<RebuildResult | undefined> {
   const { timeline, signal } = options;
   const [first, ...later] = fulls as [NamedManifest, ...NamedManifest[]];
+
   const checks: CheckRecord[] = [];
   let unmatched: NamedManifest | undefined;
   const visit = async (state: StateMachine): Promise<void> => {
     const hash = await hashOf(state);
     unmatched ??= fulls.find(({ index, stateHash }) => index === state.appliedIndex && stateHash !== hash);
   };
+
   const open = (full: string): Promise<RestoreReader> =>
     RestoreReader.open(archive, catalog, { kind: 'latest' }, { timeline, full, signal });
   const memberOf = async ({ name }: NamedManifest): Promise<number> =>
@@ -117,6 +123,7 @@ async function replay(
     const fault = await diagnoseMismatch({ fulls, unmatched, checks, memberOf });
     if (fault !== undefined) throw fault;
   };
+
   const stops = { indexes: new Set(fulls.map(({ index }) => index)), visit };
   const start = { ...options, catalog, full: first.name, stops, checked: (one: CheckRecord) => void checks.push(one) };
   // The replay goes on after a difference, because the consistency check that explains it may come later. A wrong state
@@ -128,6 +135,7 @@ async function replay(
     return undefined;
   });
   await requireAgreement();
+
   // A real restore starts at the newest full backup, so the files of the later full backups must be intact too.
   for (const { name } of later) {
     const reader = await open(name);
@@ -175,6 +183,7 @@ async function splitAtGaps(
     if (next < 0) continue;
     const run = next === 0 ? undefined : runs.find((one) => one.first === last + 1);
     if (run !== undefined && (await archive.readLog(run.firstFile)).previous !== undefined) continue;
+
     if (next > 0) ranges.push({ fulls: fulls.slice(0, next), lastIndex: first - 1 });
     fulls = fulls.slice(next);
     warnings.push(`entries ${first} to ${last} are not in the bucket, so their revisions cannot be restored`);

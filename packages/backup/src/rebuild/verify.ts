@@ -72,6 +72,7 @@ async function verifyAncestor(
   if (!fulls.some(isFinished)) {
     return { isVerified: false, warnings: [`${earlier} has no full backup, so none of its moments can be restored`] };
   }
+
   // After `--force-new-cluster`, a cluster continues from its disk, which may have entries that were never uploaded.
   const forced = catalog.timelines.filter(
     (one) => one.record?.parent?.timeline === id && one.record.clusterId === record?.clusterId,
@@ -81,6 +82,7 @@ async function verifyAncestor(
     end > lastIndex
       ? [`${earlier} lacks its last entries, ${lastIndex + 1} to ${end}, so their revisions cannot be restored`]
       : [];
+
   try {
     const rest = withoutTimelines(
       catalog,
@@ -90,6 +92,7 @@ async function verifyAncestor(
     return { isVerified: true, warnings: [...unsent, ...warnings] };
   } catch (error) {
     if (!(error instanceof ArchiveError)) throw error;
+
     // A timeline from before encryption, or with a fork, is not damaged. Its restore needs other flags than that of the
     // current one.
     const isPlain = fulls.filter(isFinished).every(({ problem }) => problem?.kind === 'plain');
@@ -111,6 +114,7 @@ async function verifyTimeline(archive: Archive, catalog: Catalog, options: Verif
     }
     throw new ArchiveError(error.kind, `${error.message}; ${NOT_RECORDED_WARNING}`, error);
   });
+
   const timeline = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
   const unread = recordedDamage(timeline).filter(({ file = '' }) => isBefore(timeline, file, verified.from));
   for (const name of timeline.notes.bad) {
@@ -140,11 +144,13 @@ async function recordFailure(
   error: ArchiveError,
 ): Promise<void> {
   if (error.kind !== 'damaged' && error.kind !== 'foreign') return;
+
   const { outvoted = [], conflicting = [] } = error instanceof StateMismatchError ? error : {};
   for (const full of catalog.timelines.flatMap(({ fulls }) => fulls)) {
     if (conflicting.includes(full.name)) await flagSuspectBackup(archive, full, 'dispute');
     if (outvoted.includes(full.name)) await flagSuspectBackup(archive, full, 'doubt');
   }
+
   const checkState = parseOnlyCheck(setImmediate);
   const { problem, reader } = await checkRestorable(archive, catalog, { ...options, depth: 'read', checkState });
   if (error.file === undefined && error.lastGood !== undefined) {
@@ -155,6 +161,7 @@ async function recordFailure(
     if (full !== undefined) await flagSuspectBackup(archive, full, 'dispute');
     if (full !== undefined && full.name === reader?.full.name) await flagDamagedFile(archive, full.name);
   }
+
   for (const { kind, file = '', choices } of problem === undefined ? [error] : [error, problem]) {
     const isBad = (kind === 'damaged' || kind === 'foreign') && choices.length === 0;
     if (isBad && /^\w+\/(?:full|log)\/./.test(file)) await flagDamagedFile(archive, file);

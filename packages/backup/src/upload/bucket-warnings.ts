@@ -56,6 +56,7 @@ export function warnAboutAncestors(
     'choice',
     isAmbiguous ? `${AMBIGUITY_WARNING}: ${restoreError.message}` : missedWritesWarning(catalog, own),
   );
+
   report.warn('parent-key', missingKeyWarning(parent?.fulls.filter(isFinished).slice(-1) ?? []));
   report.warn('parent-damage', others.flatMap(recordedDamage).at(-1)?.message);
   report.warn('parent-conflict', mismatchWarning(inheritedSuspectBackups(catalog, own), CLUSTER_DATA));

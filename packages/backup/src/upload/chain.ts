@@ -76,6 +76,7 @@ export class BackupChain {
     this.timeline = record;
     this.indexAtTakeover = tail.lastIndex;
     this.#lastFullBackupAtMs = context.clock.nowMs();
+
     if (start.kind === 'continue') {
       this.#state = { kind: 'unchecked', log: start.log };
       this.#setUploadedIndex(start.log.end.index, start.writer);
@@ -200,10 +201,12 @@ export class BackupChain {
     if (!this.#mayTakeFullBackup) return false;
     if (state.kind !== 'restorable') return state.kind === 'needs-full';
     if (leadership.isDraining && !leadership.isCatchingUp) return false;
+
     const { full, log, logBytes, isOutdated } = state;
     // After a failed consistency check, an earlier leader's full backup is replaced too, because that leader may be the
     // corrupt member.
     if (isOutdated || (leadership.failedCheck !== undefined && !leadership.writers.includes(full.writer))) return true;
+
     const { store, appliedIndex } = replica.state;
     const isLogLarge = log.bytes - logBytes > Math.max(limits.fullLogBytesMin, store.streamBytes);
     const isOld =
@@ -221,15 +224,18 @@ export class BackupChain {
     const log = this.#state.log ?? new LogUpload(this.#context, id, moment);
     if (this.#state.log === undefined) this.requestFullBackup(log);
     const logBytes = log.bytes;
+
     const writer = this.#writerIdForFullBackup(moment.index);
     const leadership = { writer: this.#context.leadership.writers[0], foundIndex: this.indexAtTakeover };
     const full = await uploadFullBackup(this.#context, this.timeline, { writer, leadership }, moment);
     const { index, revision, timeMs } = full;
     await this.#checkFileExists({ name: partName({ timeline: id, writer, index }, 0), index });
+
     trace.event('backup-full', { timeline: id, index, revision });
     this.#lastFullBackupAtMs = clock.nowMs();
     report.dates.lastFullMs = timeMs;
     report.dates.earliestMs ??= timeMs;
+
     if (this.#state.log === log) {
       this.becomeRestorable(log, { full, logBytes, isOutdated: false });
       report.warn('gap', undefined);

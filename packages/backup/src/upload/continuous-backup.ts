@@ -85,6 +85,7 @@ export class ContinuousBackup {
     const { replica } = driver;
     const limits = { ...UPLOAD_LIMITS, ...options.limits };
     this.#options = options;
+
     this.#context = {
       ...io,
       replica,
@@ -102,6 +103,7 @@ export class ContinuousBackup {
       },
       changed: () => this.#pollSoon(),
     };
+
     this.#problemLogger = new ProblemLogger(io, limits.slowPeriodMs);
     this.#timeline = replica.state.directory.timeline?.id;
     this.#leaderMessageAtMs = io.clock.nowMs();
@@ -110,6 +112,7 @@ export class ContinuousBackup {
       : Number.NEGATIVE_INFINITY;
     if (options.isUnrestored) io.trace.event('backup-warning', { warning: NOTHING_RESTORED_WARNING });
     this.#timer = io.loop.timer(() => this.#poll());
+
     replica.window.neededFrom = 0;
     if (io.lastSeen !== undefined) replica.window.recordedUploadIndex = 0;
     replica.beforeDate(() => void this.#context.backlog.addTimeMark());
@@ -122,6 +125,7 @@ export class ContinuousBackup {
     this.#leaderMessage = undefined;
     this.#repliedAtMs = Number.NEGATIVE_INFINITY;
     this.#leaderMessageAtMs = clock.nowMs();
+
     if (leader === this.#options.memberId) {
       if (replica.raft.term !== this.#term) this.#dropUploader();
       this.#term = replica.raft.term;
@@ -148,6 +152,7 @@ export class ContinuousBackup {
     const { replica, clock, backlog, keepMsByMember, limits } = this.#context;
     const message = decodeProgress(frame.subarray(1));
     if (message === undefined || this.#isStopped) return;
+
     keepMsByMember.set(from, message.keepMs);
     if (from !== replica.raft.leader) {
       if (message.noted && message.destination === this.#options.destination) {
@@ -155,10 +160,12 @@ export class ContinuousBackup {
       }
       return;
     }
+
     if (clock.nowMs() - this.#repliedAtMs >= limits.progressMs) {
       this.#repliedAtMs = clock.nowMs();
       this.#sendTo(from, { ...NO_PROGRESS, noted: savedUpload(this.#context.lastSeen?.seen) });
     }
+
     this.#leaderMessage = message;
     this.#leaderMessageAtMs = clock.nowMs();
     this.#handleTimelineChange();
@@ -171,6 +178,7 @@ export class ContinuousBackup {
     const { backlog, counts, clock } = this.#context;
     const progress = this.#progress;
     const { state, problem, writer, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = progress;
+
     // A former leader keeps warning that it found the bucket empty or stale. The next leader cannot notice, because
     // uploads have filled it since.
     const own = this.#uploader === undefined && destinationWarning(this.#context, earliestMs);
@@ -181,6 +189,7 @@ export class ContinuousBackup {
       clock.nowMs() < this.#warnNothingRestoredUntilMs && NOTHING_RESTORED_WARNING,
     ];
     const warning = warnings.filter(Boolean).join('; ') || undefined;
+
     const pendingMs = Math.max(backlog.pendingMs, this.#uploader?.unrestorableMs ?? 0);
     const dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
     const { url } = this.#options;
@@ -234,6 +243,7 @@ export class ContinuousBackup {
 
   stop(): void {
     if (this.#isStopped) return;
+
     const { trace, replica } = this.#context;
     const { problem, pendingMs } = this.status();
     const uploader = this.#uploader;
@@ -243,6 +253,7 @@ export class ContinuousBackup {
       trace.event('backup-incomplete', { pendingMs, problem: problem ?? reason });
     }
     if (uploader?.isCatchingUp && !replica.hasHalted) trace.event('backup-warning', { warning: OVERDUE_WARNING });
+
     this.#isStopped = true;
     this.#timer.stop();
     this.#dropUploader();
@@ -258,6 +269,7 @@ export class ContinuousBackup {
   #poll(): void {
     const { replica, backlog } = this.#context;
     if (this.#isStopped || replica.hasHalted) return this.stop();
+
     backlog.poll();
     this.#handleTimelineChange();
     if (this.#mayUpload) {
@@ -267,12 +279,14 @@ export class ContinuousBackup {
       uploader.poll();
       if (isDeposed && uploader.isFinished && uploader.isComplete) this.#stopLeading();
     }
+
     const progress = this.#progress;
     // A cluster without a timeline has no backup yet. It will start with a full backup, so no applied entry needs to be
     // kept.
     const logIndex = this.#timeline === undefined ? replica.state.appliedIndex : progress.logIndex;
     replica.window.neededFrom = logIndex;
     backlog.dropTimeMarks(logIndex);
+
     if (this.#uploader !== undefined) this.#broadcastProgress(progress);
     // A follower logs only the problems that it has found itself. The leader logs its own.
     this.#problemLogger.update(this.#uploader === undefined ? (this.#localProblem ?? NO_PROGRESS) : progress);
@@ -280,6 +294,7 @@ export class ContinuousBackup {
       progress,
       (this.#uploader?.isFinished ?? !this.#awaitsOwnEntries) ? this.#onFinished : undefined,
     );
+
     this.#timer.start(this.#pollDelayMs(progress));
     this.#appliedIndexAtLastPoll = replica.state.appliedIndex;
   }
@@ -373,6 +388,7 @@ export class ContinuousBackup {
       // A new cluster raises its version within moments, so the initial version is reported only after a delay.
       return isSilent || clusterVersion > INITIAL_CLUSTER_VERSION ? { state: 'waiting', problem } : undefined;
     }
+
     const leader = state.directory.get(raft.leader)?.name;
     if (leader === undefined || this.#term !== undefined) return undefined;
     if (isSilent) {
@@ -381,6 +397,7 @@ export class ContinuousBackup {
         problem: `the leader ${leader} is not uploading: configure it with the same backup settings`,
       };
     }
+
     const leaderMessage = this.#leaderMessage;
     if (leaderMessage === undefined) return undefined;
     if (leaderMessage.destination !== this.#options.destination) {
@@ -389,6 +406,7 @@ export class ContinuousBackup {
         problem: `the leader ${leader} uploads to ${leaderMessage.destination}: use the same backup settings on all members`,
       };
     }
+
     if (leaderMessage.keyId === archive.keyId || leaderMessage.problem !== undefined) return undefined;
     if (leaderMessage.keyId === undefined) {
       return {

@@ -36,6 +36,7 @@ export async function uploadFullBackup(
   const state = replica.freeze();
   try {
     invariant(state.metadata.index === moment.index, "[U4] a full backup's state must match its name");
+
     const parts = new PartUploader(
       context,
       { timeline: timeline.id, writer, index: moment.index },
@@ -45,6 +46,7 @@ export async function uploadFullBackup(
     if (stateHash === undefined || replica.quarantine.isStateSuspect) {
       throw new Error('a full backup was abandoned, because it took too long or its state came into doubt');
     }
+
     const { term } = state.metadata;
     const record = {
       ...moment,
@@ -76,10 +78,12 @@ async function serialise(
   state.allowAbort(() => {
     view.isAborted = true;
   });
+
   const framer = new SnapshotFramer(platform, ids, state.metadata);
   const hash = createHash('sha256');
   const source = state.chunks();
   const buffer = platform.allocate(SNAPSHOT_SLICE_BYTES);
+
   await parts.add(framer.header);
   while (!view.isAborted) {
     const slice = source.next(SNAPSHOT_SLICE_BYTES, buffer);
@@ -89,6 +93,7 @@ async function serialise(
       await parts.flush();
       return hash.digest('hex');
     }
+
     hash.update(slice);
     for (const block of framer.blocks(slice)) await parts.add(block);
     await requests.sleep(SLICE_PAUSE_MS);

@@ -88,9 +88,11 @@ export class LogNoteWriter {
       : Math.min(end, Math.max(this.#lastLogEndAttempt.index, this.#logEndNotes.at(-1)?.index ?? 0));
     const note = { index, keepMs: clusterKeepMs(this.#context, this.#logEndNotes), writer };
     this.#lastLogEndAttempt = { index: end, atMs: clock.nowMs(), isLast };
+
     try {
       await requests.runOnce((signal) => recordLogEnd(this.#archiveWithoutRetries, id, note, signal));
       this.#recordedLogEndIndex = index;
+
       const older = this.#logEndNotes.filter(
         (one) => one.index < index || (one.index === index && one.writer !== writer),
       );

@@ -63,21 +63,25 @@ export class LogUpload {
     const { appendedBytes } = replica.window;
     const { clusterVersion } = replica.state.store;
     this.#lastUploadStartMs = clock.nowMs();
+
     const content = await this.#collectEntries(last);
     const mark = content?.marks.at(-1);
     if (content === undefined || mark === undefined) return false;
+
     invariant(content.entries[0]?.index === this.#end.index + 1, '[U1] a log file must continue the previous one');
     invariant(mark.index <= replica.state.appliedIndex, '[U1] a log file must contain only applied entries');
     invariant(
       (content.entries.at(-1)?.term ?? 0) <= leadership.term,
       '[U1] a log file must not contain entries from a later term',
     );
+
     await this.#context.flagSuspectBackups(this.#timeline, content.entries);
     const previous = this.#end.file;
     const file = await archive.sealLog(this.#timeline, writer, { clusterVersion, previous, ...content });
     // This frees the entries' memory before the put, which may take hours.
     content.entries.length = 0;
     await this.#context.put(file);
+
     this.#end = { index: mark.index, timeMs: mark.timeMs, file: { name: file.name, sha256: file.sha256 } };
     this.bytes += file.contentBytes;
     if (mark.index === last.index) this.#logBytesAtCatchUp = appendedBytes;
@@ -91,6 +95,7 @@ export class LogUpload {
     const marks: Moment[] = [];
     let next = this.#end.index + 1;
     let bytes = 0;
+
     for (const mark of backlog.timeMarksBetween(this.#end.index, last)) {
       if (bytes >= limits.fileBytes || mark.index - this.#end.index > LOG_ENTRIES_MAX) break;
       while (next <= mark.index) {
@@ -103,6 +108,7 @@ export class LogUpload {
         next += slice.length;
         if (next <= last.index) await requests.yieldToEventLoop();
       }
+
       // The previous leader's clock may have been ahead of this member's.
       marks.push({ ...mark, timeMs: Math.max(mark.timeMs, this.#end.timeMs) });
     }
@@ -122,6 +128,7 @@ export async function reuploadLastEntries(
 ): Promise<LogUpload | undefined> {
   const { replica, backlog, limits, leadership } = context;
   if (index >= (leadership.last?.index ?? Infinity)) return undefined;
+
   const { log: entries } = replica.raft.core;
   let start = index;
   for (
@@ -131,6 +138,7 @@ export async function reuploadLastEntries(
   ) {
     bytes += entries.entry(start).data.length;
   }
+
   // The new file must end after `index`, so that it sorts after the old files. A restore with only the old key would
   // otherwise fail early.
   backlog.dropTimeMarks(index);

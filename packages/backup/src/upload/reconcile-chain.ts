@@ -20,6 +20,7 @@ export function reconcileChain(
 ): void {
   const { state } = chain;
   if (state.kind !== 'unchecked' && state.kind !== 'restorable') return;
+
   const full = reader?.full;
   if (full === undefined || reachableIndex < expectedIndex) {
     report.uploadedIndex = reachableIndex;

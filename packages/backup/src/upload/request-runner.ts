@@ -150,6 +150,7 @@ export class RequestRunner {
     rejected?: (reason: unknown) => void,
   ): Promise<Result> {
     if (this.#endReason !== undefined) throw this.#endReason;
+
     let cleanUp: () => void = noop;
     let cancel: (reason: Error) => void = noop;
     try {
@@ -207,12 +208,14 @@ export class TaskRunner {
     } catch (error) {
       if (this.#requests.hasEnded) return;
       if (error instanceof InvariantError) return this.#halt(error);
+
       counts.errors += 1;
       this.lastError = messageOf(error);
       this.#deps.changed();
       await this.#requests.sleep(limits.retryMsMax).catch(() => {});
       this.lastError = undefined;
     }
+
     this.#running.delete(task);
     this.#deps.changed();
   }

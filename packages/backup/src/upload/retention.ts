@@ -99,6 +99,7 @@ export class RetentionJob {
     const { archive, requests, limits, report } = this.#context;
     const { id } = this.#timeline;
     const plan = this.planFor(listing);
+
     const kept = listing.fulls.filter((full) => isUsable(full) && !plan.fulls.includes(full));
     const deletesFull = plan.fulls.some(isFinished);
     invariant(!deletesFull || kept.length >= 2, '[U5] retention would leave fewer than two full backups');
@@ -106,6 +107,7 @@ export class RetentionJob {
       plan.logsThrough <= (kept[0]?.index ?? 0),
       '[U5] retention would delete the log after a retained full backup',
     );
+
     if (deletesFull) report.dates.earliestMs = plan.earliest?.timeMs;
     try {
       if (deletesFull && (plan.earliest?.index !== this.#verifiedBackupIndex || listing.notes.bad.length > 0)) {
@@ -116,6 +118,7 @@ export class RetentionJob {
         );
         this.#verifiedBackupIndex = plan.earliest?.index;
       }
+
       const result = await requests.runOnce(
         (signal) => applyRetention(archive, id, plan, signal),
         limits.bucketCheckMs,

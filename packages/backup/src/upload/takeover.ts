@@ -66,11 +66,13 @@ export async function takeOver(context: LeaderContext): Promise<TakeoverResult> 
   report.warn('destination', destinationWarning(context));
   context.changed();
   if (found.kind !== 'recorded') return found;
+
   const { record } = found;
   const tail = await requests.retry((signal) => findTail(archive, record.id, replica.state.appliedIndex, signal));
   if (tail.file instanceof ArchiveError && tail.file.kind === 'wrong-key' && archive.keyId === undefined) {
     return { kind: 'refused', problem: MISSING_KEY_PROBLEM };
   }
+
   const own = { ...localHistory(context), heardWriter: report.writer, saved: savedUpload(context.lastSeen?.seen) };
   const owner = await requests.retry((signal) => ownerOf(archive, tail, own, signal));
   return owner === 'copy'
@@ -118,6 +120,7 @@ export async function resume(
   if (!isOriginProven) {
     await requests.retry((signal) => recordUnprovenOrigin(archive, record.id, tail.lastIndex, signal));
   }
+
   if (tail.lastIndex === 0) {
     report.dates = {};
     // A cluster may start again after its timeline was replaced and pruned. A restore must not assume that the child
@@ -127,6 +130,7 @@ export async function resume(
       for (const child of children) await recordAutoBranch(archive, record.id, child, signal);
     });
   }
+
   return await planResume(context, record.id, tail);
 }
 
@@ -137,21 +141,25 @@ async function planResume(context: LeaderContext, id: string, tail: TimelineTail
   const full = tail.fulls.findLast(isUsable)?.record;
   const index = tail.log?.last ?? 0;
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
+
   if (file !== undefined && isInMemory(replica, index + 1)) {
     const { name, sha256, writer } = file;
     return { kind: 'continue', log: new LogUpload(context, id, { index, timeMs, file: { name, sha256 } }), writer };
   }
+
   if (tail.file instanceof ArchiveError && (full?.index ?? 0) < index) {
     if (tail.file.kind === 'wrong-key' && isInMemory(replica, index)) {
       return { kind: 'full-first', log: await reuploadLastEntries(context, id, index), timeMsMin: 0 };
     }
     return { kind: 'full-first', gap: tail.file.message, timeMsMin: 0 };
   }
+
   if (full !== undefined && isInMemory(replica, full.index + 1)) {
     const logged = tail.log?.last ?? tail.fulls.find(isUsable)?.index ?? full.index;
     const gap = logged < full.index ? gapMessage(logged) : undefined;
     return { kind: 'continue', log: new LogUpload(context, id, full), writer: full.writer, gap };
   }
+
   const last = Math.max(index, full?.index ?? 0);
   if (last > 0) return { kind: 'full-first', gap: gapMessage(last), timeMsMin: Math.max(timeMs, full?.timeMs ?? 0) };
   // If uploads were reported but no file is here, each member probably has its own local directory instead of a shared

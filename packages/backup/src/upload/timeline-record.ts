@@ -45,8 +45,10 @@ export async function ensureTimelineRecord(context: LeaderContext, signal: Abort
   const { directory, appliedIndex } = replica.state;
   const id = directory.timeline?.id;
   const branch = id === undefined ? directory.branchAt(appliedIndex) : directory.timeline?.parent;
+
   const keyless = await missingKeyProblem(archive, id, branch?.id, signal);
   if (keyless !== undefined) return { kind: 'refused', problem: keyless };
+
   const stored = id === undefined ? undefined : await catchArchiveError(archive.readTimeline(id, signal));
   if (stored === undefined) {
     const own = { id: id ?? '', parent: branch && { timeline: branch.id } };
@@ -54,12 +56,14 @@ export async function ensureTimelineRecord(context: LeaderContext, signal: Abort
     if (unrelated !== undefined) return { kind: 'refused', problem: foreignTimelineMessage(unrelated) };
   } else if (!(stored instanceof ArchiveError)) return { kind: 'recorded', record: stored };
   if (id === undefined) return { kind: 'no-timeline', parent: branch };
+
   const draft = await buildTimelineRecord(context, id, branch, signal);
   // Each full backup's manifest holds a copy of the timeline's record, from which a lost or damaged one is recovered.
   const fromManifest = (await listFullBackups(archive, id, signal)).findLast(isUsable)?.record.timeline;
   const record = fromManifest ?? draft;
   // A damaged record cannot be replaced, and must not stop uploads.
   if (stored !== undefined) return { kind: 'recorded', record };
+
   if (fromManifest === undefined && (report.uploadedIndex > 0 || id === start.timeline)) {
     // The timeline is not new, yet is missing from the bucket. So nothing can show whether the cluster was rolled back
     // before now.
@@ -79,6 +83,7 @@ async function buildTimelineRecord(
   const { revision } = replica.state.store;
   const record = { id, clusterId: ids.clusterId, revision, timeMs: await timelineStartMs(context, branch, signal) };
   if (branch === undefined) return { ...record, parent: undefined };
+
   const notes = await readNotes(archive, branch.id, signal);
   // A marker file in the parent says that this timeline began on cloned disks. It is copied here, because the parent
   // may be pruned.
@@ -119,6 +124,7 @@ async function missingKeyProblem(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (archive.keyId !== undefined) return undefined;
+
   const lineage = new Set([own, parent]);
   for (const id of lineage) {
     if (id === undefined) continue;
@@ -127,6 +133,7 @@ async function missingKeyProblem(
     const denied = newest === undefined ? fulls.find(({ problem }) => problem?.kind === 'denied')?.problem : undefined;
     if (denied !== undefined) return `the leader has no key, and the backup may be encrypted: ${denied.message}`;
     if (newest !== undefined) return newest.record === undefined ? MISSING_KEY_PROBLEM : undefined;
+
     if (id === own) continue;
     const record = await catchArchiveError(archive.readTimeline(id, signal));
     if (!(record instanceof ArchiveError)) lineage.add(record?.parent?.timeline);
@@ -153,15 +160,18 @@ async function excludeUncommittedEntries(
   const { archive, replica } = context;
   const force = replica.state.directory.forces.find(({ index }) => index === parent.index);
   if (force === undefined || force.commitIndex >= parent.index) return parent;
+
   const { log, file, fulls, lastIndex: last } = await findTail(archive, parent.timeline, force.commitIndex, signal);
   if (last <= force.commitIndex && parent.lastIndex <= parent.index) {
     return { ...parent, index: force.commitIndex, lastIndex: force.commitIndex };
   }
+
   const logTerm = file instanceof ArchiveError ? undefined : file?.entries.at(-1)?.term;
   const term = log?.last === last ? logTerm : fulls.findLast(isFinished)?.record?.term;
   // If the entry has left memory, the term of the member's last entry serves as well: all entries of a term come from
   // one log.
   const isShared = last <= parent.index && term === (replica.raft.entryTerm(last) ?? force.lastTerm);
+
   // A last index that was recorded at the time of the branch prevails, because the parent timeline may have grown or
   // lost files since.
   const lastIndex = parent.lastIndex > parent.index ? parent.lastIndex : Math.min(last, parent.index);

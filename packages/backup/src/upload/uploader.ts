@@ -208,6 +208,7 @@ export class Uploader {
     const member = this.#member;
     const requests = new RequestRunner(member);
     const archive = requests.withEndlessRetries(member.archive, member.clock);
+
     return {
       ...member,
       archive,
@@ -305,10 +306,12 @@ export class Uploader {
     const { uploadedIndex, writer, warning, dates } = this.#report;
     const state = this.#state;
     const chain = this.#uploading?.chain;
+
     const needsFull = chain === undefined ? !this.#wasRestorable : chain.brokenSinceMs !== undefined;
     const obstacle = needsFull && replica.quarantine.isStateSuspect ? MEMBERS_DIFFER : undefined;
     const problem = 'problem' in state ? state.problem : (requests.problem ?? tasks.lastError ?? obstacle);
     const working = chain?.state.kind === 'restorable' ? 'ok' : 'starting';
+
     // The members keep all entries until the leader knows where the log resumes. A backup that begins with a full
     // backup needs none.
     const keepsEntries = chain === undefined && state.kind !== 'refused';
