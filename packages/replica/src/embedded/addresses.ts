@@ -29,8 +29,9 @@ export function memberOptions(options: ClusterOptions): OpenOptions {
   const { name, peer } = others;
   const own = peer?.advertise ?? peer?.listen;
   const shown = cluster.map(String).join(', ');
-  if (own === undefined)
+  if (own === undefined) {
     throw invalidArgument(`the cluster option requires peer: { listen } with one of these addresses: ${shown}`);
+  }
   if (!cluster.includes(own)) throw invalidArgument(`the peer address ${own} is not listed in cluster: ${shown}`);
   if (name !== undefined && name !== own) {
     throw invalidArgument('omit name when cluster is a list of addresses: each member is named after its address');

@@ -105,6 +105,7 @@ export class MemberBackend implements Backend {
   constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
     const { clock, name = `${hostname()}/${process.pid}`, random = Math.random, newLeaseId = randomLeaseId } = options;
     setAsyncLocalStorage(AsyncLocalStorage);
+
     this.clock = clock;
     this.name = name;
     this.random = random;
@@ -116,6 +117,7 @@ export class MemberBackend implements Backend {
     this.#fileLoss = options.fileLoss;
     this.#retrier = options.repeated;
     this.#yielder = options.isSimulated === true ? undefined : new EventLoopYielder();
+
     const deps = {
       write: (operation: Command['operation'], call: CallOptions) => this.#write(operation, call, throwIfError),
       catchUp: (call: CallOptions) => this.#catchUp('linearizable', call),
@@ -314,6 +316,7 @@ export class MemberBackend implements Backend {
         }
       }, resolve);
     });
+
     // A loop of calls that complete synchronously would never let the event loop run.
     const yielder = hasResponded ? this.#yielder : undefined;
     return yielder === undefined ? responded : responded.then((value) => yielder.yieldIfDue().then(() => value));

@@ -128,6 +128,7 @@ export class CallRetrier {
     let write: DeduplicatedWrite | undefined;
     let failureAtDeadline: Failure = outcomeUnknown;
     const attempts = new RetryTimer(this.#options, call, () => finish(failureAtDeadline));
+
     const finish: Done = (result) => {
       const marked = result.ok || write?.requestId === undefined ? result : { ...result, isNumbered: true };
       end(() => done(marked));
@@ -138,6 +139,7 @@ export class CallRetrier {
       write?.end();
       report();
     };
+
     const onResult: Done = (result) => {
       if (attempts.isOver) return;
       const decision = retryDecisionOf(attemptFailureOf(door, result, write?.isOutcomeUnknown === true), write);
@@ -146,16 +148,19 @@ export class CallRetrier {
       else if (decision === 'retry') attempts.retry(begin);
       else finish(decision === 'unknown' ? unknownOutcomeAfter(result) : result);
     };
+
     const begin = (): void => {
       if (this.#mustCatchUp(door)) this.#catchUp(door, (read) => (read.ok ? send() : onResult(read)));
       else send();
     };
+
     const send = (): void => {
       if (attempts.isOver) return;
       if (this.#usesRequestIds(door)) write ??= this.#requestIds.begin();
       const requestId = write?.requestId;
       if (write?.isOutcomeUnknown !== true) call.onSend?.();
       failureAtDeadline = outcomeUnknown;
+
       // Each attempt needs bytes of its own, because the log keeps them.
       door.put(requestId === undefined ? Buffer.from(bytes) : withRequestId(nodePlatform, bytes, requestId), {
         put: (revision) => onResult({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
@@ -163,6 +168,7 @@ export class CallRetrier {
         long: long && ((response, resultsMax) => end(() => long(response, resultsMax))),
       });
     };
+
     begin();
   }
 
@@ -208,6 +214,7 @@ function attemptFailureOf(
     const isTransient = TRANSIENT_CODES.has(result.code) || (result.code === 'busy' && isOutcomeUnknown);
     return { kind: result.outcome === 'unknown' ? 'unknown' : 'refused', isTransient };
   }
+
   const response = result.value;
   if (response.kind !== 'error') return undefined;
   if (response.isFinal === true) return { kind: 'final' };

@@ -54,6 +54,7 @@ export function declareRoot(member: BareMember, password: string | undefined, ve
 /** Repeats `attempt` until it succeeds, or fails with an error that is not transient. */
 async function withRetries(member: BareMember, versionWaitMs: number, attempt: () => Promise<void>): Promise<void> {
   await member.ready();
+
   const deadlineMs = performance.now() + versionWaitMs;
   let refusal: QuorateError | undefined;
   for (;;) {
@@ -64,6 +65,7 @@ async function withRetries(member: BareMember, versionWaitMs: number, attempt: (
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
       else if (!TRANSIENT_CODES.has(error.code)) throw error;
+
       // Give up once the deadline has passed and the cluster version is still too old for authentication. Do so even
       // after a transient error such as `no-leader`: the other members may have given up and stopped, and then a quorum
       // would never return.
@@ -80,6 +82,7 @@ async function apply(member: BareMember, roles: readonly AuthRole[], declared: r
   // nothing.
   await auth.status();
   for (const { name, password } of declared) if (password !== undefined) changeableHashOf(member, name);
+
   for (const { name, permissions } of roles) {
     await addMissing(
       name,
@@ -88,6 +91,7 @@ async function apply(member: BareMember, roles: readonly AuthRole[], declared: r
     );
     for (const { access, ...keys } of permissions) await auth.grantPermission(name, access, keys);
   }
+
   for (const user of declared) {
     const isNew = await addMissing(
       user.name,
@@ -97,6 +101,7 @@ async function apply(member: BareMember, roles: readonly AuthRole[], declared: r
     if (!isNew) await updatePassword(member, auth, user);
     for (const role of user.roles ?? []) await auth.grantRole(user.name, role);
   }
+
   await auth.enable();
   // Call status() only to wait: as a linearizable read, it returns after this member has applied the changes above.
   // This ensures that the member enforces the permissions by the time open() resolves.

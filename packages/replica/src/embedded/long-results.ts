@@ -30,12 +30,14 @@ export async function readRangeInSlices(
   const { revision } = store;
   const walk = store.walkRange(operation);
   if ('kind' in walk) throw storeError(walk);
+
   const keyValues: KeyValue[] = [];
   const copy = (steps: number): void => {
     const slice = nextSlice(walk, steps);
     checkSlice?.(slice);
     for (const found of slice) keyValues.push(keyValueOf(found));
   };
+
   copy(slicedWork.mayBegin() ? SLICE_STEPS : CHEAP_READ_STEPS_MAX);
   if (!walk.isDone) {
     walk.retain();
@@ -50,6 +52,7 @@ export async function readRangeInSlices(
       walk.release();
     }
   }
+
   return { revision, more: walk.more, count: walk.count, keyValues };
 }
 
@@ -60,6 +63,7 @@ export async function readRangeInSlices(
 export async function longResultOf({ response, walks }: LongResponse, resultsMax: number): Promise<OperationResult> {
   const found = new Map<RangeWalk, KeyValue[]>();
   let resultsLeft = resultsMax;
+
   // The store must not abort these reads, because the command cannot be repeated. They never wait for a slow client.
   for (const walk of walks.values()) walk.retain(true);
   try {
@@ -78,6 +82,7 @@ export async function longResultOf({ response, walks }: LongResponse, resultsMax
   } finally {
     for (const walk of walks.values()) walk.release();
   }
+
   const completed = (one: Response): OperationResult => {
     if (one.kind === 'txn') return { kind: 'txn', succeeded: one.succeeded, results: one.responses.map(completed) };
     const walk = walks.get(one);

@@ -102,6 +102,7 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
   const given = memberOptions(options);
   const { auth, signal, requestTimeoutMs } = memberSettings(given);
   if (auth !== undefined) checkRanges(auth);
+
   const member = await openReopeningMember(given);
   try {
     if (auth !== undefined) await abortable(signal, 'unknown', () => declareAuth(member, auth, requestTimeoutMs));
@@ -109,6 +110,7 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     await member.close();
     throw openError(error, signal);
   }
+
   const door = servedDoor(member.door);
   const repeated = new CallRetrier({
     clock: systemClock,

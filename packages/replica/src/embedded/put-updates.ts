@@ -49,6 +49,7 @@ export function updateOf(
       change === 'TAKE_SLOT' ? { computation, ttlMs, slots: count } : { computation, ttlMs, tokens: count };
     return { lease: leaseIdWithCount(newLeaseId(), count), ignoreLease: false, update };
   }
+
   if ((change === 'SET' && ttlMs === 0) || !Object.hasOwn(COMPUTATIONS, change)) return undefined;
   const lease = ttlMs === 0 ? NO_LEASE : newLeaseId(ttlMs);
   const computation = COMPUTATIONS[change];

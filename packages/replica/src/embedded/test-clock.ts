@@ -109,11 +109,13 @@ export class TestClock implements Clock {
   async #advance(endMs: number): Promise<void> {
     this.#heldIterations = 0;
     await this.#drain();
+
     for (let waitedMs = 0; ; ) {
       const next = this.#next();
       const leaseMs = this.#store.nextExpiryMs();
       const atMs = Math.min(next?.atMs ?? Infinity, leaseMs);
       const isBusy = this.#isBusy();
+
       // The clock cannot just stand still: the handler may itself wait for a timer, or hang until its time limit.
       if (isBusy && this.#nowMs + waitedMs < atMs) {
         blockForMillisecond();
@@ -122,6 +124,7 @@ export class TestClock implements Clock {
         continue;
       }
       if (!isBusy && atMs > endMs) break;
+
       waitedMs = 0;
       this.#nowMs = Math.max(this.#nowMs, atMs);
       if (leaseMs <= this.#nowMs) this.#store.expire();
@@ -132,6 +135,7 @@ export class TestClock implements Clock {
       this.noteActivity();
       await this.#drain();
     }
+
     this.#nowMs = Math.max(this.#nowMs, endMs);
   }
 

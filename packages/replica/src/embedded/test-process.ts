@@ -74,6 +74,7 @@ export class TestProcess implements Backend {
     this.name = name;
     this.random = random;
     this.#network = { delayMs: 0, losses: 0, ...network };
+
     // While the process is paused, its clock keeps running but its timers do not fire.
     this.clock = {
       nowMs: () => clock.nowMs(),
@@ -92,6 +93,7 @@ export class TestProcess implements Backend {
         };
       },
     };
+
     const newLeaseId = (): bigint => BigInt(Math.floor(random() * Number.MAX_SAFE_INTEGER)) | 1n;
     this.#backend = new MemberBackend(privilegedDoor(member.door), {
       clock: this.clock,
@@ -177,10 +179,12 @@ export class TestProcess implements Backend {
   /** Simulates a call's round trip to the store, with delay and loss. */
   #call<Result>(isWrite: boolean, call: CallOptions, work: () => Promise<Result>): Promise<Result> {
     if (this.closed.aborted) return Promise.reject(new StoreError('unavailable', 'rejected', 'the store is closed'));
+
     const { losses } = this.#network;
     const isLost = this.random() < losses;
     const isCarriedOut = !isLost || this.random() < 0.5;
     this.#time.noteActivity();
+
     const roundTrip = async (): Promise<Result> => {
       await this.#networkDelay();
       const result = isCarriedOut ? work() : undefined;
@@ -190,9 +194,11 @@ export class TestProcess implements Backend {
       await this.#networkDelay();
       this.#time.noteActivity();
       await this.#awake;
+
       if (!isLost && result !== undefined) return await result;
       throw new StoreError('unavailable', isWrite ? 'unknown' : 'rejected', 'the connection was lost');
     };
+
     return bounded(this.clock, call, isWrite ? 'unknown' : 'rejected', roundTrip);
   }
 

@@ -36,6 +36,7 @@ export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: Te
   // Scheduled jobs load '@quorate/api/cron' with a dynamic import. Start that import now, and keep the test clock from
   // advancing until the import has finished.
   const loaded = import('@quorate/api/cron');
+
   const handlers: TestWorld['handlers'] = awaitHandlers === true ? new Map() : undefined;
   const isBusy = (): boolean => handlers !== undefined && [...handlers.values()].some(({ isRunning }) => isRunning);
   const store: TimedStore = {
@@ -43,6 +44,7 @@ export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: Te
     expire: () => member.expire(),
     isCatchingUp: () => member.hasWatchWork,
   };
+
   const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, store, isBusy);
   const member = new Standalone(
     'test',

@@ -26,6 +26,7 @@ export async function* watchOf(
     mailbox.end();
     watcher.close();
   });
+
   yield { revision: startRevision === 0 ? watcher.revision : startRevision - 1, events: [] };
   for (let batch = await mailbox.take(); batch !== undefined; batch = await mailbox.take()) {
     yield batch;
@@ -40,6 +41,7 @@ function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbo
     throw invalidArgument('the watch range is empty: `to` must be greater than `from`');
   }
   if (!door.canWatch) throw new QuorateError('busy', 'rejected', 'this member has reached its limit of watchers');
+
   const converted = new ConvertedEvents<WatchEvent>((event) => ({
     type: event.type,
     keyValue: keyValueOf(keysOnly ? { ...event.keyValue, value: NO_VALUE } : event.keyValue),
@@ -49,6 +51,7 @@ function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbo
     const message = `the changes before revision ${compactRevision} have been compacted: read the keys again, and watch from the revision of that read`;
     mailbox.end(Object.assign(new QuorateError('compacted', 'invalid', message), { compactRevision }));
   };
+
   return door.watch(
     { key, rangeEnd, startRevision, previous, noPut, noDelete, ...(holdersMax !== undefined && { holdersMax }) },
     {

@@ -117,6 +117,7 @@ export class ReplicaDoor implements ServedDoor {
     this.#replica = replica;
     this.#options = options;
     this.#live = options.live ?? {};
+
     const { clusterId, memberId } = options;
     this.header = {
       clusterId,
@@ -181,6 +182,7 @@ export class ReplicaDoor implements ServedDoor {
       done(success(hashing));
       return;
     }
+
     const step = (): void => {
       if (this.#hasStopped) {
         hashing.release();
@@ -358,11 +360,13 @@ function streamState(state: FrozenState, pieces: Iterator<Uint8Array, void>): St
   state.allowAbort(() => {
     stage = 'aborted';
   });
+
   const release = (): void => {
     if (stage === 'over') return;
     stage = 'over';
     state.release();
   };
+
   return {
     revision: state.store.revision,
     bytesEstimate: state.bytesEstimate,

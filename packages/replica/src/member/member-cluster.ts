@@ -71,9 +71,11 @@ export class MemberCluster implements Cluster {
       .flatMap((validity) => (validity && nearExpiryOf(validity)) ?? [])
       .filter(({ file }, at, all) => file !== all[at - 1]?.file)
       .map(({ file, expireAt, isUrgent }) => ({ file: basename(file), expireAt, isUrgent }));
+
     const { voters, votersOutgoing } = status.config;
     const isMember = voters.includes(id) || votersOutgoing.includes(id);
     const role = state.directory.isRemoved(id) ? 'removed' : isMember ? status.role : 'learner';
+
     return {
       clusterId,
       id,
@@ -162,6 +164,7 @@ export class MemberCluster implements Cluster {
         replica.administer(operation, done);
         return;
       }
+
       this.#client.vouch((caller) => {
         // Below the cluster version SINCE.membershipCallers, the leader authorizes no caller, so the check that vouch()
         // has just made must suffice.

@@ -22,6 +22,7 @@ export function memberMetrics({ replica, disk, times, roundTrips, files, network
   const { counters, raft, state, requests, reads, wal, snapshots, watches, turns } = replica;
   const { watchers, slowWatchers, pendingWatchers, eventsDelivered } = watches.stats;
   const peers = network?.peers ?? [];
+
   return {
     checks: { ...replica.checks.totals },
     leaderChanges: counters.leaderChanges,

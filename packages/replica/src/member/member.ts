@@ -1,7 +1,8 @@
 /**
  * Opens a member and puts its parts together:
  *
- *   lock the directory -> repair it if necessary -> boot (find the identity, read the log) -> listen for other members -> run
+ *   lock the directory -> repair it if necessary -> boot (find the identity, read the log)
+ *     -> listen for other members -> run
  */
 
 import { type BootResult, type BootSequence, type BootstrapMode, boot } from '@quorate/core';
@@ -88,12 +89,14 @@ async function openIn(
   const listen = peer && (await withFreePort(peer.listen));
   const alsoListen = peer?.alsoListen ?? [];
   const peerAddress = peer?.advertise ?? listen ?? '';
+
   const isSecure = settings.tls !== undefined && settings.tls.plain !== 'allowed';
   // The scheme of this member's peer URL:
   // - https (true) if TLS is required;
   // - otherwise, in a static cluster, the scheme given in the member list (undefined);
   // - otherwise http (false).
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
+
   const startBackup = await backupStarter(settings, directory.path);
   const times = new MemberTimes();
   let isUnrestored = false;
@@ -114,19 +117,23 @@ async function openIn(
       },
       { disk: directory.disk, platform: nodePlatform, clock: systemClock, random: systemRandom, trace },
     );
+
   const addresses = listen === undefined ? [] : [listen, ...alsoListen];
   const hasFixedPort = peer !== undefined && listen === peer.listen;
   const booted = await withRepair({ ...settings, disk: directory.disk, transport, trace }, () =>
     start(booting(), { ...settings, folder: directory, transport, listen: addresses, hasFixedPort, readBackup }),
   );
   const { identity, peers, recovered, isListed } = booted;
+
   await refuseCopy(booted, { dir: directory.path, listen, peerAddress, transport }).catch(async (error: unknown) => {
     await new Promise((resolve) => recovered.wal.close(resolve));
     throw error;
   });
+
   // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot()
   // refuses.
   guardFromEtcd(directory.path);
+
   const { clusterId, memberId, instance } = identity;
   return await RunningMember.start(
     {

@@ -20,6 +20,7 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
   const { tls: options } = settings;
   const token = joinTokenOf(settings, trace);
   if (options === undefined) return { transport: { ...plainTransport, token }, close: () => {} };
+
   // Imported lazily, because loading node:tls takes several milliseconds.
   const { TlsTransport } = await import('@quorate/transport/tls');
   const { TlsCredentials, watchExpiry } = await import('@quorate/io/tls');
@@ -29,6 +30,7 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
   } catch (error) {
     throw invalidArgument(`tls: ${(error as Error).message}`, error);
   }
+
   const stopListening = credentials.listen({
     changed: () => trace.event('certificates-changed', { expireAt: new Date(credentials.expiry.atMs).toISOString() }),
     refused: ({ message: reason }) => trace.event('certificates-refused', { reason }),
@@ -37,6 +39,7 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
   for (const reason of credentials.keyUsageProblems('serverAuth', 'clientAuth')) {
     trace.event('certificate-unfit', { reason });
   }
+
   const transport = new TlsTransport(
     credentials,
     {
@@ -46,6 +49,7 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
     token,
     settings.peer?.followsSchemes === true ? new PeerSchemes(settings.cluster?.members ?? []) : undefined,
   );
+
   const close = (): void => {
     stopListening();
     stopWarning();

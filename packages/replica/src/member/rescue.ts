@@ -52,11 +52,13 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
     name,
     ...(peerAddress ? ['--initial-advertise-peer-urls', peerUrls] : []),
   ];
+
   const held = isAlone ? 'Every write acknowledged so far' : "This member's data";
   const when = isAlone
     ? 'If you need it'
     : `${REPLACE_ADVICE}. ${RESTORE_ADVICE}. Otherwise, if this backup is the newest`;
   const saved = state.appliedIndex < startIndex ? 'The member was still starting, so only a part of its data' : held;
+
   const failures: string[] = [];
   for (const folder of new Set([dirname(dir), tmpdir()])) {
     const file = join(folder, rescuedFileName(dir, memberId, member.isStopping?.() === true));
@@ -72,6 +74,7 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
       failures.push(messageOf(error));
     }
   }
+
   const advice = isAlone ? 'Unless the directory was moved, restore an earlier backup' : REPLACE_ADVICE;
   return `No backup could be saved (${failures.join('; ')}). ${advice}`;
 }
@@ -87,6 +90,7 @@ function writeBackup(file: string, state: StateMachine, { clusterId, memberId }:
       digest.update(piece);
       bytes += piece.length;
     }
+
     const padding = paddingAfter(bytes);
     writeFileSync(fd, Buffer.concat([padding, digest.update(padding).digest()]));
     fsyncSync(fd);

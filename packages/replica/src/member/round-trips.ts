@@ -67,6 +67,7 @@ export class RoundTrips {
       this.#latestMs.delete(id);
       return;
     }
+
     // TCP's handshake and the query take one round trip each. So does the TLS 1.3 handshake, or else the proof of the
     // join token.
     const roundTrips = this.#transport.isSecure || this.#transport.token !== undefined ? 3 : 2;

@@ -137,6 +137,7 @@ export class RunningMember implements BareMember {
     this.stopped = new Promise((resolve) => {
       this.#settleStopped = resolve;
     });
+
     const io = {
       clock: systemClock,
       wallClock: systemWallClock,
@@ -148,6 +149,7 @@ export class RunningMember implements BareMember {
       trace: options.trace,
       platform: nodePlatform,
     };
+
     const { driver, input } = wireDriver({ ...options, initialPeers: options.peers }, io, recovered, {
       halted: (reason) => this.#halted(reason),
       faulted: options.faulted,
@@ -162,10 +164,12 @@ export class RunningMember implements BareMember {
     });
     this.#driver = driver;
     this.#input = input;
+
     this.#backup = options.startBackup?.(options, io, this.#driver);
     directory.onError = (error) => this.#driver.haltOnError(error);
     const { replica } = this.#driver;
     this.#startIndex = replica.raft.lastIndex;
+
     const progress = new LogProgress(systemClock, replica);
     this.#reports = new Reports({
       progress,
@@ -178,6 +182,7 @@ export class RunningMember implements BareMember {
       metrics: () => this.metrics(),
       roundTripMs: () => this.#roundTrips.latestMs(),
     });
+
     this.door = new ReplicaDoor(replica, options, this.#reports);
     this.#fileCheck = new FileCheck(replica, directory, options);
     this.cluster = new MemberCluster(replica, options, {
@@ -186,6 +191,7 @@ export class RunningMember implements BareMember {
       certificates: () => [options.transport.expiry, options.clientCertificate?.()],
       times: this.#times,
     });
+
     this.#peerFinder = new PeerFinder(this.#driver, options);
     this.#roundTrips = new RoundTrips(() => replica.peers, options.transport);
     if (options.awaitDisk === 'brief') this.#allowBlockingWrites();
@@ -206,6 +212,7 @@ export class RunningMember implements BareMember {
       await waitAtMost(DISK_GRACE_MS, member.#stopDriver());
       throw member.#haltError ?? error;
     }
+
     if (member.#haltError === undefined) {
       member.#fileCheck.start();
       member.#runTasksEarlyIfAlone();
@@ -215,6 +222,7 @@ export class RunningMember implements BareMember {
       }
       return member;
     }
+
     await member.stopped;
     throw member.#haltError;
   }
@@ -316,18 +324,21 @@ export class RunningMember implements BareMember {
    */
   async #saveFiles(): Promise<void> {
     if (this.#haltError !== undefined || this.#directory.disk.hangDetector.hang !== undefined) return;
+
     const { disk, ownership } = this.#directory;
     const files = this.#fileCheck;
     const halted = new Promise<void>((resolve) => {
       this.#endWait = resolve;
     });
     const confirm = (): Promise<void> => new Promise((resolve) => ownership.confirm(() => resolve()));
+
     await waitAtMost(PROBE_GRACE_MS, Promise.race([files.probe().then(confirm, this.#options.faulted), halted]));
     await waitWhileGrowing(
       disk.root,
       STALL_MS,
       Promise.race([files.waitUntilIntact().catch(this.#options.faulted), halted]),
     );
+
     if (files.damage?.isReplaced === false || ownership.isLost) {
       this.#driver.haltOnError(new DiskError('io', 'write', disk.root, `no progress for ${STALL_MS / 1000} s`));
     }
@@ -420,6 +431,7 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
   const directory = (): Driver['replica']['state']['directory'] => driver().replica.state.directory;
   const { schemes } = options.transport;
   if (schemes !== undefined) schemes.currentMembers = () => directory().list();
+
   return new TcpNetwork({
     listenHost,
     listenPort,

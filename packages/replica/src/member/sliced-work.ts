@@ -88,6 +88,7 @@ export class SlicedWork {
     this.#firstSlices = 0;
     const begunMs = systemClock.nowMs();
     const endMs = begunMs + Math.min(BUDGET_MS_MAX, Math.max(BUDGET_MS_MIN, begunMs - this.#pausedMs));
+
     try {
       // Round-robin: deleting and re-inserting a client moves it to the end of the map.
       for (const [client, tasks] of this.#tasks) {

@@ -98,10 +98,12 @@ export class Standalone implements BareMember {
     this.#startMs = this.#nowMs();
     // A test must fail where a real member would. Otherwise nothing limits a write, because there is no log.
     this.#commandBytesMax = testNowMs === undefined ? Infinity : COMMAND_BYTES_MAX;
+
     this.stopped = new Promise((resolve) => {
       this.#settleStopped = resolve;
     });
     this.cluster = new StandaloneCluster(() => this.#status(name, clientAddress));
+
     // A test expects all events to have arrived once its clock has advanced, so even a large revision is delivered at
     // once.
     const limits = testNowMs === undefined ? {} : { eventsAtOnceMax: Number.MAX_SAFE_INTEGER };
@@ -179,16 +181,19 @@ export class Standalone implements BareMember {
     this.#applied += 1;
     // Permissions depend on the cluster version, which no leader raises here.
     if (operation.kind === 'auth') this.#store.raiseClusterVersion(VERSIONS.highest);
+
     const timeMs = this.#timeMs();
     const timed = 'timeMs' in operation ? { ...operation, timeMs } : operation;
     const command = withPeriodKeys({ store: this.#store, nowMs: () => timeMs }, { ...given, operation: timed, timeMs });
     this.#store.dates.record(Math.floor(this.#dateMs() / 1000), this.#store);
     this.#store.deduplicator.expire();
+
     const applied = this.#store.apply(command, Number.POSITIVE_INFINITY, mayPostpone);
     const { response, events, isPartial, deferred, walks } = applied;
     // Pin the data of the unread ranges, because watchers and the removal of compacted versions change the store before
     // the caller reads them.
     for (const walk of walks?.values() ?? []) walk.retain(true);
+
     countCommand(this.#counters, { kind: operation.kind, response, events });
     if (operation.kind === 'raise-revision') this.#watches.onStoreReplaced();
     if (events.length > 0 || isPartial === true) {
@@ -230,6 +235,7 @@ export class Standalone implements BareMember {
     const watches = this.#watches;
     const respond = <T>(done: (result: Result<T>) => void, value: () => T): void =>
       done(this.#hasStopped ? stopping : success(value()));
+
     const reports = new Reports({
       clock: systemClock,
       journal: new Journal(systemClock, noTrace),
@@ -238,6 +244,7 @@ export class Standalone implements BareMember {
       metrics: () => this.metrics(),
       roundTripMs: () => ({}),
     });
+
     return {
       reports,
       header: {
@@ -297,6 +304,7 @@ export class Standalone implements BareMember {
       peerUrls: [],
       clientUrls: clientAddress === '' ? [] : [`http://${clientAddress}`],
     };
+
     return {
       clusterId: MEMBER_ID,
       id: MEMBER_ID,

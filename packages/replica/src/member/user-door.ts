@@ -358,6 +358,7 @@ function authorizedStore(
     if (refusalOf({ kind: 'watch', key, rangeEnd: undefined }) === undefined) return read();
     throw new QuorateError('permission-denied', 'invalid', 'permission denied');
   };
+
   return {
     get revision() {
       return door.store().revision;

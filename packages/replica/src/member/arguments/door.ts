@@ -128,6 +128,7 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
     if (prepare !== undefined && typeof prepare !== 'function') {
       throw checks.invalidValue('sink.prepare', prepare, 'a function');
     }
+
     const { key, rangeEnd } = range;
     if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && rangeEnd <= key) {
       throw invalidArgument('the range is empty: rangeEnd must be greater than key');
@@ -135,6 +136,7 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
     if (!this.#door.canWatch) {
       throw new QuorateError('busy', 'rejected', 'this member has reached its limit of watchers');
     }
+
     return this.#door.watch(range, {
       events: (found, revision) => sink.events(this.#copiesOf(found), revision),
       // A sink with isFull() but without prepare() expects events() to follow isFull() synchronously.

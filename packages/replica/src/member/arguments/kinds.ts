@@ -27,8 +27,9 @@ export const publishedAddress: Check<string> = checks.kind(
 
 export const publishedUrls: Check<readonly string[]> = (name, value) => {
   const checked = checks.listOf(publishedAddress, 'a list of URLs')(name, value);
-  if (checked.length > URLS_MAX)
+  if (checked.length > URLS_MAX) {
     throw invalidArgument(`${name} has ${checked.length} URLs; the maximum is ${URLS_MAX}`);
+  }
   return checked;
 };
 

@@ -78,6 +78,7 @@ export function quotaOptions(
     Math.max(HEAP_BYTES_MIN, Math.min(mostBytes, (heapBytes - HEAP_RESERVE_BYTES) * share));
   const heap = { heapQuotaBytes: ofHeap(HEAP_SHARE), heapQuotaGrownBytes: ofHeap(GROWN_SHARE) };
   if (quotaBytes !== 0) return { quotaBytes, ...heap };
+
   const part = (share: number): number => {
     const bytes = Math.floor((totalBytes - RESERVE_BYTES) * share);
     return Math.min(QUOTA_BYTES_MAX, Math.max(QUOTA_BYTES_MIN, bytes));

@@ -308,14 +308,17 @@ export interface MemberSettings
 export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...openOptions(given) };
   const { heartbeatMs, electionMs, requestTimeoutMs, quotaBytes, userLeasesMax, historyBytesMax } = options;
+
   if ((options.restore ?? 'never') !== 'never' && options.backup === undefined) {
     throw invalidArgument(`restore: '${options.restore}' requires the backup option, which specifies the bucket`);
   }
   checks.integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
+
   // Round the tick interval down to whole milliseconds. Timers drop fractions of a millisecond, which would make
   // timeouts counted in ticks inaccurate.
   const tickMs = Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT_MIN);
   checks.integer(tickMs, 3_600_000)('requestTimeoutMs', requestTimeoutMs);
+
   return {
     ...options,
     ...storeLimitsOf(options),

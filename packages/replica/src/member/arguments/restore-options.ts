@@ -109,6 +109,7 @@ export function planRestore(given: RestoreOptions): CheckedRestore {
   const options = restoreOptions('', given);
   const { source, dir, name = 'default', bumpRevision = 0, segmentBytes = SEGMENT_BYTES_DEFAULT } = options;
   const { members = [{ name, peerAddress: '' }], requireDigest = false } = options;
+
   const own = members.findIndex((one) => one.name === name);
   if (own < 0) throw invalidArgument(`members must include "${name}", the member to restore`);
   const isComplete = options.clusterId !== undefined && members.every((one) => one.id !== undefined);
@@ -117,6 +118,7 @@ export function planRestore(given: RestoreOptions): CheckedRestore {
       'restoring several members requires clusterId and all member ids, with the same values for every directory',
     );
   }
+
   const recorded = members.map(recordOf);
   for (const { name: one, peerAddress } of recorded) requireAddress(one, peerAddress);
   for (const field of ['name', 'id'] as const) {
@@ -124,6 +126,7 @@ export function planRestore(given: RestoreOptions): CheckedRestore {
       throw invalidArgument(`two members have the same ${field}`);
     }
   }
+
   const memberId = (recorded[own] as RecordedMember).id;
   const clusterId = options.clusterId ?? randomId();
   requireMembersFit(MemberList.of(recorded).encode().length);

@@ -55,6 +55,7 @@ export function staticIds(cluster: Pick<StaticCluster, 'token' | 'members'>): St
     }
     return { name, peerUrls: ordered };
   });
+
   requireMembersFit(JSON.stringify(members).length);
   const ids = idsOf(token, members);
   if (new Set(ids.members.map(({ id }) => id)).size < members.length) {

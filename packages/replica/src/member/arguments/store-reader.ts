@@ -106,11 +106,13 @@ export class CheckedStoreReader implements StoreReader {
   rangeInSlices(operation: RangeOperation): RangeInSlices | ErrorResponse {
     const slices = this.#store().rangeInSlices(rangeOperation('operation', operation));
     if ('kind' in slices) return slices;
+
     let isReleased = false;
     return wrapRangeInSlices(slices, {
       next: () => {
-        if (isReleased && !slices.isDone)
+        if (isReleased && !slices.isDone) {
           throw invalidArgument('cannot continue reading a range after it was released');
+        }
         try {
           return slices.next().map(copyOfKeyValue);
         } catch (error) {

@@ -16,12 +16,14 @@ export function backupReader(
 ): StartOptions['readBackup'] {
   const { backup, restore = 'never', signal } = settings;
   if (restore === 'never' || backup === undefined) return undefined;
+
   // Without a trace listener, open() would otherwise wait silently.
   const warn = (reason: string): void => {
     if (settings.trace === undefined) {
       process.emitWarning(`open() is waiting to restore: ${reason}`, { code: 'QUORATE_BACKUP' });
     }
   };
+
   let latest: LatestBackupReader | undefined;
   return async (shouldRebuild) => {
     const isRequired = restore === 'required';
@@ -32,6 +34,7 @@ export function backupReader(
       warn,
       signal,
     });
+
     const result = await latest.read(shouldRebuild);
     if (result.kind === 'empty') foundNothing?.();
     return result;

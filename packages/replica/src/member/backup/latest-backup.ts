@@ -76,12 +76,14 @@ export class LatestBackupReader {
 
   async #rebuild(archive: Archive): Promise<ReadBackupResult> {
     const { signal, trace, backup } = this.#options;
+
     let reportedAtMs = Number.NEGATIVE_INFINITY;
     const progress = (bytes: number, totalBytes: number, timeline: string): void => {
       if (performance.now() - reportedAtMs < PROGRESS_MS) return;
       reportedAtMs = performance.now();
       trace.event('restoring', { timeline, bytes, totalBytes });
     };
+
     const rebuilt = await rebuild(archive, { kind: 'latest' }, { signal, progress });
     // A running cluster that this member cannot contact, such as a lone embedded member, can be detected only by its
     // uploads.
@@ -90,6 +92,7 @@ export class LatestBackupReader {
         'the backup is still growing, so the cluster that writes it is alive: join it or stop it. To join it, list its members in QUORATE_JOIN',
       );
     }
+
     const report = await prepareForNewCluster(rebuilt);
     const newClusterId = randomId();
     const advice = [

@@ -28,12 +28,14 @@ export async function prepareBackup(
 ): Promise<StartBackup> {
   const destination = options.url.replace(/\/+$/, '');
   const lastSeen = new ProgressFile(dataDirectory, destination);
+
   let replica: Replica | undefined;
   const lastGeneration = (): number | undefined => {
     const location = replica?.state.directory.places.find(({ url }) => url === destination);
     const { generation } = lastSeen.seen;
     return location === undefined ? generation : Math.max(location.generation, generation ?? 0);
   };
+
   // The member's trace does not exist yet when the credentials are first read.
   const earlyWarnings: string[] = [];
   let warn = (warning: string): void => void earlyWarnings.push(warning);
@@ -42,12 +44,14 @@ export async function prepareBackup(
       throw invalidArgument(`backup: ${messageOf(error)}`);
     },
   );
+
   const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;
   return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, io, driver) => {
     ({ replica } = driver);
     const trace = hasTrace ? io.trace : warningTrace(url);
     warn = (warning) => trace.event('backup-warning', { warning });
     for (const warning of earlyWarnings.splice(0)) warn(warning);
+
     return new ContinuousBackup(
       {
         clusterId,

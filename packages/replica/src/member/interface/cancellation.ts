@@ -13,6 +13,7 @@ export function abortable<T>(
 ): Promise<T> {
   if (signal === undefined) return work();
   if (signal.aborted) return Promise.reject(cancelled(signal, 'rejected'));
+
   return new Promise((resolve, reject) => {
     const onAbort = (): void => reject(cancelled(signal, outcomeOnAbort));
     // Many calls may share a signal, so disable Node.js's leak warning for more than 10 listeners.

@@ -26,6 +26,7 @@ export function haltError(reason: HaltReason): QuorateError {
     const message = `this member is stopping because the disk failed: ${reason.message}`;
     return new QuorateError('disk', 'unknown', message, { cause: reason });
   }
+
   if (reason instanceof EscapedError) {
     if (reason.cause instanceof LostEntriesError) {
       return new QuorateError('data-folder', 'unknown', reason.message, { cause: reason.cause });

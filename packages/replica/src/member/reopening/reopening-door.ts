@@ -71,6 +71,7 @@ export class ReopeningDoor
     super(() => this.#door);
     this.#options = options;
     this.#door = door;
+
     const currentHeader = (): DoorHeader => this.#door.header;
     this.header = {
       clusterId: door.header.clusterId,
@@ -84,6 +85,7 @@ export class ReopeningDoor
         return currentHeader().raftTerm;
       },
     };
+
     this.switchTo(door);
   }
 
@@ -229,6 +231,7 @@ export class ReopeningDoor
       refuse(this.#stopListeners === undefined ? stopping : BUSY);
       return;
     }
+
     const timer = realSetTimeout(() => {
       waiting.delete(release);
       this.#callSafely(() => refuse(REPAIR_TIMED_OUT));

@@ -76,6 +76,7 @@ class ReopeningMember implements BareMember {
     const { signal } = this.#closing;
     this.#error = await this.#member.stopped;
     if (servedDoor(this.#member.door).awaitsRepair !== true) return false;
+
     try {
       signal.throwIfAborted();
       this.#member = await this.#reopen(signal);
@@ -83,6 +84,7 @@ class ReopeningMember implements BareMember {
       this.#error = signal.aborted ? undefined : (error as Error);
       return false;
     }
+
     this.door.switchTo(servedDoor(this.#member.door));
     if (signal.aborted) void this.#member.close();
     // The next call of this method handles a member that stops before it is ready.

@@ -62,9 +62,11 @@ export class FileCheck {
     this.#replica = replica;
     this.#ownership = ownership;
     this.#options = options;
+
     const pace = (bytes: number): Promise<void> => this.#pause(bytes / BYTES_PER_MS);
     this.#verifier = new FileVerifier({ clusterId, memberId, dir: disk.root, pace });
     this.#files = new NeededFiles(replica, disk, options, this.#verifier);
+
     // The start has just read every file.
     this.#metrics = {
       repairs,
@@ -167,12 +169,14 @@ export class FileCheck {
     const needsCheck = (): boolean => !this.#isClosed && !this.#damaged.has(file) && needed.isNeeded();
     const reason = needsCheck() ? await damageOf(file, read) : undefined;
     if (reason === undefined) return;
+
     // The files differ as well if another process has taken the directory. This member then stops, and must write
     // nothing.
     await awaitDiskOperation((next) => this.#ownership.confirm(next));
     // The member may be removing the file, and learns only afterwards that the removal is over.
     while (this.#replica.wal.isReleasing) await this.#pause(POLL_MS);
     if (!needsCheck()) return;
+
     this.#metrics.damagedTotal += 1;
     this.#lastDamage = { file, reason, timeMs: systemWallClock.dateMs() };
     this.#options.trace.event('file-damaged', { file, reason });

@@ -120,8 +120,9 @@ export class FileVerifier {
       offset += bytes.length;
       isOver = bytes.length < READ_WINDOW_BYTES;
     }
-    if (unframer.finish().trailer.length > 0)
+    if (unframer.finish().trailer.length > 0) {
       throw new WalError('corrupt', file, offset, 'unexpected bytes after the end of the data');
+    }
   }
 
   /**
@@ -134,6 +135,7 @@ export class FileVerifier {
     const window = new LoadedWindow(first.sizeBytes);
     const memory = new PayloadMemory(nodePlatform);
     const reader = new SegmentReader(window, nodePlatform, path, sequence, memory);
+
     for (let offset = SEGMENT_HEADER_BYTES; ; ) {
       let reading: FrameReadResult;
       try {
@@ -145,6 +147,7 @@ export class FileVerifier {
         window.loaded = { offset, length, bytes: (await this.#read(path, offset, length)).bytes };
         continue;
       }
+
       const damage = reading.kind === 'damaged' ? reading.detail : undefined;
       if (offset >= endBytes) {
         if (chain !== lastChain) {
@@ -154,6 +157,7 @@ export class FileVerifier {
         if (damage !== undefined && isLast()) throw new WalError('corrupt', path, offset, damage);
         return;
       }
+
       if (reading.kind !== 'frame') throw new WalError('corrupt', path, offset, damage ?? 'a frame is missing');
       memory.release(0);
       offset = reading.end;

@@ -83,6 +83,7 @@ export class NeededFiles {
     // If an older copy is written over the file, the member's next write lands in it after a gap. The earlier end lies
     // in that gap.
     const ends = new Set([probed?.sequence === sequence ? probed.endBytes : endBytes, endBytes]);
+
     return {
       file: path,
       probe: async () => {

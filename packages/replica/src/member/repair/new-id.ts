@@ -60,6 +60,7 @@ export function handleReplacementRequest(
   const end = (result: Result<AdminResponse>): void => respond(encodeJson(result.ok ? result.value : result));
   const tooOld = (): Failure | undefined => tooOldToReplace(replica.state.store.clusterVersion);
   const forward = (): void => replica.administer({ kind: 'replace', id, instance }, end);
+
   if (asked !== clusterId) end(OTHER_CLUSTER);
   else if (tooOld() === undefined) forward();
   else {
@@ -79,9 +80,11 @@ export async function askForNewId(pending: PendingRepair, options: NewIdOptions)
   let reported = '';
   let asked: Promise<void> | undefined;
   const beforeRequest = (): Promise<void> => (asked ??= options.beforeRequest());
+
   for (let retries = 0; ; retries += 1) {
     const result = await askOnce(pending, { ...options, beforeRequest });
     if (result.ok || result.code === 'removed' || result.code === 'invalid-argument') return result;
+
     // A majority that is busy with another member's repair is healthy.
     if (result.code === 'busy') deadlineMs = systemClock.nowMs() + retryForMs;
     if (systemClock.nowMs() >= deadlineMs) return result;
@@ -96,8 +99,10 @@ async function askOnce(pending: PendingRepair, options: NewIdOptions): Promise<R
   const { signal, transport, retryForMs } = options;
   const ask = (address: string, query: Query, timeoutMs: number): Promise<Uint8Array> =>
     queryPeer(nodePlatform, address, query, timeoutMs, signal, transport);
+
   const addresses = await abortable(signal, 'rejected', () => addressesOf(clusterId, options));
   if (addresses.length === 0) return NO_OTHER_MEMBER;
+
   const problems = await Promise.all(
     addresses.map(async (address) => {
       try {
@@ -108,6 +113,7 @@ async function askOnce(pending: PendingRepair, options: NewIdOptions): Promise<R
       }
     }),
   );
+
   let refusal: Failure = failure('no-leader', 'rejected', `no other member responds (${problems.join('; ')})`);
   for (const address of addresses.filter((_, position) => problems[position] === undefined)) {
     await options.beforeRequest();
@@ -121,6 +127,7 @@ async function askOnce(pending: PendingRepair, options: NewIdOptions): Promise<R
     }
     if (refusal.code !== 'no-leader') return refusal;
   }
+
   const hasResponded = problems.includes(undefined);
   return hasResponded
     ? { ...refusal, message: `the other members have no quorum with a leader (${refusal.message})` }

@@ -71,9 +71,11 @@ export function recordingPeers(network: Network, disk: Disk, owner: DirectoryOwn
   let wanted: readonly PeerAddress[] = [];
   let recorded = disk.list('').includes(PEERS_FILE) ? undefined : JSON.stringify(wanted);
   let isWriting = false;
+
   const record = (): void => {
     const text = JSON.stringify(wanted);
     if (isWriting || text === recorded) return;
+
     isWriting = true;
     recorded = text;
     const done: DiskDone = (error) => {
@@ -85,6 +87,7 @@ export function recordingPeers(network: Network, disk: Disk, owner: DirectoryOwn
     if (wanted.length === 0) disk.remove(PEERS_FILE, done);
     else write(disk, PEERS_FILE, { clusterId, memberId, name, peers: wanted }, done);
   };
+
   return {
     setPeers: (peers) => {
       network.setPeers(peers);

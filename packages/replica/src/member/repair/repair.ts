@@ -109,6 +109,7 @@ class Repair {
   async resume(): Promise<void> {
     const { pending } = this.#record;
     if (pending?.name !== this.#options.name) return;
+
     const identity = this.#identity();
     const isPending = identity === undefined || identity.memberId === pending.memberId;
     if (pending.newId !== undefined) {
@@ -116,6 +117,7 @@ class Repair {
       if (isPending || identity.memberId === pending.newId) await this.#finish(pending, pending.newId);
       return;
     }
+
     if (this.#isForced) await this.#save({ pending: undefined });
     else if (pending.cause === 'differs' && this.#options.repair && isPending && this.#has(IDENTITY_FILE)) {
       const refusal = await this.#run(pending, Number.POSITIVE_INFINITY);
@@ -146,6 +148,7 @@ class Repair {
         `To allow another repair now, delete ${REPAIR_FILE} in the data directory`
       );
     }
+
     const recorded = readPeers(this.#disk);
     const peers = recorded?.clusterId === pending.clusterId ? recorded.peers : [];
     const result = await askForNewId(pending, {
@@ -157,10 +160,12 @@ class Repair {
         await this.#save({ pending });
       },
     });
+
     if (!result.ok && result.code === 'removed') {
       throw new QuorateError('removed', 'rejected', `${result.message}; in addition, ${pending.reason}`);
     }
     if (!result.ok) return result.message;
+
     const { memberId: newId, members } = result.value;
     this.peers = members.filter(({ id }) => id !== newId).map(({ id, peerAddress: address }) => ({ id, address }));
     // Delete the previous repair's files now: after the next write, the folder may hold files of this repair.
@@ -188,6 +193,7 @@ class Repair {
     for (const name of [SNAPSHOT_DIRECTORY, WAL_DIRECTORY]) {
       if (this.#has(name)) await awaitDiskOperation((next) => disk.rename(name, `${FORMER_DATA}/${name}`, next));
     }
+
     // With a copy of the identity, the folder is a whole data directory.
     const copy = `${FORMER_DATA}/${IDENTITY_FILE}`;
     const bytes = readableBytes(disk, IDENTITY_FILE);
@@ -197,6 +203,7 @@ class Repair {
     }
     await awaitDiskOperation((next) => disk.syncDirectory(FORMER_DATA, next));
     await awaitDiskOperation((next) => disk.syncDirectory('', next));
+
     // The former identity forbids a bootstrap even if the record of this repair gets lost [M9].
     await awaitDiskOperation((next) => disk.rename(IDENTITY_FILE, FORMER_IDENTITY_FILE, next));
     await awaitDiskOperation((next) => disk.syncDirectory('', next));

@@ -105,6 +105,7 @@ export class LogProgress {
       this.#sample(turns.startedMs);
       this.#noteBatch();
     }
+
     const oldest = Math.max(0, this.#count - SAMPLES);
     let first = this.#count;
     while (first > oldest && this.#field(first - 1, STARTED_MS) + SAMPLE_MS > startedMs) first -= 1;
@@ -114,6 +115,7 @@ export class LogProgress {
       }
       return nowMs;
     };
+
     if (kind === 'write') {
       const next = first > oldest ? this.#field(first - 1, APPENDED) + 1 : 0;
       const isApplied = hasResult && this.#batchMs >= startedMs;
@@ -126,6 +128,7 @@ export class LogProgress {
         nowMs,
       );
     }
+
     const servedMs = turns.isRunning ? turns.startedMs : this.#readsMs;
     if (kind === 'other') return splitIntoPhases(startedMs, nowMs, nowMs, nowMs, nowMs);
     if (hasResult && servedMs < startedMs) {
@@ -134,6 +137,7 @@ export class LogProgress {
       const runMs = Math.max(startedMs, turns.startedMs);
       return splitIntoPhases(startedMs, runMs, runMs, runMs, nowMs);
     }
+
     const leaderKnownMs =
       first > oldest && this.#field(first - 1, HAS_LEADER) === 1 ? startedMs : reached(HAS_LEADER, 1);
     return splitIntoPhases(startedMs, leaderKnownMs, leaderKnownMs, hasResult ? servedMs : nowMs, nowMs);

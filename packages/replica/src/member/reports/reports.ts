@@ -81,6 +81,7 @@ export class Reports {
     const { clock, journal } = this.#sources;
     const { members: _members, reachedAt: _reachedAt, ...status } = this.status();
     const { walSyncSeconds, watchers, slowWatchers, work } = this.#sources.metrics();
+
     return {
       run: this.#run,
       uptimeMs: Math.round(clock.nowMs() - this.#startedMs),

@@ -15,11 +15,13 @@ export async function* piecesOf(source: SavedState): AsyncGenerator<Uint8Array> 
       if (next.done === true) break;
       head = Buffer.concat([head, next.value]);
     }
+
     const whole = joined(head, rest);
     if (!isBolt(head)) {
       yield* whole;
       return;
     }
+
     const backup = await (await import('@quorate/backup/etcd')).spoolEtcdBackup(whole);
     try {
       yield* split(backup.pieces());

@@ -28,6 +28,7 @@ export function checkJoinResult(given: unknown): JoinStepResult {
       ? { kind: 'found' }
       : { kind: 'found', list: bootstrapList(staticCluster(`${NAME}: found`, found)) };
   }
+
   const { clusterId, memberId, members } = checkJoinedFields(NAME, given);
   return {
     kind: 'joined',

@@ -113,6 +113,7 @@ async function copyState(plan: CheckedRestore, readerFor: (sink: StateCopy) => S
   const copy = new RestoredCopy(plan, () => reader, output);
   const reader: SourceReader = readerFor(copy);
   const target = new RestoreTarget(plan, () => reader.header);
+
   await target.build(output, async () => {
     for await (const piece of readSnapshotPieces(plan.source)) {
       if (target.failure !== undefined) throw target.failure;
@@ -122,6 +123,7 @@ async function copyState(plan: CheckedRestore, readerFor: (sink: StateCopy) => S
     const { hasDigest } = await withSnapshotErrors(() => reader.finish());
     if (plan.requireDigest && !hasDigest) throw invalidArgumentError(DIGEST_MISSING);
   });
+
   const { revision, compactRevision, keys } = copy;
   const { clusterId, memberId } = plan;
   return { clusterId, memberId, revision, compactRevision, keys, ...(copy.hadAlarm && { hadCorruptAlarm: true }) };
@@ -140,11 +142,13 @@ export async function restoreState(
   const plan = planRestore({ ...options, source: [] });
   const output = new ChunkBuffer();
   const target = new RestoreTarget(plan, () => ({ ids, metadata: position }));
+
   const members = directory.restored(plan.members, position.index);
   const state = new FrozenState(position, members.encode(), store.freeze());
   const chunks = state.chunks();
   const buffer = new Uint8Array(SNAPSHOT_SLICE_BYTES);
   const next = (): Uint8Array | undefined => chunks.next(buffer.length, buffer);
+
   try {
     await target.build(output, async () => {
       for (let slice = next(); slice !== undefined; slice = next()) {
@@ -160,6 +164,7 @@ export async function restoreState(
   } finally {
     state.release();
   }
+
   return { clusterId: plan.clusterId, memberId: plan.memberId };
 }
 
@@ -322,6 +327,7 @@ class RestoreTarget {
     const lock = await lockEmptyDirectory(dir);
     const disk = new FileDisk(dir);
     disk.setLock(lock);
+
     try {
       // Check again, because another process may have written files just before this process locked the directory.
       requireEmpty(dir);
@@ -329,6 +335,7 @@ class RestoreTarget {
       disk.close(() => lock.release());
       throw error;
     }
+
     const instance = restoredInstance(digestOf(this.#source(), this.#plan), randomBytes(16).toString('hex'));
     const identity = { clusterId, memberId, name, instance };
     const io = { disk, platform: nodePlatform };

@@ -76,6 +76,7 @@ async function runStep(step: BootStep, options: StartOptions, listener: StartLis
   switch (step.kind) {
     case 'join':
       return await abortable(signal, 'rejected', async () => checkJoinResult(await join?.(step.request)));
+
     case 'before-bootstrap': {
       // A cluster's first member often knows no other member. If it loses its disk after the cluster has grown, only
       // the dials of the others show that the cluster exists.
@@ -86,19 +87,24 @@ async function runStep(step: BootStep, options: StartOptions, listener: StartLis
       await abortable(signal, 'rejected', () => beforeBootstrap(findCaller, step.isAlone, step.mayRestore === true));
       break;
     }
+
     case 'await-caller':
       return await abortable(signal, 'rejected', () => listener.waitForPeer(step.forMs));
+
     case 'consult':
       await abortable(signal, 'rejected', () => sleep(step.pauseMs));
       await listener.serveView(step.own);
       return await abortable(signal, 'rejected', () => queryPeers(step, options));
+
     case 'read-backup':
       return await abortable(signal, 'rejected', async () => await options.readBackup?.(step.isWhole));
+
     case 'write':
       // Close the temporary listener, because the member is about to listen on the same ports.
       await listener.close();
       await awaitDiskOperation(step.begin);
       break;
+
     case 'breathe':
       await new Promise((resolve) => realSetImmediate(resolve));
       break;
@@ -121,6 +127,7 @@ async function queryPeers(
   const views = new Map<number, PeerView>();
   const refusing: number[] = [];
   const problems: string[] = [];
+
   const askOne = async (id: number, address: string): Promise<void> => {
     try {
       const view = await queryPeer(nodePlatform, address, about, timeoutMs, signal, transport);
@@ -130,6 +137,7 @@ async function queryPeers(
       problems.push(`${address}: ${messageOf(error)}`);
     }
   };
+
   await Promise.all(others.map(({ id, address }) => askOne(id, address)));
   return { views, refusing, problems: problems.join('; ') };
 }
