@@ -109,6 +109,7 @@ export async function lockDirectory(root: string, options: DirectoryLockOptions 
       lock?.release();
       if (!(error instanceof DirectoryInUse) || attempt === ATTEMPTS) throw error;
     }
+
     await sleep(randomInt(PAUSE_MS_MAX));
   }
 }
@@ -191,6 +192,7 @@ class FileDirectoryLock implements DirectoryLock {
   async #takeOver(former: FormerHolders, names: readonly string[], takeoverTimeoutMs: number): Promise<void> {
     const takeover = new Takeover(former, names, takeoverTimeoutMs, performance.now());
     let explainAtMs = performance.now() + takeoverTimeoutMs * WARN_AFTER_FRACTION;
+
     for (;;) {
       const seen = takeover.poll(performance.now());
       if (seen === 'over') return;
@@ -202,6 +204,7 @@ class FileDirectoryLock implements DirectoryLock {
           false,
         );
       }
+
       if (performance.now() >= explainAtMs) {
         explainAtMs = Infinity;
         for (const name of names) this.#explainWait(name, takeoverTimeoutMs);

@@ -150,6 +150,7 @@ export class FileDisk implements Disk {
       // Use a plain Uint8Array: callers expect slice() to copy, and Buffer's slice() does not.
       const bytes =
         into !== undefined && into.length >= length ? into : new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+
       let filled = 0;
       while (filled < length) {
         const count = readSync(fd, bytes, filled, length - filled, offset + filled);
@@ -178,6 +179,7 @@ export class FileDisk implements Disk {
           finished(error);
           return;
         }
+
         const file: OpenFile = { fd, isUnsynced: true, users: 1 };
         this.#files.set(path, file);
         this.#closeOldest();
@@ -256,6 +258,7 @@ export class FileDisk implements Disk {
         retryTransient((checked) => access(this.#path(path), checked), finished);
         return;
       }
+
       openWithRetry(this.#path(path), 'r', (openError, fd) => {
         if (fd === undefined) {
           finished(openError);
@@ -282,6 +285,7 @@ export class FileDisk implements Disk {
         leave();
         const failure = error ? toDiskError(operation, paths[0] ?? '', error, this.root) : undefined;
         if (failure?.code === 'full') this.#removal.freeAllNow();
+
         try {
           done(failure);
         } catch (escaped) {
@@ -289,6 +293,7 @@ export class FileDisk implements Disk {
         }
         this.#closeIfIdle();
       };
+
       const lock = this.#lock;
       if (lock === undefined || !(lock.mayBeLost || PATH_OPERATIONS.has(operation))) start(finished);
       else lock.confirm((error) => (error !== undefined && lock.mayBeLost ? finished(error) : start(finished)));
@@ -323,16 +328,19 @@ export class FileDisk implements Disk {
           finished(error);
         });
       };
+
       const present = this.#files.get(path);
       if (present !== undefined) {
         run(present);
         return;
       }
+
       openWithRetry(this.#path(path), 'r+', (error, fd) => {
         if (fd === undefined) {
           finished(error);
           return;
         }
+
         const file: OpenFile = { fd, isUnsynced: true, users: 0 };
         this.#files.set(path, file);
         run(file);
@@ -362,6 +370,7 @@ export class FileDisk implements Disk {
       writeAll(fd, offset, chunks, finished);
       return;
     }
+
     const startedMs = performance.now();
     if (!this.#latency.isQuick || !this.#blockingPolicy.mayWait() || !beginBlockingWrite(startedMs)) {
       writeAll(fd, offset, chunks, (error) => {
@@ -370,6 +379,7 @@ export class FileDisk implements Disk {
       });
       return;
     }
+
     let written = 0;
     try {
       written = writeSync(fd, only, 0, only.length, offset);
@@ -379,11 +389,13 @@ export class FileDisk implements Disk {
     } finally {
       endBlockingWrite();
     }
+
     const waitedMs = performance.now() - startedMs;
     this.hangDetector.recordBlockingWrite(waitedMs);
     this.blockingWrites += 1;
     this.#latency.add(waitedMs);
     this.#blockingPolicy.waited(waitedMs);
+
     if (written === only.length) inMicrotask(finished);
     else writeAll(fd, offset + written, [only.subarray(written)], finished);
   }

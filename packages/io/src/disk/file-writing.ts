@@ -38,6 +38,7 @@ export function writeAll(fd: number, offset: number, chunks: readonly Uint8Array
     realSetImmediate(finished, null);
     return;
   }
+
   const onWritten = (error: Error | null | undefined, written: number): void => {
     if (error) {
       finished(error);
@@ -48,6 +49,7 @@ export function writeAll(fd: number, offset: number, chunks: readonly Uint8Array
     else if (written === 0) finished(new Error('the write returned 0 bytes without an error'));
     else writeAll(fd, offset + written, rest, finished);
   };
+
   // The log usually writes a single buffer. For that case use write(), which has less overhead than writev().
   if (filled.length === 1) write(fd, first, 0, first.length, offset, onWritten);
   else writev(fd, filled.slice(0, CHUNKS_MAX), offset, onWritten);
@@ -91,6 +93,7 @@ export function fillWithZeros(fd: number, offset: number, end: number, finished:
     realSetImmediate(finished, null);
     return;
   }
+
   const chunkEnd = Math.min(offset + ZEROS_BYTES, end);
   writeZeros(fd, offset, chunkEnd, PIECE_BYTES, (error) => {
     if (error) {
@@ -101,6 +104,7 @@ export function fillWithZeros(fd: number, offset: number, end: number, finished:
       finished(null);
       return;
     }
+
     const startedMs = performance.now();
     fdatasync(fd, (syncError) => {
       if (syncError) finished(syncError);

@@ -63,6 +63,7 @@ export class FormerHolders implements ForeignLockFiles {
   async fenceOff(confirm: () => Promise<void>): Promise<void> {
     const revoked = listRevokedLockFiles(this.#directory);
     if (revoked.length === 0) return;
+
     // revoke() revoked the former owners' lock files by renaming them. Now delete those files, because on NFS a former
     // owner could still renew a renamed file through a cached file handle.
     //
@@ -71,6 +72,7 @@ export class FormerHolders implements ForeignLockFiles {
     const marker = `${this.#ownLockFile}${REVOKED_SUFFIX}`;
     writeFileSync(join(this.#directory, marker), '');
     for (const name of revoked) removeLockFile(this.#directory, name);
+
     const log = join(this.#directory, LOG_FOLDER);
     for (const path of logFiles(this.#directory).slice(-FILES_IN_USE)) {
       const copy = `${path}.copy`;
@@ -84,6 +86,7 @@ export class FormerHolders implements ForeignLockFiles {
       // Windows cannot sync directories and does not need to.
       if (operatingSystem().syncsDirectories) await sync(log, 'r');
     }
+
     removeLockFile(this.#directory, marker);
   }
 }

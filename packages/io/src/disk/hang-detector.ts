@@ -85,12 +85,14 @@ export class DiskHangDetector {
   check(): void {
     if (this.#options === undefined) return;
     const { timeoutMs } = this.#options;
+
     const nowMs = this.#clock.nowMs();
     const [oldest] = this.#running;
     if (oldest === undefined) {
       if (nowMs - this.#lastCompletionMs >= timeoutMs / 2) this.#options.probe();
       return;
     }
+
     const isDue = this.#hungOperation === undefined || nowMs - this.#lastReportMs >= REPEAT_MS;
     if (oldest.isSeen && nowMs - oldest.startedMs >= timeoutMs && isDue) {
       this.#hungOperation = oldest;

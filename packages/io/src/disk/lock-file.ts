@@ -87,6 +87,7 @@ export function readLockFile(directory: string, name: string, own: LockOwner): L
   } catch {
     // The content is unreadable: fall back to the file name.
   }
+
   const [, pid, startTime = ''] = LOCK_FILE_NAME.exec(name) ?? [];
   const named = { pid: Number(pid), startTime, boot: '', mayAttach: true };
   return existsSync(join(directory, `${name}${KERNEL_LOCK_SUFFIX}`))
@@ -112,6 +113,7 @@ export async function checkLockOwner(
   const owner = readLockFile(directory, name, own);
   if (isHeld) return { state: 'alive', owner };
   if (wasDeleted(directory, name)) return { state: 'dead', owner };
+
   // Somebody may have deleted the `.held` file of a running process. A missing socket is usual, because archives leave
   // sockets out.
   const isDeleted =

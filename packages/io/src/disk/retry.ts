@@ -20,6 +20,7 @@ export function retryTransient(attempt: (done: FileCallback) => void, finished: 
   const transientCodes = operatingSystem().removesOpenFiles ? OUT_OF_HANDLES : [...OUT_OF_HANDLES, ...IN_USE];
   const startedMs = performance.now();
   let pauseMs = 0;
+
   const run = (): void =>
     attempt((error) => {
       const isTransient = error && transientCodes.includes((error as NodeJS.ErrnoException).code ?? '');
@@ -30,5 +31,6 @@ export function retryTransient(attempt: (done: FileCallback) => void, finished: 
       pauseMs = Math.min(pauseMs + PAUSE_STEP_MS, PAUSE_MS_MAX);
       realSetTimeout(run, pauseMs);
     });
+
   run();
 }

@@ -22,11 +22,13 @@ export async function bcrypt(password: string, salt: string): Promise<string> {
   const worker = takeWorker();
   // An application's bundle has no file for a thread to load. The library then pauses for the event loop every 100 ms.
   if (worker === undefined) return await library.load().hash(password, salt);
+
   worker.ref();
   // oxlint-disable-next-line unicorn/require-post-message-target-origin -- only a browser's window has an origin
   worker.postMessage([password, salt]);
   const [hash] = (await once(worker, 'message')) as [string];
   worker.unref();
+
   const timer = setTimeout(() => {
     if (idle?.worker === worker) idle = undefined;
     void worker.terminate();

@@ -37,6 +37,7 @@ export class PasswordQueue {
       if (!isWanted()) throw new PasswordsBusyError('the caller cancelled the request');
       return await work();
     };
+
     return new Promise((resolve, reject) => {
       const queue = this.#queues.get(source) ?? [];
       queue.push({ run: () => begin().then(resolve, reject), reject });

@@ -86,6 +86,7 @@ export async function verifyPassword(
     const computed = await queue.run(() => bcrypt(password, setting), source, isWanted);
     return timingSafeEqual(Buffer.from(computed.slice(setting.length)), Buffer.from(whole.slice(setting.length)));
   }
+
   const [kind, log2N, r, p, salt = '', hash = ''] = (passwordHash || LOCKED_HASH).split('$');
   if (kind !== 'scrypt') return false;
   const cost = { log2N: Number(log2N), r: Number(r), p: Number(p) };

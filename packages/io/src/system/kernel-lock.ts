@@ -56,6 +56,7 @@ async function lockWithSocket(folder: string, name: string): Promise<KernelLock 
       }),
   );
   if (isListening !== true) return undefined;
+
   server.unref();
   openToAll(join(folder, name));
   return {
@@ -125,6 +126,7 @@ function lockWithFile(path: string): KernelLock | undefined {
     remove(path);
     return undefined;
   }
+
   return {
     release: () => {
       closeSync(fd);

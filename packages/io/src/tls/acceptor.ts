@@ -59,6 +59,7 @@ export class TlsAcceptor {
         ALPNCallback: ({ protocols }: { readonly protocols: readonly string[] }) => chooseProtocol(protocols),
       }),
     });
+
     this.#server.on('secureConnection', (socket) => this.#onSecureConnection(socket));
     this.#server.on('tlsClientError', (error, socket) => {
       // A disconnect is no refusal. It shows as a timeout at a port that lets HTTP clients half-close their
@@ -69,6 +70,7 @@ export class TlsAcceptor {
       if (!hasLeft) this.#report(tlsReason(error), tcpSocketOf(socket));
       socket.destroy();
     });
+
     const changed = (): void => this.#server.setSecureContext(this.#contextOptions());
     this.#unsubscribers = [credentials, members].flatMap((one) => one?.listen({ changed }) ?? []);
     this.#revocable = new RevocableConnections(options, (socket) => this.#refuse(socket, REVOKED));
@@ -142,18 +144,21 @@ export class TlsAcceptor {
   #onSecureConnection(socket: TLSSocket): void {
     const remote = remoteOf(socket);
     this.#activeHandshakes.get(remote)?.();
+
     const { credentials, onSecure } = this.#options;
     const verified = verifyClient(socket, this.#options);
     if (typeof verified === 'string') {
       this.#refuse(socket, verified);
       return;
     }
+
     const { identity, leaf, revocationIds } = verified;
     this.#revocable.add(socket, revocationIds);
     if (credentials.options.checkSource !== true || leaf === undefined) {
       onSecure(socket, identity);
       return;
     }
+
     socket.on('error', ignore);
     void matchesSourceAddress(leaf, socket.remoteAddress ?? '').then((isAllowed) => {
       if (socket.destroyed) return;

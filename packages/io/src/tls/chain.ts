@@ -30,11 +30,13 @@ export function peerCertificatesOf(
   let next = socket.getPeerCertificate(true) as DetailedPeerCertificate | null | undefined;
   // A root is its own issuer.
   for (; next?.raw !== undefined && !linked.includes(next); next = next.issuerCertificate) linked.push(next);
+
   const all = linked
     .slice(0, CERTIFICATES_MAX)
     .map(({ raw }) => authorities.find((one) => one.raw.equals(raw)) ?? new X509Certificate(raw));
   const [leaf] = all;
   if (leaf === undefined) return undefined;
+
   if (!all.some((one) => authorities.includes(one))) {
     // Node.js stops linking early if the certificates came out of order. getPeerX509Certificate() lists them all, but
     // must be the last call: on Node.js 20 and 22 it removes them from the connection.
@@ -64,6 +66,7 @@ export function chainTo(
     }
     return undefined;
   };
+
   return from(leaf);
 }
 

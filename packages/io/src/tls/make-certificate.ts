@@ -78,6 +78,7 @@ export const CA_KEY_TYPES: readonly string[] = Object.keys(ALGORITHMS);
 export function makeCertificate(request: CertificateRequest, issuer?: KeyPair): KeyPair {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const signingKey = issuer === undefined ? privateKey : createPrivateKey(issuer.key);
+
   const subject = element(SEQUENCE, element(SET, element(SEQUENCE, COMMON_NAME, text(request.commonName))));
   const key = publicKey.export({ type: 'spki', format: 'der' });
   const keyId = createHash('sha1')
@@ -85,6 +86,7 @@ export function makeCertificate(request: CertificateRequest, issuer?: KeyPair): 
     .digest();
   const signer =
     issuer === undefined ? { name: subject, keyId, untilMs: Infinity } : signerOf(new X509Certificate(issuer.cert));
+
   const nowMs = Date.now();
   const signed = element(
     SEQUENCE,
@@ -97,6 +99,7 @@ export function makeCertificate(request: CertificateRequest, issuer?: KeyPair): 
     key,
     element(0xa3, element(SEQUENCE, ...extensionsOf(request, keyId, signer.keyId))),
   );
+
   return {
     cert: pem('CERTIFICATE', withSignature(signed, signingKey)),
     key: privateKey.export({ type: 'pkcs8', format: 'pem' }) as string,
@@ -113,6 +116,7 @@ export function makeRevocationList(revoked: readonly Revocation[], issuer: KeyPa
   // Each list needs a higher number than the one before. A list only grows, so its length serves; the leading 1 keeps
   // it positive.
   const number = element(INTEGER, Buffer.from(`01${entries.length.toString(16).padStart(8, '0')}`, 'hex'));
+
   const signed = element(
     SEQUENCE,
     element(INTEGER, Buffer.from([1])),

@@ -63,6 +63,7 @@ export function parseTlsFiles(options: TlsOptions, contents: TlsFileContents): T
   const serverChain = checkKeyPair(file(certFile), file(keyFile));
   const clientChain = checkKeyPair(file(clientCertFile), file(clientKeyFile));
   const authorities = caFile === undefined ? [] : parseCertificates(file(caFile));
+
   const common = {
     ...(authorities.length > 0 && { ca: authorities.map(trustAnchorOf), allowPartialTrustChain: true }),
     minVersion,
@@ -73,12 +74,14 @@ export function parseTlsFiles(options: TlsOptions, contents: TlsFileContents): T
   const server = { ...common, cert, key: contents.get(keyFile) };
   const client = { ...common, cert: contents.get(clientCertFile), key: contents.get(clientKeyFile) };
   withFileInError(`${certFile} with ${keyFile}`, () => createSecureContext(server));
+
   const lists = [...contents].filter(([name]) => name === options.crlFile || name === options.optionalCrlFile);
   const expiries = [
     validityOf(certFile, serverChain),
     validityOf(clientCertFile, clientChain),
     validityOf(caFile ?? '', authoritiesInUse(authorities, [...serverChain, ...clientChain])),
   ];
+
   return {
     contents,
     serverCertificate: serverChain[0],

@@ -86,6 +86,7 @@ function readList(der: Buffer): Revocations {
   // The issuer comes before the times, and the revoked certificates come after them.
   const issuer = thisUpdate && fields[fields.indexOf(thisUpdate) - 1];
   if (thisUpdate === undefined || issuer?.tag !== SEQUENCE) throw notAList();
+
   const issuerName = nameOf(issuer);
   const entries = fields.slice(fields.indexOf(nextUpdate ?? thisUpdate) + 1).find(({ tag }) => tag === SEQUENCE);
   const revoked = elementsOf(entries?.body ?? Buffer.alloc(0)).map(({ body }): [string, Revocation] => {

@@ -56,20 +56,24 @@ export function verifyClient(socket: TLSSocket, trust: Trust): VerifiedConnectio
     const { credentials, members } = trust;
     const unverified = (reason: string): VerifiedConnection | string =>
       credentials.requiresCertificate ? reason : ANONYMOUS;
+
     const authorities = authoritiesOf(trust);
     const presented = peerCertificatesOf(socket, authorities);
     if (presented === undefined) return unverified('it presented no certificate');
+
     const { leaf, commonName } = presented;
     // OpenSSL's servers cannot trust a leaf that is itself in the CA file. chainTo() checks the dates of that leaf.
     const isListed = authorities.includes(leaf) && allowsPurpose(leaf, 'clientAuth');
     if (!socket.authorized && !isListed) {
       return unverified(`its certificate is not valid: ${certificateReason(String(socket.authorizationError))}`);
     }
+
     const asMember = members && chainTo(members.authorities, presented);
     const asClient = clientChain(presented, trust);
     if (asMember === undefined && asClient === undefined) return unverified(NO_CHAIN);
     const revocationIds = revocationIdsOf(presented, asMember, asClient);
     if (isRevoked(revocationIds, trust)) return REVOKED;
+
     // If one CA signs all certificates, the key usage tells a member's certificate from a client's.
     const isMember =
       members !== undefined &&
@@ -159,15 +163,18 @@ export async function matchesSourceAddress(certificate: X509Certificate, address
   const names = entries.flatMap((entry) => /^DNS:(.+)$/.exec(entry)?.[1] ?? []);
   const hasAddresses = entries.some((entry) => entry.startsWith('IP Address:'));
   if (names.length === 0 && !hasAddresses) return true;
+
   const plain = address.replace(/^::ffff:/, '').replace(/%.*$/, '');
   if (hasAddresses && matchesHost(certificate, plain)) return true;
   if (names.length === 0) return false;
+
   // Both calls are needed: reverse() omits the first name of a line in the hosts file, and lookupService() returns only
   // that name.
   for (const namesOf of [async () => [(await lookupService(plain, 0)).hostname], async () => await reverse(plain)]) {
     const found = await namesOf().catch((): readonly string[] => []);
     if (found.some((name) => isIP(name) === 0 && matchesHost(certificate, name.replace(/\.$/, '')))) return true;
   }
+
   for (const name of names.filter((one) => !one.startsWith('*'))) {
     const leadsTo = await lookup(name, { all: true }).catch(() => []);
     if (leadsTo.some((one) => one.address === plain)) return true;

@@ -81,10 +81,12 @@ export class MemoryDisk implements Disk {
   crash(isTorn: boolean = false): MemoryDisk {
     const { random } = this.#options;
     for (const change of this.#changes) if (random.integer(2) === 0) change.apply(this.#durable);
+
     const next = this.#successor();
     for (const folder of this.#durable.folders) {
       if (isReachable(folder, this.#durable.folders)) next.#addDurableFolder(folder);
     }
+
     const files = new Set<MemoryFile>();
     for (const [path, file] of this.#durable.files) {
       if (!next.#durable.folders.has(folderOf(path))) continue;
@@ -216,6 +218,7 @@ export class MemoryDisk implements Disk {
       }
       done(error);
     };
+
     this.#run(
       'write',
       [path],
@@ -320,6 +323,7 @@ export class MemoryDisk implements Disk {
         finished();
         done(error);
       };
+
       const takeEffect = (): void => {
         if (this.#isStoppedOrHung(takeEffect)) return;
         const fault = this.#takeFault(operation, path);
@@ -330,6 +334,7 @@ export class MemoryDisk implements Disk {
         }
         this.#options.schedule(delayMs / 2, complete);
       };
+
       this.#options.schedule(delayMs / 2, takeEffect);
     });
   }

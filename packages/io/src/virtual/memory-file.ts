@@ -176,6 +176,7 @@ export class MemoryFile {
       this.#durable.cut(end);
       this.#visibleAtLastSync = visible.isEqual(this.#durable) ? undefined : visible.copy();
     }
+
     if (this.#visibleAtLastSync === undefined) this.#visible = undefined;
     this.#durableSizeBytes = this.sizeBytes;
     this.#clearChanges();
@@ -260,6 +261,7 @@ export class MemoryFile {
     const before = this.#visibleAtLastSync ?? this.#durableImage();
     let beforeEnd = Number.POSITIVE_INFINITY;
     const versions = new Map<number, Uint8Array[]>();
+
     const latest = (number: number): Uint8Array | undefined =>
       versions.get(number)?.at(-1) ?? (number < beforeEnd ? before.sector(number) : undefined);
     const add = (number: number, sector: Uint8Array): void => {
@@ -267,6 +269,7 @@ export class MemoryFile {
       if (earlier === undefined) versions.set(number, [sector]);
       else earlier.push(sector);
     };
+
     for (const { offset, bytes, sizeBytes } of this.#changes) {
       if (sizeBytes !== undefined) {
         const last = Math.floor(sizeBytes / MEMORY_SECTOR_BYTES);
@@ -277,6 +280,7 @@ export class MemoryFile {
           .fill(0, sizeBytes % MEMORY_SECTOR_BYTES);
         if (cut !== undefined) add(last, cut);
       }
+
       for (let at = 0; at < bytes.length; ) {
         const number = Math.floor((offset + at) / MEMORY_SECTOR_BYTES);
         const from = (offset + at) % MEMORY_SECTOR_BYTES;
