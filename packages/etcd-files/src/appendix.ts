@@ -27,6 +27,7 @@ export function* writeAppendix(versions: OrderedVersions, backup: Iterable<Uint8
     }
     yield orders.subarray(0, end);
   }
+
   for (const piece of backup) {
     const length = Buffer.alloc(LENGTH_BYTES);
     length.writeUInt32LE(piece.length);

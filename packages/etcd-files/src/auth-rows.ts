@@ -38,10 +38,12 @@ export function readAuth(bolt: BoltReader, lockedHash: string): Omit<AuthState, 
       if (!Number.isSafeInteger(2 * revision)) throw corruptionError(row.position, 'authRevision is malformed');
     }
   }
+
   const users = new Map<string, User>();
   for (const row of bolt.rows('authUsers')) {
     users.set(row.key, decodeUser(row.key, bolt.valueOf(row), revision, lockedHash));
   }
+
   const roles = new Map<string, Role>();
   for (const row of bolt.rows('authRoles')) roles.set(row.key, decodeRole(row.key, bolt.valueOf(row), row.position));
   return { isEnabled, revision, users, roles };
@@ -110,6 +112,7 @@ export function authBuckets(
     rowOf(Buffer.from('authEnabled'), Buffer.of(isEnabled ? 1 : 0)),
     rowOf(Buffer.from('authRevision'), revisionBytes),
   ];
+
   return [
     { name: 'auth', rows: () => settings.values() },
     { name: 'authRoles', rows: () => namedRows(roles, encodeRole) },

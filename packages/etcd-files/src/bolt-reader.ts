@@ -54,8 +54,9 @@ export class BoltReader {
     this.#file = file;
     this.meta = readMeta(file);
     const usedBytes = this.meta.pages * this.meta.pageBytes;
-    if (usedBytes > file.bytes)
+    if (usedBytes > file.bytes) {
       throw new EtcdFileError(`the file is truncated: it has ${file.bytes} of ${usedBytes} bytes`);
+    }
     this.#visited = new Uint8Array(this.meta.pages);
     for (const row of this.#tree(this.#node(this.meta.root))) if (row.isBucket) this.#buckets.set(row.key, row);
   }
@@ -102,8 +103,10 @@ export class BoltReader {
 
   #node(page: number): Extent {
     const { pages, pageBytes } = this.meta;
-    if (page < 2 || page >= pages)
+    if (page < 2 || page >= pages) {
       throw new EtcdFileError(`the file is damaged: it refers to page ${page}, but has only ${pages} pages`);
+    }
+
     const start = page * pageBytes;
     const header = this.#file.read(start, NODE_HEADER_BYTES, pageBytes);
     const after = page + 1 + header.readUInt32LE(12);
@@ -114,6 +117,7 @@ export class BoltReader {
     if (this.#visited.subarray(page, after).includes(1)) {
       throw corruptionError(start, `its pages form a cycle or overlap at page ${page}`);
     }
+
     this.#visited.fill(1, page, after);
     return { start, end: after * pageBytes };
   }
@@ -126,21 +130,25 @@ export class BoltReader {
     if (kind !== KIND.leaf && kind !== KIND.branch) {
       throw corruptionError(start, `unknown node type ${kind}`);
     }
+
     const first = start + NODE_HEADER_BYTES;
     let free = first + count * ELEMENT_BYTES;
     if (free > end) throw corruptionError(start, `a node is too short for its ${count} elements`);
     const elements = Buffer.from(this.#file.read(first, count * ELEMENT_BYTES));
+
     for (let at = 0; at < elements.length; at += ELEMENT_BYTES) {
       if (kind === KIND.branch) {
         yield Number(elements.readBigUInt64LE(at + 8));
         continue;
       }
+
       const keyStart = first + at + elements.readUInt32LE(at + 4);
       const [keyBytes, length] = [elements.readUInt32LE(at + 8), elements.readUInt32LE(at + 12)];
       const position = keyStart + keyBytes;
       if (keyStart < free || position + length > end || keyBytes > KEY_BYTES_MAX) {
         throw corruptionError(first + at, 'a leaf element is out of bounds');
       }
+
       free = position + length;
       const isBucket = (elements.readUInt32LE(at) & BUCKET_FLAG) !== 0;
       yield { key: this.#file.read(keyStart, keyBytes).toString('latin1'), position, length, isBucket };

@@ -72,6 +72,7 @@ export function* writeBolt(buckets: readonly OutputBucket[]): Generator<Uint8Arr
     roots.push(rowOf(Buffer.from(name, 'latin1'), header));
   }
   const [root] = (yield* layout.tree(roots.values())) as [AllocatedNode];
+
   for (const transaction of [0n, INITIAL_TRANSACTION_ID]) yield metaPage(transaction, root.page, layout.pages);
   for (const [at, tree] of trees.entries()) {
     const rows = (buckets[at] as OutputBucket).rows();
@@ -101,6 +102,7 @@ class PageAllocator {
       if (taken % ROWS_PER_PAUSE === 0) yield PAUSE;
     }
     nodes.push(this.#allocate(bytes, firstKey, count));
+
     for (let [from, to] = [0, nodes.length]; to - from > 1; to = nodes.length) {
       while (from < to) {
         // bbolt panics when it rebalances below a branch with one child.
@@ -127,6 +129,7 @@ function encodeNode({ page, pages, content }: AllocatedNode, rows: Iterator<Outp
   const count = isLeaf ? content : content.length;
   const node = newPage(page, isLeaf ? KIND.leaf : KIND.branch, pages);
   node.writeUInt16LE(count, 10);
+
   let free = NODE_HEADER_BYTES + count * ELEMENT_BYTES;
   for (let at = 0; at < count; at++) {
     const element = NODE_HEADER_BYTES + at * ELEMENT_BYTES;

@@ -57,6 +57,7 @@ export function requireApplied(folder: string, applied: AppliedState): void {
   if (first === -1) {
     throw new EtcdFileError(`${folder} is missing the log from index ${applied.index + 1} onwards: ${LOG_ADVICE}`);
   }
+
   const effects: EntryEffect[] = [];
   for (const name of names.slice(first)) {
     for (const { type, data } of recordsOf(path.join(folder, name))) {
@@ -66,6 +67,7 @@ export function requireApplied(folder: string, applied: AppliedState): void {
       }
     }
   }
+
   if (!areEffectsApplied(applied, effects)) throw logAheadError(applied, applied.index + effects.length);
 }
 
@@ -83,6 +85,7 @@ function areEffectsApplied(applied: AppliedState, effects: readonly EntryEffect[
     if (effect.exists && leases.get(effect.lease) === false) return false;
     leases.set(effect.lease, effect.exists);
   }
+
   return (
     isAuthEnabled === applied.isAuthEnabled && [...leases].every(([id, exists]) => applied.leases.has(id) === exists)
   );
@@ -115,6 +118,7 @@ function effectOf(request: Buffer): EntryEffect {
     // with v2 requests.
     if (field === 2) break;
     if (IGNORED_REQUEST_FIELDS.has(field)) continue;
+
     if (field === REQUEST.compaction) {
       return { kind: 'compaction', revision: Number(readIntegerField(fields.bytes, 1)) };
     }
@@ -144,12 +148,14 @@ function* recordsOf(name: string): Generator<{ readonly type: number; readonly d
       const head = file.read(position, 8, READ_AHEAD_BYTES);
       const [length, last] = [head.readUIntLE(0, 6), head[7] as number];
       if (length === 0 && position > 0) return;
+
       let [type, expected, data]: [number, number, Buffer] = [0, -1, Buffer.alloc(0)];
       for (const fields = new ProtobufFieldReader(file.read(position + 8, length, READ_AHEAD_BYTES)); fields.next(); ) {
         if (fields.field === 1) type = fields.number;
         else if (fields.field === 2) expected = fields.number;
         else if (fields.field === 3) data = fields.bytes;
       }
+
       checksum = type === RECORD.checksum ? Math.max(0, expected) : crc32c(data, checksum);
       if (checksum !== Math.max(0, expected) || type === 0) {
         throw new EtcdFileError('record checksum mismatch');
@@ -157,6 +163,7 @@ function* recordsOf(name: string): Generator<{ readonly type: number; readonly d
       yield { type, data };
       position += 8 + length + (last >= 0x80 ? last & 7 : 0);
     }
+
     if (position === 0) throw new EtcdFileError('the file is empty');
   } catch (error) {
     if (!(error instanceof EtcdFileError)) throw error;

@@ -35,6 +35,7 @@ export class FileWindow {
         `a record of ${length} bytes at byte ${position} exceeds the limit of ${READ_BYTES_MAX} bytes`,
       );
     }
+
     const wanted = Math.min(Math.max(length, aheadBytes), this.bytes - position);
     if (wanted > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(Math.min(2 * wanted, READ_BYTES_MAX));
     this.#start = position;

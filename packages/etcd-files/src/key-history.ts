@@ -39,6 +39,7 @@ export class KeyHistory {
     const revision = decodeRevision(rowKey, position);
     this.#order = revision === this.revision ? this.#order + 1 : 0;
     this.revision = revision;
+
     const row = decodeKeyRow(this.#file.read(position, length));
     // `etcdutl snapshot restore --bump-revision` leaves a row without a key.
     if (row.key.length === 0 && row.modRevision === 0) return;
@@ -46,6 +47,7 @@ export class KeyHistory {
     if (row.key.length === 0 || !(isDeletion(rowKey) || (isConsistent && row.version <= revision))) {
       throw corruptionError(position, `the change at revision ${revision} has inconsistent fields`);
     }
+
     const key = row.key.toString('latin1');
     const map = this.#mapOf(key);
     if (this.count % BLOCK_CHANGES === 0) this.#blocks.push(new Float64Array(BLOCK_CHANGES * FIELD_COUNT));
@@ -70,10 +72,12 @@ export class KeyHistory {
   *write(writer: StateWriter, compactRevision: number, leases: ReadonlySet<bigint>): Generator<void, void> {
     const isVisible = (change: number): boolean =>
       change >= 0 && (this.#field(change, LENGTH) > 0 || this.#field(change, REVISION) >= compactRevision);
+
     let previous = -1;
     for (const key of this.#newestChangeByKey.flatMap((map) => [...map.keys()]).toSorted()) {
       const newest = this.#mapOf(key).get(key) as number;
       if (!isVisible(newest)) continue;
+
       writer.key(key);
       for (let change = newest, hasOlder = true; hasOlder; change = this.#field(change, OLDER)) {
         const [modRevision, order] = [this.#field(change, REVISION), this.#field(change, ORDER)];
@@ -81,11 +85,13 @@ export class KeyHistory {
         // Reading ahead helps only for keys that were written in key order, because those are neighbours in the file.
         const row = decodeKeyRow(this.#file.read(position, length, change === previous + 1 ? PAGE_BYTES : 0));
         previous = change;
+
         const isOrphan = change === newest && row.lease !== NO_LEASE && !leases.has(row.lease);
         if (isOrphan) this.orphans++;
         hasOlder = modRevision > compactRevision && isVisible(this.#field(change, OLDER));
         const { createRevision, version, value } = row;
         if (change === newest && key.length + value.length > this.#requestBytesMax) this.oversized.push(key);
+
         writer.version(
           { createRevision, modRevision, version, value, order, lease: isOrphan ? NO_LEASE : row.lease },
           hasOlder,

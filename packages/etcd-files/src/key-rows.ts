@@ -63,6 +63,7 @@ export function* keyRowsOf(versions: OrderedVersions): Generator<OutputRow, void
   deletionKey.write('t', REVISION_BYTES, 'latin1');
   const putKey = deletionKey.subarray(0, REVISION_BYTES);
   const row = { key: putKey, valueBytes: 0, writeValue: (into: Buffer, at: number) => write(versions, into, at) };
+
   for (let at = 0, revision = 0, change = 0; at < versions.count; at++) {
     versions.read(at);
     change = record.modRevision === revision ? change + 1 : 0;
