@@ -194,8 +194,9 @@ function addDev(program: Command, io: CliIo, loadServe: () => Promise<ServeModul
 }
 
 function parsePort(value: string): string {
-  if (!/^\d{1,5}$/.test(value) || Number(value) > 65_535)
+  if (!/^\d{1,5}$/.test(value) || Number(value) > 65_535) {
     throw new InvalidArgumentError('Expected a port number from 0 to 65535.');
+  }
   return value;
 }
 

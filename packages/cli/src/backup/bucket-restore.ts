@@ -120,8 +120,9 @@ function targetOf({ at, revision, latest }: BucketRestoreFlags): RestoreTarget {
 /** Checks the destination at once, because the download may take minutes. */
 async function destinationOf(flags: BucketRestoreFlags, config: Partial<Config>): Promise<Destination> {
   const { dataDir: dir = config.raftStoreDir, name = config.raftNodeId ?? 'default' } = flags;
-  if (dir === undefined)
+  if (dir === undefined) {
     throw new CliFailure(EXIT.usage, 'no data directory specified: pass --data-dir or set QUORATE_DATA_DIR');
+  }
   // A server publishes its address at its start, so an address without a host can be left out.
   const { peerAddress = (config.raftAdvertiseAddress ?? config.raftAddress ?? '').replace(/^:.*/, '') } = flags;
   const destination = { dir, name, members: [{ name, peerAddress }], source: [] };

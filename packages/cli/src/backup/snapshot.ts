@@ -112,8 +112,9 @@ async function warnIfLogIsAhead(
 }
 
 export function requireBinaryOutput({ outBytes }: CliIo): (bytes: Uint8Array) => Promise<void> {
-  if (outBytes === undefined)
+  if (outBytes === undefined) {
     throw new CliFailure(EXIT.failed, 'cannot write binary data to standard output in this environment');
+  }
   return outBytes;
 }
 

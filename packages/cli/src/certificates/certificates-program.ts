@@ -63,8 +63,9 @@ export function addCertificates(program: Command, io: CliIo): void {
     .action(async (members: readonly string[], flags: Flags) => {
       const json = flags.json === true;
       if (flags.revoke !== undefined) {
-        if (members.length > 0)
+        if (members.length > 0) {
           throw new CliFailure(EXIT.usage, `repeat the flag for each name: --revoke ${members[0]}`);
+        }
         const { revoke } = await import('./revoke.js');
         // A revocation must reach the directory that the members read.
         const dir = flags.dir ?? (stripQuotesAndComment(io.env['QUORATE_TLS_DIR'] ?? '') || DEFAULT_DIR);

@@ -83,8 +83,9 @@ async function writeRevocationLists(dir: string, names: readonly string[]): Prom
     if (own.length === 0) continue;
 
     const authority = await readCa(dir, files);
-    if (authority === undefined)
+    if (authority === undefined) {
       throw new Error(`${dir} has no ${files.keyFile}: run this command where the CA was created`);
+    }
     for (const { file } of own) {
       const present = issued.get(path.basename(file, '.crt'));
       // The id of a short serial number includes its issuer, so the list of this CA would not match it.

@@ -12,8 +12,9 @@ import type { TopOptions } from './top.js';
 
 function countParser(max: number): (value: string) => number {
   return (value) => {
-    if (!/^[1-9]\d*$/.test(value) || Number(value) > max)
+    if (!/^[1-9]\d*$/.test(value) || Number(value) > max) {
       throw new InvalidArgumentError(`Expected an integer from 1 to ${max}.`);
+    }
     return Number(value);
   };
 }

@@ -70,8 +70,9 @@ function parseAbsoluteTime(text: string, nowMs: number): number | undefined {
 function offsetOfWallClock(wallMs: number): number {
   const nearby = new Set([localOffsetMs(wallMs - DAY_MS), localOffsetMs(wallMs + DAY_MS)]);
   const [offsetMs, otherMs] = [...nearby].filter((candidate) => localOffsetMs(wallMs - candidate) === candidate);
-  if (offsetMs === undefined)
+  if (offsetMs === undefined) {
     throw new InvalidArgumentError('That time does not exist in the local time zone because of a clock change.');
+  }
   if (otherMs === undefined) return offsetMs;
   throw new InvalidArgumentError(
     `That time occurred twice in the local time zone because of a clock change: add ${formatOffset(offsetMs)} or ${formatOffset(otherMs)}.`,

@@ -215,8 +215,9 @@ function toFlagValue(flag: EtcdFlag, items: YamlSetting['items']): string | { re
     // Refuse text that YAML changes when parsing it. Neither form is safe to use: release 0.6.0 kept the data of
     // `data-dir: 3.10` in 3.1.
     const isChanged = items.some(({ value, source }) => typeof value !== 'string' && String(value) !== source);
-    if (isChanged)
+    if (isChanged) {
       return { problem: 'must be a string, but YAML parses it as a number or boolean: put quotes around it' };
+    }
   } else if (items.some(isOctal)) return { problem: 'has a leading 0, which etcd parses as octal: remove the 0' };
   const text = items.map((item) => itemText(flag, item)).join(',');
   const allowed = kind === 'duration' ? `nanoseconds or ${ALLOWED_VALUES.duration}` : ALLOWED_VALUES[kind];

@@ -61,8 +61,9 @@ export async function txn(io: CliIo, options: TxnOptions): Promise<number> {
   const isQuoted = options.if.some(isEtcdctlSyntax);
   const read = (text: string): Operation => (isQuoted ? etcdctlOperation(text) : undefined) ?? operationOf(text);
   const [success, failure] = [options.then.map(read), options.else.map(read)];
-  if (success.length + failure.length === 0)
+  if (success.length + failure.length === 0) {
     throw new CliFailure(EXIT.usage, 'a transaction requires --then or --else');
+  }
 
   return await withStore(io, options, async (store) => {
     const { succeeded, revision, results } = await store

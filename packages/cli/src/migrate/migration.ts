@@ -250,8 +250,9 @@ export class Migration {
     const leases = await this.#leases.leasesByKey();
     const difference = new TargetDifference(there, this.#target.revision, this.#raisedAbove !== Infinity);
     for await (const keyValue of source.kv.scan({ keysOnly: true, revision })) {
-      if (isProgressMarker(keyValue))
+      if (isProgressMarker(keyValue)) {
         throw new MigrationFailure('the source is itself the target of an unfinished migration');
+      }
       const { createRevision, modRevision } = keyValue;
       const name = keyValue.key.toString('latin1');
       difference.add({ name, createRevision, modRevision, lease: leases.get(name) ?? keyValue.lease });

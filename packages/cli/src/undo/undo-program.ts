@@ -19,8 +19,9 @@ export function addUndo(program: Command, io: CliIo): void {
     .option('-y, --yes', 'do not ask for confirmation')
     .addOption(envFileOption("read the backup's settings from this file (default: .env, if it exists)"))
     .action(async (options: UndoOptions, self: Command) => {
-      if (options.at === undefined && options.revision === undefined)
+      if (options.at === undefined && options.revision === undefined) {
         self.error('error: either --at or --revision is required');
+      }
       const { undo } = await import('./undo.js');
       await undo(io, options);
     });

@@ -233,8 +233,9 @@ async function warnOfQueues({ context, store, prefix }: UndoContext, plan: UndoP
 }
 
 async function confirm(io: CliIo, plan: UndoPlan): Promise<void> {
-  if (io.ask === undefined)
+  if (io.ask === undefined) {
     throw new CliFailure(EXIT.usage, 'nothing was changed: cannot ask for confirmation without a terminal; add --yes');
+  }
   const reply = await io.ask(`Write ${plan.writes} keys? [y/N] `);
   if (!/^y(?:es)?$/i.test(reply.trim())) throw new CliFailure(EXIT.failed, 'nothing was changed');
 }
