@@ -610,8 +610,9 @@ export class Store extends LeaseQueries {
   }
 
   #query(operation: TxnOperation, writer: KeyspaceWriter): Response {
-    if (!isReadOnly(operation))
+    if (!isReadOnly(operation)) {
       throw new Error('cannot run a transaction with writes as a query: apply it as a command');
+    }
     const invalid = validateOperation(operation, this.#txnOperationsMax);
     return invalid === undefined ? this.#transaction(writer, operation) : refusal(invalid);
   }

@@ -183,8 +183,9 @@ function decodeEntries(platform: Platform, bytes: Uint8Array): Entries {
   for (let revision = 0; reader.remaining > 0; ) {
     revision += reader.varint();
     const number = reader.varint();
-    if (number > users.length)
+    if (number > users.length) {
       throw new StoreCodecError(`user index ${number} is out of range: the author block has ${users.length} users`);
+    }
     if (number === users.length) users.push(reader.latin1());
     starts.push(revision);
     numbers.push(number);

@@ -273,8 +273,9 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   if (requestId !== undefined) command.ticket = requestId;
 
   checkLimits(command);
-  if (versionOf(command) !== version)
+  if (versionOf(command) !== version) {
     throw new StoreCodecError(`${operation.kind} command does not match its declared version ${version}`);
+  }
   if ((classifyPuts(operation) === 'timed') !== (timeMs !== undefined)) {
     throw new StoreCodecError('command timestamp is missing or unexpected');
   }
@@ -288,8 +289,9 @@ function withReserve(operation: Command['operation']): Command['operation'] {
 
 function readAnyAuthor(reader: FieldReader, flags: number): Author | undefined {
   if ((flags & AUTHOR) === 0) return (flags & BY_SYSTEM) === 0 ? undefined : SYSTEM;
-  if ((flags & BY_SYSTEM) !== 0)
+  if ((flags & BY_SYSTEM) !== 0) {
     throw new StoreCodecError('a command cannot have both a user and the system as its author');
+  }
   return readAuthor(reader);
 }
 

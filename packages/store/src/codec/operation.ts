@@ -208,8 +208,9 @@ function checkUpdate(
   { lease, ignoreValue, ignoreLease }: PutOperation,
   { computation, ttlMs, slots, tokens, bounds }: PutUpdate,
 ): void {
-  if (bounds !== undefined && computation !== 'increment')
+  if (bounds !== undefined && computation !== 'increment') {
     throw new StoreCodecError('bounds are only allowed on an increment');
+  }
   if (tokens !== undefined && (tokens === 0 || slots !== undefined || computation !== undefined)) {
     throw new StoreCodecError('a token bucket requires at least one token, and cannot have slots or a computed value');
   }
@@ -217,12 +218,15 @@ function checkUpdate(
     throw new StoreCodecError('a rate limit requires at least one slot, and cannot have a computed value');
   }
 
-  if (ignoreValue || ignoreLease)
+  if (ignoreValue || ignoreLease) {
     throw new StoreCodecError('a put with an update cannot use ignoreValue or ignoreLease');
-  if ((lease === NO_LEASE) !== (ttlMs === 0))
+  }
+  if ((lease === NO_LEASE) !== (ttlMs === 0)) {
     throw new StoreCodecError('an update must specify both a TTL and a lease id, or neither');
-  if (computation === undefined && ttlMs === 0)
+  }
+  if (computation === undefined && ttlMs === 0) {
     throw new StoreCodecError('an update requires a computed value or a TTL');
+  }
 }
 
 function rangeFlag(range: KeyRange): number {
@@ -278,8 +282,9 @@ function writeTxn(writer: ByteWriter, operation: TxnOperation, depth: number): v
 }
 
 function checkDepth(depth: number): void {
-  if (depth >= TXN_DEPTH_MAX)
+  if (depth >= TXN_DEPTH_MAX) {
     throw new StoreCodecError(`transactions are nested more than ${TXN_DEPTH_MAX} levels deep`);
+  }
 }
 
 function writeCompare(writer: ByteWriter, compare: Compare): void {

@@ -240,8 +240,9 @@ function errorNumber(code: StoreErrorCode): number {
 }
 
 function checkDepth(depth: number): void {
-  if (depth >= RESPONSE_DEPTH_MAX)
+  if (depth >= RESPONSE_DEPTH_MAX) {
     throw new StoreCodecError(`responses are nested more than ${RESPONSE_DEPTH_MAX} levels deep`);
+  }
 }
 
 function readKeyValue(reader: FieldReader): KeyValue {

@@ -232,8 +232,9 @@ export class Keyspace {
    */
   undoChange(undone: Version): void {
     const head = this.versions.previous(undone);
-    if (this.tree.locate(this.versions.key(undone)) !== undone)
+    if (this.tree.locate(this.versions.key(undone)) !== undone) {
       throw new Error("cannot undo a change that is not the key's latest version");
+    }
     if (head === NO_VERSION) this.tree.remove();
     else this.tree.replace(head);
     this.discard(undone);

@@ -161,8 +161,9 @@ export class StateReader {
 
   /** Throws if the stream has not ended. */
   finish(): void {
-    if (!this.isDone)
+    if (!this.isDone) {
       throw new StoreCodecError(`unexpected end of snapshot: expected the next ${this.#expected} record`);
+    }
   }
 
   #bufferRemainder(chunk: Uint8Array, from: number): void {
@@ -430,11 +431,13 @@ export class StateReader {
     }
 
     const lease = (flags & RECORD_LEASE) === 0 ? NO_LEASE : reader.int64();
-    if (lease === NO_LEASE && (flags & RECORD_LEASE) !== 0)
+    if (lease === NO_LEASE && (flags & RECORD_LEASE) !== 0) {
       throw new StoreCodecError('invalid encoding: a lease id of 0 must be omitted');
+    }
     const order = (flags & RECORD_ORDER) === 0 ? 0 : reader.varint();
-    if (order === 0 && (flags & RECORD_ORDER) !== 0)
+    if (order === 0 && (flags & RECORD_ORDER) !== 0) {
       throw new StoreCodecError('invalid encoding: a sub-revision of 0 must be omitted');
+    }
     if (order > ORDER_MAX) throw new StoreCodecError(`sub-revision ${order} is out of range`);
 
     let age = 0;

@@ -269,8 +269,9 @@ export class Sessions {
 
       for (let results = reader.varint(); results > 0; results--) {
         const number = reader.varint();
-        if (number < session.lowest || session.results.has(number))
+        if (number < session.lowest || session.results.has(number)) {
           throw new Error(`duplicate or stale result for request ${number}`);
+        }
         this.#set(session, number, reader.latin1());
       }
       if (this.bytes > SESSIONS_BYTES_MAX) throw new Error('sessions exceed the size limit');
