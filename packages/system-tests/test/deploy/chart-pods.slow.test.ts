@@ -175,8 +175,9 @@ for (const mode of MODES) {
         restoresScheduledBackup(installed),
       );
       await t.test('the last surviving member can be backed up and restored', () => restoresFromSurvivor(installed));
-      if (mode !== 'plain')
+      if (mode !== 'plain') {
         await t.test('a client with a revoked certificate is rejected', () => revokesCertificate(installed));
+      }
     }),
   );
 }
