@@ -60,8 +60,9 @@ export function AllDone(props: StateProps): VNode {
  */
 function Reason({ error }: { readonly error: unknown }): ComponentChildren {
   if (!isTransient(error)) return messageOf(error);
-  if (!connection.value.isUp)
+  if (!connection.value.isUp) {
     return 'The member cannot be reached. This page will update as soon as the member is back.';
+  }
   if (overview.value === undefined || overview.value.leaderId !== undefined) return messageOf(error);
   return (
     <>
