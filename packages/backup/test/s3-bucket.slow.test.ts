@@ -179,7 +179,10 @@ test('a private CA must be configured, and can be an intermediate', async (t) =>
     );
   await put(ca.caFile);
   await assert.rejects(put(), { kind: 'unavailable', message: /UNABLE_TO_VERIFY_LEAF_SIGNATURE/ });
-  await assert.rejects(put(ca.write('other', 'text')), { kind: 'invalid-setting', message: /holds no certificate/ });
+  await assert.rejects(put(ca.write('other', 'text')), {
+    kind: 'invalid-setting',
+    message: /no PEM certificate found/,
+  });
 });
 
 test('the private CA is also trusted for the credentials service', async (t) => {
