@@ -82,7 +82,7 @@ testModes('status distinguishes a member that is down from one that only the CLI
     out,
     /^node2: .*; the member is running \(node1 is connected to it\): .*\nnode3: \S+ connection refused$/m,
   );
-  assert.match(out, /cannot be named, because node2 runs/);
+  assert.match(out, /cannot determine which member to keep: node2 is running/);
   assert.match(
     (await mode.quorate(['status', '--json', '-e', address])).out,
     /"reachable":false,[^}]*"seenBy":"node1"/,
@@ -152,7 +152,10 @@ testModes('status does not recommend a member to keep while another member may b
   assert.match(await remarksWith(0, await unusedAddress()), /keep node1/);
   assert.doesNotMatch(await remarksWith(3, await unusedAddress()), /keep/, 'the leader is only out of reach from here');
   assert.match(await remarksWith(3, await unusedAddress(), false), /keep node1/, 'a learner never forgets its leader');
-  assert.match(await remarksWith(0, refusing), /cannot be named, because node2 runs but does not report its log/);
+  assert.match(
+    await remarksWith(0, refusing),
+    /cannot determine which member to keep: node2 is running but does not report its log/,
+  );
 });
 
 testModes('status falls back to the join addresses if no endpoint is given', async (t, mode) => {
@@ -300,7 +303,7 @@ test('simulate runs the given seeds and exits with a non-zero code if a run fail
   assert.match(failing.out, /^replay: quorate simulate --seed 3 --set '\{.*\}'$/m);
   const wrong = await quorate(['simulate', '--runs', 'many']);
   assert.deepEqual([wrong.code, wrong.out], [2, '']);
-  assert.match(wrong.err, /^--runs: "many" is not a whole number from 1\nUsage: quorate simulate /);
+  assert.match(wrong.err, /^--runs: invalid value "many": expected an integer of at least 1\nUsage: quorate simulate /);
 });
 
 const BIN = fileURLToPath(new URL('../../../server/dist/programs/quorate.js', import.meta.url));
@@ -379,10 +382,7 @@ test('serve prints each configuration error on its own line and exits with code 
     'loud',
   ]);
   assert.deepEqual([code, out], [2, '']);
-  assert.match(
-    err,
-    /^quorate: QUORATE_LISTEN \(flag --listen\): the value is not allowed; .*\nquorate: QUORATE_LOG_LEVEL .*\n$/,
-  );
+  assert.match(err, /^quorate: QUORATE_LISTEN \(flag --listen\): invalid value; .*\nquorate: QUORATE_LOG_LEVEL .*\n$/);
 });
 
 test('an invalid port is reported with the name of its flag', async () => {

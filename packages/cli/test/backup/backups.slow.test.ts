@@ -138,8 +138,8 @@ test('a corrupt, truncated or interrupted backup stream leaves no file behind', 
   const file = backupFile(t);
   const save = (source: Iterable<Buffer>): Promise<unknown> =>
     saveStream(Readable.from(source), file, { overwrite: false, check: () => {} });
-  await assert.rejects(save([]), /ends early/);
-  await assert.rejects(save(pieces.slice(0, -2)), /SHA-256 checksum is missing|ends early/);
+  await assert.rejects(save([]), /unexpected end of stream/);
+  await assert.rejects(save(pieces.slice(0, -2)), /SHA-256 checksum is missing|unexpected end of stream/);
   await assert.rejects(save(pieces.with(pieces.length - 1, Buffer.alloc(32))), /SHA-256 does not match/);
   await assert.rejects(save(pieces.with(8, Buffer.alloc(32 * 1024, 1))), /block checksum/);
   const lost = new Error('the connection is lost');

@@ -304,7 +304,7 @@ it("backup commands detect that a stopped cluster's last log file is missing", a
   rmSync(path.join(site.bucket, site.files.findLast((name) => name.includes('log')) ?? ''));
   for (const line of ['restore --latest', 'list', 'verify']) {
     const { code, err } = await site.run(line);
-    assert.deepEqual([code, /existed according to the note/.test(err)], [1, true], err);
+    assert.deepEqual([code, /existed according to the end-of-log marker/.test(err)], [1, true], err);
   }
 });
 
@@ -362,7 +362,7 @@ it('--full never selects an earlier timeline implicitly, and verify --all checks
   const full = old?.fulls[0]?.name ?? '';
   const refused = await site.run(`restore --latest --dry-run --full ${full}`);
   assert.notEqual(refused.code, 0);
-  assert.match(refused.err, new RegExp(`lies in timeline ${current?.id}.*choose timeline ${old?.id}`));
+  assert.match(refused.err, new RegExp(`is in timeline ${current?.id}.*choose timeline ${old?.id}`));
   await site.json(`restore --latest --dry-run --full ${full} --timeline ${old?.id}`);
   await site.json(`restore --revision 3 --dry-run --full ${full}`);
   assert.deepEqual((await site.json<{ ancestors: string[] }>('verify --all')).ancestors, [old?.id]);
@@ -391,7 +391,10 @@ it('backup restore --latest warns if it cannot record the restore in the bucket'
   await site.fill();
   t.mock.method(DirectoryBucket.prototype, 'put', () => Promise.reject(new Error('read-only')));
   const { code, err } = await site.run('restore --latest');
-  assert.deepEqual([code, /could not be noted.*read-only.*make sure that it is stopped/.test(err)], [0, true]);
+  assert.deepEqual(
+    [code, /failed to record the restore.*read-only.*make sure that the old cluster is stopped/.test(err)],
+    [0, true],
+  );
 });
 
 it('a restore record applies only to the cluster it created, unless release 0.7.0 wrote it', async (t) => {

@@ -178,7 +178,7 @@ async function thereAndBack(t: TestContext, release: Release): Promise<void> {
   const there = await save(release, first, path.join(folder, 'there.db'));
   const { dataDirectory } = first.member(0);
   if (process.platform === 'linux') {
-    assert.match((await quorate(['snapshot', 'status', dataDirectory])).err, /is using it: stop etcd/);
+    assert.match((await quorate(['snapshot', 'status', dataDirectory])).err, /is in use by process \d+: stop etcd/);
   }
   await first.member(0).kill('SIGTERM');
   const hashOf = async (file: string): Promise<unknown> =>
@@ -200,7 +200,7 @@ async function thereAndBack(t: TestContext, release: Release): Promise<void> {
   assert.match(readFileSync(own, 'latin1'), /^QUORSNP/);
   assert.equal(await hashOf(back), await hashOf(own));
   const converted = path.join(folder, 'converted.db');
-  assert.match(await succeeds('snapshot', 'convert', own, converted), /every lease gets its whole time/);
+  assert.match(await succeeds('snapshot', 'convert', own, converted), /every lease restarts with its full TTL/);
   const statusOf = async (file: string): Promise<unknown> =>
     JSON.parse(await run(release.etcdutl, 'snapshot', 'status', '-w', 'json', file)).hash;
   assert.equal(await statusOf(converted), await statusOf(back));
@@ -245,7 +245,7 @@ describe('migrating from etcd with snapshots', { skip: skipWithoutEtcd() }, () =
         path.join(servers.folder, 'new'),
       ]);
       assert.equal(code, 1);
-      assert.match(err, /its log is ahead of its database .*: start etcd on this directory again/);
+      assert.match(err, /etcd's log is ahead of its database .*: start etcd on this directory again/);
     }
     member.start();
     // etcd 3.4 does not record the index of these requests in its database.
@@ -261,9 +261,9 @@ describe('migrating from etcd with snapshots', { skip: skipWithoutEtcd() }, () =
     const bytes = readFileSync(file).subarray(0, 65_536);
     (bytes[bytes.indexOf('acknowledged')] as number) ^= 1;
     writeFileSync(file, bytes);
-    assert.match((await status()).err, /\.wal is torn or damaged at byte \d+ \(the checksum of a record is wrong\)/);
+    assert.match((await status()).err, /\.wal is torn or damaged at byte \d+ \(record checksum mismatch\)/);
     rmSync(log, { recursive: true });
-    assert.match((await status()).err, /its log is not in /);
+    assert.match((await status()).err, /etcd's log was not found in /);
   });
 });
 
@@ -298,7 +298,7 @@ it('a backup from release 0.3.0 can be restored and converted', async (t) => {
       ),
     ),
   );
-  assert.match(await succeeds('snapshot', 'convert', file, converted), /need a new password at etcd.*: root/);
+  assert.match(await succeeds('snapshot', 'convert', file, converted), /need a new password, because etcd.*: root/);
   const [node = '', ...argv] = shortLived('quorate');
   const piped = await promisify(execFile)(node, [...argv, 'snapshot', 'convert', file, '-'], {
     encoding: 'buffer',

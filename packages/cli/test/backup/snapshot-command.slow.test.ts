@@ -125,16 +125,16 @@ function suite(mode: Mode): void {
       assert.deepEqual([restored.code, restored.err], [1, err]);
       return err;
     };
-    assert.match(await status(bytes.subarray(0, bytes.length / 2)), /ends early|checksum/);
-    assert.match(await status(bytes.subarray(0, -1)), /no SHA-256|does not match/);
-    assert.match(await status(bytes.subarray(0, -32)), /no SHA-256|missing|does not match/);
+    assert.match(await status(bytes.subarray(0, bytes.length / 2)), /unexpected end of stream|checksum/);
+    assert.match(await status(bytes.subarray(0, -1)), /not a SHA-256|does not match/);
+    assert.match(await status(bytes.subarray(0, -32)), /not a SHA-256|missing|does not match/);
     const altered = Buffer.from(bytes);
     altered[bytes.length - 100] = (altered[bytes.length - 100] ?? 0) ^ 1;
     assert.match(await status(altered), /SHA-256|checksum/);
     assert.match(await status(Buffer.from('something else altogether, which is no backup')), /not a snapshot file/);
     assert.match(await status(gzipSync(readFileSync(backup))), /is compressed with gzip: unpack it first/);
     assert.match(await status(Buffer.from(`${'backup.db'.padEnd(257, '\0')}ustar\0`)), /is a tar archive/);
-    assert.match(await status(new Uint8Array(0)), /ends early/);
+    assert.match(await status(new Uint8Array(0)), /unexpected end of stream/);
     assert.match((await quorate('snapshot', 'status', path.join(folder, 'nowhere'))).err, /no such file/);
     assert.equal(existsSync(path.join(folder, 'never')), false);
   });
@@ -247,7 +247,7 @@ function suite(mode: Mode): void {
     writeFileSync(path.join(other, 'notes.txt'), '');
     const refused = await quorate('snapshot', 'restore', backup, '--data-dir', other);
     assert.equal(refused.code, 1);
-    assert.ok(refused.err.includes(`${other} holds notes.txt; a state is restored into an empty one`), refused.err);
+    assert.ok(refused.err.includes(`${other} contains notes.txt; a restore requires an empty directory`), refused.err);
     assert.deepEqual(readdirSync(other), ['lost+found', 'notes.txt']);
     rmSync(path.join(other, 'notes.txt'));
     // A directory that holds only lost+found, like the root of a file system, must be accepted as empty.

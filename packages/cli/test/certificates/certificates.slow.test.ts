@@ -51,9 +51,9 @@ test('commands connect over TLS using a certificate directory or individual file
     (await status({}, '--cacert', file('ca.crt'), '--cert', file('client.crt'), '--key', file('client.key'))).code,
     0,
   );
-  assert.match((await status({})).err, /this server needs TLS/);
-  assert.match((await quorate(['put', 'a', 'b', '-e', endpoint])).err, /this server needs TLS/);
-  assert.match((await status({}, '--cacert', file('ca.crt'))).err, /it may need a certificate/);
+  assert.match((await status({})).err, /this server requires TLS/);
+  assert.match((await quorate(['put', 'a', 'b', '-e', endpoint])).err, /this server requires TLS/);
+  assert.match((await status({}, '--cacert', file('ca.crt'))).err, /the client certificate may be missing/);
   const stranger = ['--cert', file('client.crt'), '--key', file('client.key'), '--cacert', file('members-ca.crt')];
   assert.match((await status({}, ...stranger)).err, /its certificate is signed by an unknown CA/);
   assert.match((await status({}, '--cert', file('client.crt'))).err, /--cert and --key must be used together/);
@@ -324,14 +324,14 @@ test('commands accept an intermediate CA and report unusable TLS files by name',
   const signer = ['-CA', ca.caFile, '-CAkey', ca.write('ca.key', ca.pair.key)];
   const request = ['req', '-x509', '-key', keyFile, '-subj', '/CN=web', '-addext', 'extendedKeyUsage=serverAuth'];
   const forServers = ca.write('web.crt', execFileSync('openssl', [...request, ...signer], { encoding: 'utf8' }));
-  assert.match((await status('--cert', forServers)).err, /web\.crt is not for clients: .* lacks clientAuth/);
+  assert.match((await status('--cert', forServers)).err, /web\.crt is not valid for clients: .* lacks clientAuth/);
   writeFileSync(
     keyFile,
     createPrivateKey(key).export({ type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'x' }),
   );
   assert.match((await status()).err, /client\.key cannot be used: the key has a passphrase/);
   writeFileSync(certFile, new X509Certificate(cert).raw);
-  assert.match((await status()).err, /client\.crt cannot be used: it is in DER/);
+  assert.match((await status()).err, /client\.crt cannot be used: expected PEM, but found DER/);
 });
 
 test('TLS settings that are weaker than they appear cause a warning', () => {

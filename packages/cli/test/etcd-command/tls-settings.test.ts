@@ -45,14 +45,14 @@ test('allowed names and hosts are configured separately for the client and peer 
 
 test('conflicting TLS settings are rejected, and weak ones cause a warning', () => {
   const rows: readonly (readonly [Partial<Record<SettingKey, string>>, RegExp])[] = [
-    [{ tlsCertFile: 'a' }, /QUORATE_TLS_CERT_FILE needs QUORATE_TLS_KEY_FILE too/],
-    [{ peerTlsKeyFile: 'a' }, /QUORATE_PEER_TLS_KEY_FILE needs QUORATE_PEER_TLS_CERT_FILE too/],
+    [{ tlsCertFile: 'a' }, /QUORATE_TLS_CERT_FILE requires QUORATE_TLS_KEY_FILE/],
+    [{ peerTlsKeyFile: 'a' }, /QUORATE_PEER_TLS_KEY_FILE requires QUORATE_PEER_TLS_CERT_FILE/],
     [{ tlsCaFile: 'a' }, /QUORATE_TLS_CA_FILE has no effect without a certificate/],
-    [{ tlsAuto: 'true', tlsDir: 'a' }, /QUORATE_TLS_AUTO makes certificates of its own/],
+    [{ tlsAuto: 'true', tlsDir: 'a' }, /QUORATE_TLS_AUTO generates its own certificates/],
     [{ tlsMinVersion: '1.3', tlsMaxVersion: '1.2' }, /QUORATE_TLS_MIN_VERSION 1.3 is above/],
     [
       { tlsMinVersion: '1.3', tlsCipherSuites: 'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256' },
-      /names suites of TLS 1.2, which QUORATE_TLS_MIN_VERSION 1.3 refuses/,
+      /contains TLS 1.2 suites, which cannot be used with QUORATE_TLS_MIN_VERSION 1.3/,
     ],
   ];
   for (const [flags, expected] of rows) {

@@ -26,8 +26,8 @@ test('invalid environment variables are rejected without revealing their values'
     QUORATE_BACKUP_S3_SESSION_TOKEN_FILE: 'file',
   });
   assert.deepEqual(planned.ok || planned.errors, [
-    'QUORATE_BACKUP_URL (environment): the value is not allowed; allowed: s3://bucket/prefix or file:///directory, without a password or a query',
-    'QUORATE_BACKUP_S3_SESSION_TOKEN_FILE (environment): QUORATE_BACKUP_S3_SESSION_TOKEN is set too (environment); set only one of the two',
+    'QUORATE_BACKUP_URL (environment): invalid value; allowed: s3://bucket/prefix or file:///directory, without a password or a query',
+    'QUORATE_BACKUP_S3_SESSION_TOKEN_FILE (environment): QUORATE_BACKUP_S3_SESSION_TOKEN is also set (environment); set only one of the two',
   ]);
 });
 
@@ -36,7 +36,7 @@ test('each setting is read, refused, ignored, or replaced by a supported flag', 
     const { name, etcd } = settings[key];
     const planned = plan({ [name]: 'no\nvalue' });
     const errors = planned.ok ? '' : planned.errors.join();
-    if (etcd === undefined) assert.ok(errors.startsWith(`${name} (environment): the value is not allowed`), name);
+    if (etcd === undefined) assert.ok(errors.startsWith(`${name} (environment): invalid value`), name);
     else if (etcd === 'refused') assert.ok(errors.startsWith(`${name} is refused`), name);
     else assert.ok(planned.ok && (etcd === 'ignored' || flagsByName.get(etcd.slice(2))?.support === 'supported'), name);
   }

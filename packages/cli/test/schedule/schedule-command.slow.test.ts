@@ -34,7 +34,7 @@ testModes(
       assert.deepEqual(JSON.parse(await out('list', 'a', '--json')), [await schedule.status()]);
       assert.deepEqual(JSON.parse(await out('resume', name, '--json')), { resumed: name });
       const refused = await run('destroy', name);
-      assert.match(refused.err, /still runs the schedule a/);
+      assert.match(refused.err, /is still running the schedule a/);
       assert.doesNotMatch((report + refused.err).replaceAll('\n', ''), /[^ -~]/);
       stopping.abort();
       await scheduled;

@@ -61,13 +61,13 @@ test('a single member started with three flags can grow into a cluster', async (
 
   const forgotten = run(alone);
   assert.equal(forgotten.status, 1);
-  assert.match(forgotten.stderr, /belongs to a cluster of 2 members: give --peer-listen/);
+  assert.match(forgotten.stderr, /belongs to a cluster of 2 members: specify --peer-listen/);
 });
 
 test('a member that finds no existing cluster to join explains how to bootstrap one', async (t) => {
   const [a, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const line = `serve --name a --data-dir a --listen ${a} --peer-listen ${peer} --join ${a} --service-raft-timeout 1s`;
-  assert.match(workplace(t).run(line).stderr, /to start a new cluster, give every member --bootstrap-expect/);
+  assert.match(workplace(t).run(line).stderr, /to create a new cluster, start every member with --bootstrap-expect/);
 });
 
 test("a flag named after an environment variable is an alias for the setting's regular flag", (t) => {
@@ -75,8 +75,8 @@ test("a flag named after an environment variable is an alias for the setting's r
   const errorsWith = (flagOf: (key: (typeof settingKeys)[number]) => string) =>
     run(`serve ${settingKeys.map((key) => `--${flagOf(key)}=\u0001`).join(' ')}`).stderr;
   const plain = errorsWith((key) => settings[key].flag);
-  assert.match(plain, /QUORATE_LISTEN \(flag --listen\): the value is not allowed/);
-  assert.match(plain, /QUORATE_LOG_LEVEL \(flag --log-level\): the value is not allowed/);
+  assert.match(plain, /QUORATE_LISTEN \(flag --listen\): invalid value/);
+  assert.match(plain, /QUORATE_LOG_LEVEL \(flag --log-level\): invalid value/);
   assert.equal(
     errorsWith((key) => flagName(settings[key].name)),
     plain,

@@ -176,9 +176,9 @@ test('a listen error includes the setting, the address and a suggested fix', asy
       () => 'it listens',
       ({ message }: Error) => message,
     );
-  const advice = 'another process listens there already: stop that one, or choose another port';
+  const advice = 'address already in use: stop the process that is using it, or choose another port';
   assert.equal(await refusal(used), `--listen: cannot listen on ${used}: ${advice}`);
-  const unknown = '--listen: cannot listen on host.invalid:1: this host is not known here: give a name';
+  const unknown = '--listen: cannot listen on host.invalid:1: unknown host: use a name';
   assert.ok((await refusal('host.invalid:1')).startsWith(unknown));
   const place = { clientAddresses: [], metricsAddresses: [], peerAddresses: [], settings: ETCD_DEFAULTS, member: {} };
   for (const [setting, serverAddress, more] of [
@@ -375,7 +375,7 @@ test('a member gets a `join` callback unless it may bootstrap and has no join ad
   assert.deepEqual(opened, [undefined, joinNobody, joinNobody]);
   await openMember({ ...base, ...times, found: false, join: undefined });
   const refusing = opened.at(-1) as OpenOptions['join'];
-  await assert.rejects(async () => refusing?.(request), /names nobody/);
+  await assert.rejects(async () => refusing?.(request), /QUORATE_JOIN is not set/);
 });
 
 test('status requests to other members carry a token derived from the join token', async (t) => {

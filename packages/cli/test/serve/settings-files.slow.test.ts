@@ -232,6 +232,6 @@ test('a repeated --env-file is rejected, and a key passed instead of a file path
   }
   for (const key of [`-----BEGIN PRIVATE KEY-----\n${SECRET}\n`, SECRET.repeat(3)]) {
     const { err } = await quorate(['backup', 'list', '--url', `file://${folder}`, `--key-file=${key}`]);
-    assert.deepEqual([/looks like a key|not its content/.test(err), err.includes(SECRET)], [true, false]);
+    assert.deepEqual([/looks like a key|not the file's contents/.test(err), err.includes(SECRET)], [true, false]);
   }
 });

@@ -89,8 +89,8 @@ test("undo falls back to the cluster's own backup after compaction and rejects o
   const note = path.join(bucket, real.backup?.timeline ?? '', '_notes', 'unproven-999');
   mkdirSync(path.dirname(note), { recursive: true });
   writeFileSync(note, '\n');
-  assert.match((await run(backup, ...undo)).err, /of the other copy.*nothing was changed: .* may be unreliable/s);
-  assert.match((await quorate(['backup', 'list'], backup)).err, /may be that of the other copy/);
+  assert.match((await run(backup, ...undo)).err, /from the other copy.*nothing was changed: .* may be unreliable/s);
+  assert.match((await quorate(['backup', 'list'], backup)).err, /may come from the other copy/);
   rmSync(note);
   assert.equal((await run({}, 'ls')).out, 'b\n');
   const { code, out, err } = await run(backup, ...undo);
