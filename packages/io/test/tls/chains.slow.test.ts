@@ -196,7 +196,7 @@ test('a client with a server-only certificate is rejected with a clear reason', 
   );
   const { certFile, keyFile } = unfit;
   assert.deepEqual((await load(t, { certFile, keyFile })).keyUsageProblems('serverAuth', 'clientAuth'), [
-    `${certFile} is not for clients: its extended key usage lacks clientAuth`,
+    `${certFile} is not valid for clients: its extended key usage lacks clientAuth`,
   ]);
 });
 

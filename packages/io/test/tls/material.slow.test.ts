@@ -19,15 +19,15 @@ test('the error for an unusable TLS file names the file and the cause', async (t
   const rows: readonly (readonly [keyof TlsOptions, string | Buffer, string])[] = [
     ['keyFile', privateKey.export({ ...PEM, ...secret }), 'the key has a passphrase: remove it with "openssl pkey'],
     ['keyFile', privateKey.export({ ...PEM, type: 'sec1', ...secret }), 'the key has a passphrase'],
-    ['keyFile', privateKey.export({ type: 'pkcs8', format: 'der' }), 'it is in DER'],
+    ['keyFile', privateKey.export({ type: 'pkcs8', format: 'der' }), 'expected PEM, but found DER'],
     ['keyFile', key.slice(0, 100), 'the key is truncated or damaged'],
-    ['keyFile', cert, 'it holds a certificate in place of a key'],
-    ['keyFile', '', 'it holds no private key in PEM'],
-    ['certFile', new X509Certificate(cert).raw, 'it is in DER'],
-    ['certFile', Buffer.from(cert, 'utf16le'), 'it is in UTF-16'],
-    ['certFile', key, 'it holds a private key in place of a certificate'],
-    ['caFile', new X509Certificate(ca.pair.cert).raw, 'it is in DER'],
-    ['caFile', cert.replace(/\n.{8}/, '\n'), 'a certificate in it is damaged'],
+    ['keyFile', cert, 'expected a private key, but found a certificate'],
+    ['keyFile', '', 'no PEM private key found'],
+    ['certFile', new X509Certificate(cert).raw, 'expected PEM, but found DER'],
+    ['certFile', Buffer.from(cert, 'utf16le'), 'the file is encoded as UTF-16'],
+    ['certFile', key, 'expected a certificate, but found a private key'],
+    ['caFile', new X509Certificate(ca.pair.cert).raw, 'expected PEM, but found DER'],
+    ['caFile', cert.replace(/\n.{8}/, '\n'), 'the file contains a corrupt certificate'],
     ['crlFile', cert, 'not a revocation list'],
     ['optionalCrlFile', list + list.slice(0, 100), 'the file is truncated'],
   ];
@@ -50,7 +50,7 @@ test('a key whose type does not match the certificate is rejected at startup and
   await credentials.reload();
   assert.deepEqual([credentials.reloadFailures, credentials.server.key], [1, Buffer.from(key)]);
   await assert.rejects(TlsCredentials.load({ certFile, keyFile, caFile: ca.caFile }), {
-    message: `${certFile} with ${keyFile} cannot be used: the key does not belong to the certificate`,
+    message: `${certFile} with ${keyFile} cannot be used: the key does not match the certificate`,
   });
 });
 
