@@ -37,6 +37,6 @@ test('startServer() uses the modules that it is given', async () => {
 
 test('startServer() rejects an argument that is not a configuration with a helpful error', async () => {
   for (const given of [undefined, { ok: true, config: {} }]) {
-    await assert.rejects(startServer(given as never), { kind: 'invalid', message: /`config` of the result/ });
+    await assert.rejects(startServer(given as never), { kind: 'invalid', message: /`config` property of the result/ });
   }
 });

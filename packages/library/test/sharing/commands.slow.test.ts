@@ -41,10 +41,10 @@ test('CLI commands accept the directory or its socket, and report unsupported op
   const empty = path.join(scene.root, 'empty');
   mkdirSync(empty);
   for (const [words, code, message] of [
-    [['user', 'list', '-e', dir], EXIT.failed, /needs a server/],
-    [['snapshot', 'save', path.join(empty, 'saved'), '-e', dir], EXIT.failed, /needs a server/],
-    [['member', 'remove', '1', '-e', dir], EXIT.failed, /needs a server/],
-    [['get', 'a', '-e', dir, '--user', 'anna:secret'], EXIT.usage, /takes no --user/],
+    [['user', 'list', '-e', dir], EXIT.failed, /requires a server/],
+    [['snapshot', 'save', path.join(empty, 'saved'), '-e', dir], EXIT.failed, /requires a server/],
+    [['member', 'remove', '1', '-e', dir], EXIT.failed, /requires a server/],
+    [['get', 'a', '-e', dir, '--user', 'anna:secret'], EXIT.usage, /--user cannot be used with a shared directory/],
     [['get', 'a', '-e', dir, '-e', dir], EXIT.usage, /the only endpoint/],
     [['get', 'a', '-e', `${dir}x`], EXIT.usage, /does not exist/],
     [['get', 'a', '-e', process.execPath], EXIT.usage, /neither a shared data directory nor/],

@@ -213,7 +213,7 @@ test('a member that stops by itself is reported and replaced', async (t) => {
   await first.kv.put('a', 'b');
   // A member stops when it loses its lock file.
   for (const name of listLockFiles(scene.dir)) rmSync(path.join(scene.dir, name));
-  await waitUntil(() => scene.warnings.some((text) => text.includes('this member stops')));
+  await waitUntil(() => scene.warnings.some((text) => text.includes('this member is stopping')));
   assert.deepEqual([await textAt(first, 'a'), await textAt(second, 'a')], ['b', 'b']);
   await waitUntil(() => first.isHost !== second.isHost);
 });
