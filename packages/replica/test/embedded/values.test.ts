@@ -140,7 +140,7 @@ describe('commands', () => {
       [/^operation\.success\[0\]\.kind is 'compact'/, txn({ success: [{ kind: 'compact', revision: 1 }] })],
       [/^operation\.kind is 'range'/, { operation: rangeOf('a', undefined) }],
       [
-        /there is no option 'rangeend'; did you mean rangeEnd\?/,
+        /unknown option 'rangeend'; did you mean rangeEnd\?/,
         { operation: { kind: 'delete', key: 'a', rangeend: 'b' } },
       ],
       [/^operation\.key is 'ключ'; allowed: a string with one char per byte/, { operation: putOf('ключ', value) }],

@@ -176,7 +176,10 @@ describe('member.door', () => {
       const limits = { keyBytesMax: 10, valueBytesMax: 10, keysMax: 10 };
       const grant = { operation: { kind: 'lease-grant', lease: 5n, ttlSeconds: 60, timeMs: 0 }, limits } as const;
       assert.equal(await told((done) => door.execute(grant, done)), 'invalid-argument');
-      await assert.rejects(member.kv.execute(grant), { ...INVALID, message: /limits on a lease-grant/ });
+      await assert.rejects(member.kv.execute(grant), {
+        ...INVALID,
+        message: /lease-grant commands cannot have limits/,
+      });
       assert.equal(await told((done) => door.read(as('linearisable'), done)), 'invalid-argument');
       assert.equal(await told((done) => door.hash(as('now'), done)), 'invalid-argument');
       for (const bytes of [undefined, 'text', put.subarray(1), Uint8Array.from([...put, 0])]) {

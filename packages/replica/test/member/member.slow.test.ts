@@ -258,7 +258,7 @@ describe('a data directory', () => {
     await withMember({ dir, name: 'node1' }, () => Promise.resolve());
     await assert.rejects(open({ dir, name: 'node2' }), {
       code: 'data-folder',
-      message: /belongs to member "node1".*cannot be started as "node2"/,
+      message: /belongs to member "node1".*cannot be used by "node2"/,
     });
   });
 
@@ -312,7 +312,7 @@ describe('a data directory', () => {
     const { port } = taken.address() as AddressInfo;
     try {
       const cases = [
-        { listen: `127.0.0.1:${port}`, message: /cannot listen for members on .*: another process listens there/ },
+        { listen: `127.0.0.1:${port}`, message: /cannot listen for members on .*: address already in use/ },
         { listen: 'host.invalid:0', message: /host\.invalid/ },
       ];
       for (const { listen, message } of cases) {

@@ -67,10 +67,10 @@ describe('open() options', () => {
       ["join is 'a:1'; allowed: a function", { dir, join: 'a:1' }],
       ['trace is null', { dir, trace: null }],
       ['priority is 5n; allowed: an integer', { dir, priority: 5n }],
-      ["there is no option 'electionMS'; did you mean electionMs\\?", { dir, electionMS: 1000 }],
-      ["there is no option 'heartbeat'; did you mean heartbeatMs\\?", { dir, heartbeat: 100 }],
-      ["peer: there is no option 'listn'; did you mean listen\\?", { dir, peer: { listn: listen } }],
-      ["there is no option 'ttl'; there are dir, name", { dir, ttl: 1 }],
+      ["unknown option 'electionMS'; did you mean electionMs\\?", { dir, electionMS: 1000 }],
+      ["unknown option 'heartbeat'; did you mean heartbeatMs\\?", { dir, heartbeat: 100 }],
+      ["peer: unknown option 'listn'; did you mean listen\\?", { dir, peer: { listn: listen } }],
+      ["unknown option 'ttl'; allowed: dir, name", { dir, ttl: 1 }],
     ];
     for (const [message, options] of wrong) {
       assert.throws(() => memberSettings(options as OpenOptions), {

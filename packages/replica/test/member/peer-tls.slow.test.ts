@@ -281,7 +281,7 @@ test('a half-written key pair leaves the old one in use, and a revoked certifica
   await waitUntil(() => credentials.reloadFailures === 2);
   const refused = events.filter(({ name }) => name === 'certificates-refused').map(({ data }) => data['reason']);
   assert.deepEqual(
-    [refused.length, /truncated/.test(String(refused[0])), /does not belong/.test(String(refused[1]))],
+    [refused.length, /truncated/.test(String(refused[0])), /does not match/.test(String(refused[1]))],
     [2, true, true],
   );
   writeFileSync(certFile, cert);
