@@ -54,7 +54,7 @@ test('rejections for a bad Origin, bad Host or missing certificate are audited, 
     [
       ['POST /v3/kv/put/'.padEnd(1024, 'a'), 'foreign Origin: http://stranger.test'],
       ['GET /key/a', 'foreign Host: stranger.test'],
-      ['TLS connection', 'it has no certificate'],
+      ['TLS connection', 'it presented no certificate'],
     ],
   );
   for (const line of lines) assert.match(line.address, /^\S+:\d+$/);

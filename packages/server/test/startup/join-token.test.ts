@@ -33,7 +33,7 @@ test("a new member can join only with the cluster's join token", async (t) => {
   const address = await start(t, { raftLeader: 'true', joinToken: TOKEN }, leader);
   const joining = { raftLeader: 'false', raftJoinAddresses: address };
   for (const flags of [joining, { ...joining, joinToken: `${TOKEN}x` }]) {
-    await assert.rejects(start(t, flags, new FakeMember()), /the same QUORATE_JOIN_TOKEN as the members have/u);
+    await assert.rejects(start(t, flags, new FakeMember()), /the same QUORATE_JOIN_TOKEN as the existing members/u);
   }
   assert.equal(joins.mock.callCount(), 0);
   await start(t, { ...joining, joinToken: TOKEN }, new FakeMember());

@@ -102,15 +102,15 @@ test('a client with no certificate or one from another CA is rejected', async (t
   await assert.rejects(get(address, '/key/a', { ca: ca.pair.cert }));
   await assert.rejects(get(address, '/key/a', presenting(other.issue('alice', 'client'), ca)));
   assert.deepEqual(requests, []);
-  assert.match(refusals[0] ?? '', /^it has no certificate$/);
+  assert.match(refusals[0] ?? '', /^it presented no certificate$/);
   assert.match(refusals[1] ?? '', /^its certificate is not valid: /);
 });
 
 const RULES: readonly (readonly [rule: Partial<TlsOptions>, refusal: RegExp])[] = [
   [{ allowedNames: ['n1', 'n2'] }, /^its certificate has the common name "n22", which is not allowed$/],
-  [{ allowedHosts: ['n1.test', 'n2.test'] }, /^its certificate is for no allowed host name$/],
-  [{ allowedHosts: ['127.0.0.1'] }, /^its certificate is for no allowed host name$/],
-  [{ checkSource: true }, /^its certificate is not for (127\.0\.0\.1|::1)$/],
+  [{ allowedHosts: ['n1.test', 'n2.test'] }, /^its certificate does not match any allowed host name$/],
+  [{ allowedHosts: ['127.0.0.1'] }, /^its certificate does not match any allowed host name$/],
+  [{ checkSource: true }, /^its certificate is not valid for (127\.0\.0\.1|::1)$/],
 ];
 
 for (const [rule, refusal] of RULES) {

@@ -188,7 +188,7 @@ test('a hung member delays only one polling round, and is marked unresponsive af
     assert.equal(rounds.length, count, 'the round has ended as it began');
   }
   assert.deepEqual([column(latest(), 'contact'), latest().health.state], ['answering silent', 'no-quorum']);
-  assert.match(latest().problems[0]?.remedy ?? '', /cannot be named, because hung runs/);
+  assert.match(latest().problems[0]?.remedy ?? '', /cannot determine which member to keep: hung is running/);
   const again = { ...report, status: { ...report.status, id: 7, role: 'follower' as const } };
   answer?.(7, again);
   t.mock.timers.tick(ROUND_MS);
