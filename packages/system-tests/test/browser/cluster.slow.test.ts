@@ -99,7 +99,7 @@ browserTest(
       .waitFor();
     await page.getByRole('button', { name: 'Cancel' }).click();
     await page.getByRole('button', { name: 'Remove', exact: true }).click();
-    await page.getByRole('dialog').getByText('It is a learner, so the quorum stays as it is.').waitFor();
+    await page.getByRole('dialog').getByText('This member is a learner, so the quorum will not change.').waitFor();
     assert.equal(await page.locator('main img, main b').count(), 0);
     await page
       .getByRole('dialog')
@@ -149,7 +149,7 @@ browserTest('a page opened without a quorum shows recovery advice', async ({ sit
   const page = await open('overview');
   await page.getByText(/^No quorum\. Only 1 of 3 voters can be reached from node1/).waitFor();
   await page.getByText(/lost for good, keep node1/).waitFor();
-  if (mode === 'secure') await page.getByText('Only a user with the role root can log in now').waitFor();
+  if (mode === 'secure') await page.getByText('Only users with the root role can log in right now').waitFor();
   await site.mend();
 });
 
@@ -166,7 +166,7 @@ browserTest(
 
     await site.addUser('no-monitor');
     const denied = await open('slow-requests', { user: 'no-monitor' });
-    await denied.getByText('Only a user with the permission monitor sees the list').waitFor();
+    await denied.getByText('Viewing this list requires the monitor permission').waitFor();
     await page.getByRole('link', { name: 'Slow requests' }).click();
     await page.getByText(/^Each member remembers its latest|^No request has been slow/).waitFor();
   },

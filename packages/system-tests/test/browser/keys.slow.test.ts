@@ -72,7 +72,7 @@ browserTest('conflicting edits in two tabs show a three-way comparison', async (
   const shown = await editor(second).inputValue();
   assert.equal(shown, '{\n  "id": 12345678901234567890,\n  "rate": 1.50,\n  "port": 1\n}');
   await editor(second).fill('{');
-  await second.getByText(/^This is not JSON/).waitFor();
+  await second.getByText(/^Invalid JSON/).waitFor();
   await save(second, shown.replace('"port": 1', '"port": 3'));
   await save(first, shown.replace('"port": 1', '"port": 2'));
   await button(first, 'Save').click();
@@ -209,7 +209,7 @@ browserTest(
     });
     await button(page, 'Put back…').click();
     await button(page, 'Put back 2 keys').click();
-    await page.getByText('The restore stopped after 1 key had been put back').waitFor();
+    await page.getByText('The restore stopped after restoring 1 key').waitFor();
     assert.equal(await store.kv.get('steps/b'), undefined);
 
     // The last step has only the key whose lease has ended.

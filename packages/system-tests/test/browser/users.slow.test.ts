@@ -6,7 +6,7 @@ browserTest(
   'the users page explains how to enable authentication when it is disabled',
   async ({ open }) => {
     const page = await open('users');
-    await page.getByText('Users are off').waitFor();
+    await page.getByText('Authentication is disabled').waitFor();
     await page.getByText('quorate auth enable').waitFor();
   },
   ['plain'],
@@ -23,11 +23,11 @@ browserTest(
     await page.getByText(`The role ${name} allows it.`).waitFor();
     await checkAccessibility(page);
     await page.getByLabel('Action', { exact: true }).selectOption('Write a key');
-    await page.getByText('The user’s roles do not cover this.').waitFor();
+    await page.getByText('The user’s roles do not allow this action.').waitFor();
     assert.equal(await page.locator('.page b').count(), 0);
 
     const own = await open('users', { user: name });
-    await own.getByText('you see only yourself').waitFor();
+    await own.getByText('you can see only your own user').waitFor();
     assert.deepEqual(await own.locator('tbody td:first-child').allInnerTexts(), [name]);
   },
   ['secure'],

@@ -102,7 +102,7 @@ browserTest(
     await waitUntil(async () => (await queue.counts()).delayed === 3, 'the first jobs are postponed');
 
     const page = await open('queues?name=behind&state=delayed');
-    const notice = page.locator('.notice', { hasText: '611 jobs wait behind the first job of their group.' });
+    const notice = page.locator('.notice', { hasText: '611 jobs are waiting behind the first job of their group.' });
     await notice.getByText(`HTTP 429 ${HTML}`).waitFor();
     await page.getByRole('table', { name: 'Delayed jobs' }).getByText(`HTTP 429 ${HTML}`).first().waitFor();
     const largest = page.getByRole('table', { name: 'Largest groups' }).getByRole('row').nth(1);
@@ -127,14 +127,14 @@ browserTest(
       assert.equal(await page.locator('.notice').count(), 1);
       await screenshot(page, picture);
     };
-    await shows('queue-no-worker', 'No worker takes the 5 waiting jobs.');
+    await shows('queue-no-worker', 'No worker is available for the 5 waiting jobs.');
     const finishing = new AbortController();
     const finished = once(finishing.signal, 'abort');
     t.after(() => finishing.abort());
     void queue.work(() => finished, { ttlMs, signal: signalOf(t) });
-    await shows('queue-busy', '4 ready jobs wait for a free worker.');
+    await shows('queue-busy', '4 ready jobs are waiting for a free worker.');
     finishing.abort();
-    await shows('queue-rate-limit', '3 ready jobs wait for the rate limit.');
+    await shows('queue-rate-limit', '3 ready jobs are waiting for the rate limit.');
     await queue.pause();
     await shows('queue-paused', 'This queue is paused.');
   },
@@ -212,7 +212,7 @@ browserTest(
       assert.equal(await rows.count(), 1);
     }
     await page.evaluate("location.hash = '#/queues?name=work-bob/queue'");
-    await page.getByText('You have no permission to see this').waitFor();
+    await page.getByText('You do not have permission to view this').waitFor();
     await Promise.all(locks.map((lock) => lock.release()));
   },
   ['secure'],

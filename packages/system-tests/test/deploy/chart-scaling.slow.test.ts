@@ -66,7 +66,7 @@ async function waitsForLaterPods({ pods }: Installed): Promise<void> {
   await pods.cluster.waitFor(() => pods.ready.length === 0, 'the Service has no pod');
   pods.bringBack();
   // This round has found both other bootstrap members empty, and has still not bootstrapped a cluster.
-  const round = /quorate-1\S+ this member belongs to no cluster.*quorate-2\S+ this member belongs to no cluster/;
+  const round = /quorate-1\S+ this member has not joined a cluster.*quorate-2\S+ this member has not joined a cluster/;
   const founder = pods.cluster.member('quorate-0');
   const since = founder.logPosition;
   const hasWaited = (): boolean => founder.logLines(since).some((line) => round.test(line));

@@ -67,7 +67,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
   },
   'the client port listens on localhost': {
     typed: set('listen', 'localhost:2379'),
-    says: /give it --listen 0\.0\.0\.0:2379/,
+    says: /start it with --listen 0\.0\.0\.0:2379/,
   },
   'the peer port listens on localhost': {
     typed: set('peer-listen', 'localhost:2380'),
@@ -75,21 +75,21 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
   },
   'one peer port listens on localhost': {
     typed: only(3, set('peer-listen', 'localhost:2380')),
-    says: /localhost:2380.*check that this address is right/,
+    says: /localhost:2380.*check that this address is correct/,
     at: [3],
   },
   'the client port listens on every interface': { typed: set('listen', '0.0.0.0:2379') },
   'the peer port listens on every interface': {
     typed: set('peer-listen', '0.0.0.0:2380'),
-    says: /every interface.*--peer-advertise/,
+    says: /wildcard address.*--peer-advertise/,
   },
   'the join addresses are host names': {
     typed: set('join', list('node#:2379')),
-    says: /none of the join addresses has led to this member.*--listen 0\.0\.0\.0:2379/,
+    says: /has not yet found itself at any join address.*--listen 0\.0\.0\.0:2379/,
   },
   "all members use the first member's address": {
     typed: set('listen', '10.0.0.1:2379'),
-    says: /does not have that address/,
+    says: /address not available/,
     at: [2, 3],
   },
   'all members have the same name': { typed: set('name', 'node1'), says: /two members are named node1/ },
@@ -114,11 +114,11 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     says: /must bootstrap a cluster or join one/,
   },
   'no member has a peer port': { typed: drop('peer-listen'), says: /--peer-listen.* is required/ },
-  'no member bootstraps': { typed: drop('bootstrap-expect'), says: /give every member --bootstrap-expect/ },
+  'no member bootstraps': { typed: drop('bootstrap-expect'), says: /start every member with --bootstrap-expect/ },
   'one member lacks --bootstrap-expect': { typed: only(3, drop('bootstrap-expect')) },
   'only the first member has --bootstrap-expect': {
     typed: (command, n) => (n === 1 ? command : drop('bootstrap-expect')(command, n)),
-    says: /(?:every member|all members with the same) --bootstrap-expect/,
+    says: /(?:every member with|all members with the same) --bootstrap-expect/,
   },
   'all members have --bootstrap': { typed: swap('bootstrap-expect', '--bootstrap') },
   'one member has --bootstrap': { typed: only(2, swap('bootstrap-expect', '--bootstrap')) },
@@ -176,7 +176,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
 
   'etcd: the join addresses are peer ports': {
     typed: set('join', list('10.0.0.#:2380')),
-    says: /--join takes client ports/,
+    says: /--join expects client addresses/,
   },
   'etcd: the join addresses have names': {
     typed: set('join', list('node#=http://10.0.0.#:2380')),
@@ -208,7 +208,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
   },
   'Consul: all join the first': {
     typed: set('join', '10.0.0.1:2379'),
-    says: /needs the client addresses of all 3 members/,
+    says: /requires the client addresses of all 3 members/,
   },
   'rqlite: the first runs alone, and the others join it': {
     typed: all(only(1, alone), drop('bootstrap-expect'), set('join', '10.0.0.1:2379')),

@@ -159,7 +159,7 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
     );
     const [, key = '', pid] = await holder.prints(/holding (\S+) (\d+)\n/);
     await store.kv.delete(key);
-    await holder.prints(WITHOUT_TREE_KILL ? /may still run without the lock/ : /so the command was ended/);
+    await holder.prints(WITHOUT_TREE_KILL ? /may still be running without the lock/ : /so the command was terminated/);
     if (WITHOUT_TREE_KILL) process.kill(Number(pid));
     await t.test('the child process has exited', { skip: WITHOUT_TREE_KILL }, async () => {
       // The output stays open for as long as the program runs.

@@ -32,9 +32,9 @@ function pidsOf({ members }: PlaygroundState): readonly number[] {
 
 test('the playground rejects invalid arguments and lists the allowed values', async () => {
   for (const [option, values, allowed] of [
-    ['--members', ['1', '8', '3.5', 'three', ''], 'A number from 2 to 7'],
-    ['--election-timeout', ['3', '499ms', '11s', 'soon'], 'A duration from 500ms to 10s'],
-    ['--port', ['65536', 'http'], 'A number from 0 to 65535'],
+    ['--members', ['1', '8', '3.5', 'three', ''], 'Expected an integer from 2 to 7'],
+    ['--election-timeout', ['3', '499ms', '11s', 'soon'], 'Expected a duration from 500ms to 10s'],
+    ['--port', ['65536', 'http'], 'Expected a port number from 0 to 65535'],
   ] as const) {
     for (const value of values) {
       const { code, err } = await quorate(['playground', option, value]);

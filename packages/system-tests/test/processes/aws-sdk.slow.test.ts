@@ -18,7 +18,7 @@ test('backup requests are signed with AWS SDK credentials only when that is enab
   const { unasked, denied, both, ...signers } = JSON.parse(stdout) as Record<string, string>;
   assert.deepEqual(signers, { instance: 'instance', container: 'container', irsa: 'sts', process: 'process' });
   assert.match(unasked ?? '', /^0 requests.*S3 needs credentials.*QUORATE_BACKUP_S3_AWS_SDK/s);
-  assert.match(denied ?? '', /gave no credentials: AccessDenied/);
+  assert.match(denied ?? '', /failed to get credentials from the AWS SDK: AccessDenied/);
   assert.doesNotMatch(denied ?? '', /the-token/);
-  assert.match(both ?? '', /^0 requests.*only one of them/s);
+  assert.match(both ?? '', /^0 requests.*cannot be combined with/s);
 });

@@ -63,7 +63,7 @@ test('enabling authentication or changing a password, role or signing key does n
   t.after(() => Promise.allSettled(stores.map((store) => store.close({ timeoutMs: 1 }))).then(() => cluster.stop()));
   const warnings = t.mock.method(process, 'emitWarning', () => undefined);
   const waits = (): number =>
-    warnings.mock.calls.filter((call) => String(call.arguments[0]).includes('waits for a valid password')).length;
+    warnings.mock.calls.filter((call) => String(call.arguments[0]).includes('is waiting for a valid password')).length;
   const address = await balancerOf(t, cluster);
   const logIn = async (
     auth: NonNullable<ClientOptions<string | (() => string | Promise<string>)>['auth']>,

@@ -78,7 +78,7 @@ describe('a data directory', () => {
     stranger.start();
     const exit = await stranger.waitExit();
     assert.notEqual(exit.code, 0);
-    assert.match(stranger.logText(10), /belongs to member "node1", it cannot be started as "stranger"/);
+    assert.match(stranger.logText(10), /belongs to member "node1" and cannot be used by "stranger"/);
     owner.start();
     await cluster.waitReady();
     const read = await owner.call({ method: 'GET', path: '/key/a' });

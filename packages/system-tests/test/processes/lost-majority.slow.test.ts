@@ -95,12 +95,15 @@ describe('the last survivor of three members', () => {
       assert.equal(code, 1);
       assert.match(
         err,
-        /has revision 2 for that time, but may lack writes from before .*, when the cluster was forced/,
+        /has revision 2 for that time, but may lack writes from before .*, when a new cluster was forced/,
       );
     }
     const warned = async (revision: string) =>
       (await ask('undo', '--prefix', '', '--dry-run', '--revision', revision)).err;
     assert.equal(await warned('1'), '');
-    assert.match(await warned('3'), /was forced or rolled back at .*, so revision 3 may have named another state/);
+    assert.match(
+      await warned('3'),
+      /was force-restarted or rolled back at .*, so revision 3 may have referred to a different state/,
+    );
   });
 });

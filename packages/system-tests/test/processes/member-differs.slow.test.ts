@@ -33,7 +33,7 @@ test('the runbook for a diverged member needs only the quorate command', WITH_SH
       await cluster.run(`kill -USR2 $(cat ${name}.pid)`);
       await cluster.until(`${name} is damaged`, () => flips() > before);
     }
-    await checkSays(2, 'the alarm CORRUPT is raised');
+    await checkSays(2, 'the CORRUPT alarm is active');
   };
 
   await cluster.run('export QUORATE_CHECK_INTERVAL=0');
@@ -46,7 +46,7 @@ test('the runbook for a diverged member needs only the quorate command', WITH_SH
     await alarmStep(2);
     await checkSays(1, 'node1 has data that differs');
     assert.match(await alarmStep(3), /node1 has data that differs from the majority's/);
-    assert.match(await alarmStep(4), /^ended the alarm CORRUPT/);
+    assert.match(await alarmStep(4), /^cleared the CORRUPT alarm/);
     await areSound();
     assert.match(await afterRepair(1), /all 3 members are equal/);
     assert.match(await afterRepair(2), /differs from that of the majority/);

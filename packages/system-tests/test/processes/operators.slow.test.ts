@@ -137,7 +137,7 @@ describe('a cluster with monitoring and auditing', () => {
 
   it('lets a non-root role take backups or monitor load, and nothing else', async () => {
     const file = inFolder('backup');
-    assert.match((await run('anna', 'top')).err, /permission denied: top needs .* monitor/);
+    assert.match((await run('anna', 'top')).err, /permission denied: top requires .* monitor/);
     await run('root', 'role', 'grant-permission', 'backup', 'monitor');
     assert.equal((await run('anna', 'top', '--interval', '100ms')).code, 0);
     assert.match((await run('anna', 'snapshot', 'save', file)).err, /permission denied/);
@@ -220,7 +220,7 @@ describe('a cluster with monitoring and auditing', () => {
     writeFileSync(hang, '');
     assert.ok((await follower.waitLog(/disk-hangs.*operation=sync/, position)).includes(follower.dataDirectory));
     await waitUntil(
-      async () => (await http(follower, 'GET', '/readyz')).startsWith('503 [-]disk failed: the disk hangs'),
+      async () => (await http(follower, 'GET', '/readyz')).startsWith('503 [-]disk failed: the disk is stalled'),
       'the probe to fail',
     );
     assert.match(await http(follower, 'GET', '/livez'), /^200/);

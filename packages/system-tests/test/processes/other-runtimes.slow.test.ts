@@ -54,5 +54,5 @@ it('the server refuses to run on Bun and explains why', { skip: skipWithout('bun
     encoding: 'utf8',
   });
   assert.equal(status, 1);
-  assert.match(stderr, /^quorate: a server does not run on Bun .*: start it with Node\.js or Deno$/m);
+  assert.match(stderr, /^quorate: the server does not run on Bun .*: start it with Node\.js or Deno$/m);
 });

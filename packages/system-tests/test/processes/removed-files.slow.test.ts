@@ -28,7 +28,7 @@ for (const size of [1, 3]) {
       t.diagnostic(`replaced after ${Math.round(performance.now() - begunMs)} ms`);
       const { code, out } = await quorate(['status', '--strict', '-e', cluster.addresses().join()]);
       assert.equal(code, 1);
-      assert.equal(out.match(/lost a file .*another program has removed.*has written its data again/g)?.length, size);
+      assert.equal(out.match(/lost a file .*another program has removed.*rewrote its data/g)?.length, size);
       await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
       await bringAllBack(cluster);
     });
@@ -92,7 +92,8 @@ for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_EXPECT: '3' }]) {
     const advice = await first.waitLog(/^quorate: this member/);
 
     for (const member of members) member.start();
-    const isRefused = async () => members.some((member) => member.logText(10).includes('creates no empty store'));
+    const isRefused = async () =>
+      members.some((member) => member.logText(10).includes('will not create an empty store'));
     await cluster.waitFor(isRefused, 'a member refuses to bootstrap');
     await Promise.all(members.map((member) => member.kill('SIGKILL')));
 
@@ -110,7 +111,7 @@ for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_EXPECT: '3' }]) {
     for (const { dataDirectory } of cluster.members) rmSync(dataDirectory, { recursive: true, maxRetries: 3 });
     await Promise.all(others.map((member) => member.waitExit()));
     for (const member of cluster.members) member.start();
-    for (const member of others) await member.waitLog(/creates no empty store/);
+    for (const member of others) await member.waitLog(/will not create an empty store/);
     await cluster.waitFor(
       async () => /WARN .*this member is starting/.test(first.logText(5)),
       'the first member waits',

@@ -65,7 +65,8 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     await ended;
     const refused = await start('data/');
     const file =
-      /saved the data in (\S+), so it creates no empty store/.exec(refused.text)?.[1] ?? assert.fail(refused.text);
+      /saved the data in (\S+), so it will not create an empty store/.exec(refused.text)?.[1] ??
+      assert.fail(refused.text);
     assert.deepEqual(await refused.ended, [1, null]);
     assert.match(refused.text, /If other members still have the data, replace the member.*snapshot restore/);
     const neighbour = await start('dat');
@@ -106,7 +107,7 @@ test('an initial member with a rescued backup exits before its peers can count i
   writeFileSync(path.join(cwd, 'data.rescued-1-1.db'), '');
   const [a, b, c] = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
   const { text } = await start('data', `--initial-advertise-peer-urls=${a}`, `--initial-cluster=a=${a},b=${b},c=${c}`);
-  assert.match(text, /creates no empty store/);
+  assert.match(text, /will not create an empty store/);
   assert.doesNotMatch(text, /waiting-for-members/);
 });
 
@@ -152,7 +153,7 @@ test('a rescued backup that is newer than the bucket blocks a restore until it i
   await ended;
 
   const refused = await start('data', ...flags);
-  const refusal = /saved the data in (\S+), so it does not restore .* ends at revision 1 instead of 2/;
+  const refusal = /saved the data in (\S+), so it will not restore .* ends at revision 1 instead of 2/;
   rmSync(refusal.exec(refused.text)?.[1] ?? assert.fail(refused.text));
   assert.deepEqual(await refused.ended, [1, null]);
   assert.match((await start('data', ...flags)).text, /"restored"/);

@@ -45,11 +45,11 @@ describe('the surviving member after quorum loss', { concurrency: true }, () => 
       const restarted = await save('--stale');
       assert.equal(restarted.code, 0, restarted.err);
       if (keysOf(restarted) < KEYS) {
-        assert.match(restarted.err, /warning: the backup lacks the last \d+ entries .* --force-new-cluster/);
+        assert.match(restarted.err, /warning: the backup is missing the last \d+ entries .* --force-new-cluster/);
       }
       if (mode.login !== 'password') return;
       const wrong = await save('--stale', '--user', 'root:wrong', '--timeout', '1s');
-      assert.match(wrong.err, /only to root with the right password|authentication failed/);
+      assert.match(wrong.err, /saving a backup requires the root password|authentication failed/);
     });
   }
 });
