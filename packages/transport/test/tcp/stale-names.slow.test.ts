@@ -118,7 +118,7 @@ describe('a peer with a stale DNS name', { skip }, () => {
     const name = nameWith(t, unknown);
     introduce(one, two, name);
     await waitUntil(() => failures.length > 0, 'the certificate is refused');
-    assert.match(failures.join(), /for other names/);
+    assert.match(failures.join(), /does not match the host name/);
     assert.equal(count(one, 'connected'), 0);
   });
 
