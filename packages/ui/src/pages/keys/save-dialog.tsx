@@ -117,10 +117,7 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
         {theirs ? (
           <>{who} changed this key while you were editing it.</>
         ) : (
-          <>
-            This key was deleted while you were editing it.
-            {base.lease && ' Saving will recreate it without its lease or TTL.'}
-          </>
+          <>This key has been deleted.{base.lease && ' Saving will recreate it without its lease or TTL.'}</>
         )}
       </Notice>
       <ThreeWayDiff base={base} current={theirs} value={value} />
