@@ -71,7 +71,7 @@ const { Script } = require('node:vm');
 const cachedData = readFileSync(__dirname + '/programs.cache');
 const script = new Script(readFileSync(__dirname + '/programs.js', 'utf8'), { filename: 'programs.js', cachedData });
 script.runInThisContext()('${name}', require, ${JSON.stringify(fileOf(name))}, ${JSON.stringify(PROGRAMS)});
-// Set the flag after the imports, because Node.js recompiles the built-in modules that are loaded after a flag has changed.
+// Set the flag after the imports, because Node.js recompiles the built-in modules that load after a flag changes.
 setImmediate(() => require('node:v8').setFlagsFromString('--no-opt'));
 `;
 }

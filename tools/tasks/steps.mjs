@@ -49,7 +49,7 @@ function pathsIn(folder) {
 function requireNodeVersion() {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
   if (major > 22 || (major === 22 && minor >= 2) || (major === 20 && minor >= 19)) return;
-  console.error(`Quorate needs Node.js 20.19 or a later 20, or 22.2 or anything newer; this is ${process.version}`);
+  console.error(`Quorate requires Node.js 20.x (20.19 or later), or 22.2 or later; this is ${process.version}`);
   process.exit(1);
 }
 

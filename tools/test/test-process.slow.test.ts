@@ -60,8 +60,8 @@ test('skipped tests are counted by their reason', async (t) => {
 
 test('--name runs only the tests and suites whose title contains the text', async (t) => {
   const other = `test('put x', () => { throw new Error('ran'); });`;
-  const sources = [`test('a put() [R7] x', () => {}); ${other}`, other, `describe('put() [R7]', () => { ${GOOD} });`];
-  assert.equal((await run(t, sources, PATIENT, 'put() [R7]')).count, '2 passed, 0 failed');
+  const sources = [`test('a put() [x] x', () => {}); ${other}`, other, `describe('put() [x]', () => { ${GOOD} });`];
+  assert.equal((await run(t, sources, PATIENT, 'put() [x]')).count, '2 passed, 0 failed');
 });
 
 test('--name does not hide a file that fails to load', async (t) => {
