@@ -87,7 +87,7 @@ describe('protection against abusive clients', () => {
     assert.equal(server.grpc.stats().calls, 0);
   });
 
-  it('counts resets caused by client errors towards the rapid reset limit', async () => {
+  it('counts streams that are reset for a client error towards the rapid reset limit', async () => {
     await start();
     const one = await client();
     for (let id = 1; id < 2 * 1500; id += 2) one.send(headers(id, requestFields('Hold')), windowUpdate(id, 0));
@@ -117,7 +117,7 @@ describe('protection against abusive clients', () => {
     await endsCalmly(one);
   });
 
-  it('rejects a compressed header bomb without retaining it', async () => {
+  it('rejects a header compression bomb without keeping its headers in memory', async () => {
     await start();
     const one = await client();
     const large = Buffer.from(literalFields([['x-bomb', 'b'.repeat(3000)]]));
@@ -221,7 +221,7 @@ describe('protection against abusive clients', () => {
     assert.ok(server.grpc.stats().callsStarted < 10_000);
   });
 
-  it('limits incomplete messages across all calls on a connection', async () => {
+  it('limits the total size of partially received messages on a connection', async () => {
     await start({ heldBytesMax: 4_194_304, callWindowBytes: 2_000_000, connectionWindowBytes: 1_000_000 });
     const one = await client();
     const begin = Buffer.concat([Buffer.of(0), u32(2_000_000), Buffer.alloc(16_000)]);

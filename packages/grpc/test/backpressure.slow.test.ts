@@ -43,7 +43,7 @@ describe('backpressure on responses', () => {
     assert.equal(server.grpc.stats().bytesWaiting, 0);
   });
 
-  it('large responses are built one at a time as the client reads, and none is rejected', async () => {
+  it('large responses are built only as fast as the client reads them', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect([4, WIDE]);
     const ids = Array.from({ length: 100 }, (_, index) => 2 * index + 1);
@@ -60,7 +60,7 @@ describe('backpressure on responses', () => {
     assert.equal(await client.outcome(1001), '200 "small" 0');
   });
 
-  it('a chunked response is built as the client reads, and aborted if the client stops', async () => {
+  it('a chunked response is aborted when the client stops reading it', async () => {
     await start({ lingerMs: 10_000, unreadMs: 200 });
     const client = await connect([4, 1_000_000]);
     client.send(windowUpdate(0, WIDE), unaryCall(1, '5000000', 'Parts'), unaryCall(3, '5000000', 'Parts'));
@@ -85,7 +85,7 @@ describe('backpressure on responses', () => {
     assert.equal(received(client, 1), 200_005);
   });
 
-  it('no response is built for a call that is cancelled while waiting', async () => {
+  it('no response is built for a call that is cancelled while waiting for send queue space', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect(NO_WINDOW);
     client.send(large(1, 200_000));
@@ -95,7 +95,7 @@ describe('backpressure on responses', () => {
     assert.deepEqual(server.events, ['made', 'gave up']);
   });
 
-  it('a call is resumed only once, even if it ends before responding', async () => {
+  it('a handler waiting for send queue space is notified only once, even if its call later times out', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect(NO_WINDOW);
     client.send(large(1, 200_000));
@@ -126,7 +126,7 @@ describe('backpressure on responses', () => {
     await until(() => received(client, 1) === 1005);
   });
 
-  it('a message sent on many streams is buffered once, and causes no dropped calls', async () => {
+  it('a message sent on many streams is buffered only once', async () => {
     await start({ serverQueueBytesMax: 3_000_000 });
     const shared = Buffer.alloc(1_400_000);
     const others: RawClient[] = [];
@@ -182,7 +182,7 @@ describe('backpressure on responses', () => {
     }
   });
 
-  it('streams pause while their connection is congested, and all resume afterwards', async () => {
+  it('streams pause while their connection is congested and resume when it drains', async () => {
     await start({ lingerMs: 10_000, queueBytesMax: 12_500 });
     const client = await connect([4, WIDE]);
     const streams = 300;

@@ -68,7 +68,7 @@ describe('flow control', () => {
     assert.ok(Math.max(...counts) - Math.min(...counts) <= 16_384);
   });
 
-  it('pauses a stream while a reduced initial window leaves its window negative', async () => {
+  it('pauses a stream whose window becomes negative when the client lowers the initial window size', async () => {
     client = await RawClient.connect(server.port, [4, 20]);
     client.send(headers(1, requestFields('Open')));
     await until(() => server.open.length === 1);
@@ -121,7 +121,7 @@ describe('flow control', () => {
     assert.equal(call.bytesQueued, 0);
   });
 
-  it('lets the sender of a two-part message reuse the head buffer and share the body', async () => {
+  it("lets a handler overwrite a message's prefix buffer as soon as send() returns", async () => {
     client = await RawClient.connect(server.port, [4, 0]);
     client.send(headers(1, requestFields('Open')), headers(3, requestFields('Open')), windowUpdate(3, 100_000));
     await until(() => server.open.length === 2);
@@ -146,7 +146,7 @@ describe('flow control', () => {
     for (const call of server.open) assert.equal(call.bytesQueued, 0);
   });
 
-  it('accepts messages larger than the windows, and replenishes the windows', async () => {
+  it('accepts messages that are larger than the flow-control windows', async () => {
     client = await RawClient.connect(server.port);
     const large = message(Buffer.alloc(1_500_000, 'm'));
     client.send(headers(1, requestFields('Sum')));

@@ -90,14 +90,14 @@ describe('the server with third-party clients', () => {
     await rm(folder, { recursive: true, force: true });
   });
 
-  it('serves node:http2', () => over(`http://127.0.0.1:${server.port}`, {}));
+  it('serves a node:http2 client', () => over(`http://127.0.0.1:${server.port}`, {}));
 
-  it('serves node:http2 with no header table and small windows', () =>
+  it('serves a node:http2 client that disables the HPACK table and uses small flow-control windows', () =>
     over(`http://127.0.0.1:${server.port}`, {
       settings: { headerTableSize: 0, initialWindowSize: 1000, maxFrameSize: 16_384 },
     }));
 
-  it('serves node:http2 with a reduced header table', () =>
+  it('serves a node:http2 client that reduces the HPACK table size', () =>
     over(`http://127.0.0.1:${server.port}`, { settings: { headerTableSize: 1000 } }));
 
   it('serves calls over TLS', async () => {
@@ -111,7 +111,7 @@ describe('the server with third-party clients', () => {
     listener.close();
   });
 
-  it('serves nghttp', async (t) => {
+  it('serves the nghttp command-line client', async (t) => {
     if (!optionalTool(t, 'nghttp')) return;
     const url = `http://127.0.0.1:${server.port}/test.Echo/Unary`;
     const { stdout } = await run('nghttp', [

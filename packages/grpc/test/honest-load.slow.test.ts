@@ -56,7 +56,7 @@ describe('legitimate heavy load', () => {
     assert.equal(server.grpc.stats().callsCancelled, CALLS);
   });
 
-  it('cancelling calls that just timed out on the server does not count as abuse', async () => {
+  it('a client is not disconnected for cancelling many calls that have already timed out', async () => {
     const client = await start({ idleFrameBurst: 100, idleFramesPerSecond: 1 });
     const hold = requestFields('Hold', ['grpc-timeout', '5m']);
     client.send(...ids(CALLS).map((id) => Buffer.concat([headers(id, hold), data(id, message(''))])));

@@ -67,7 +67,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('evicts the oldest entries, and clears the table for an oversized entry', () => {
+  it('evicts the oldest table entries to make room, and clears the table when an entry is too large', () => {
     const decoder = new HpackDecoder(100_000);
     const bytes = 2000;
     decode(decoder, added('a', 'x'.repeat(bytes)) + added('b', 'y'.repeat(bytes)));
@@ -79,7 +79,7 @@ describe('HPACK', () => {
     assert.throws(() => decode(decoder, 'be'), /not in the table/);
   });
 
-  it('truncates an oversized header list, but counts its size and keeps the table in sync', () => {
+  it('keeps the dynamic table in sync when a header list exceeds the size limit', () => {
     const decoder = new HpackDecoder(100);
     assert.deepEqual(decode(decoder, '8286 8441 0f77 7777 2e65 7861 6d70 6c65 2e63 6f6d'), REQUEST.slice(0, 4));
     assert.equal(decoder.isTooLarge, true);
@@ -144,7 +144,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('reuses a cached header block only while the table is unchanged', () => {
+  it('reuses a cached header block only while the dynamic table is unchanged', () => {
     const cache = new BlockCache<string>();
     const block = Buffer.from('xxabcyy');
     assert.equal(cache.find(block, 2, 5, 0), undefined);

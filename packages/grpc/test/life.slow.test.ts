@@ -35,7 +35,7 @@ describe('connection lifecycle', () => {
     await server.close();
   });
 
-  it('pings an idle client, and keeps the connection if it responds', async (t) => {
+  it('keeps an idle connection open if the client responds to pings', async (t) => {
     const clock = new TestClock(t);
     server = await startEchoServer({ keepAliveIntervalMs: 1000, keepAliveTimeoutMs: 1000 });
     client = await RawClient.connect(server.port);
@@ -88,7 +88,7 @@ describe('connection lifecycle', () => {
     await closed;
   });
 
-  it('ends the remaining calls after the grace period', async (t) => {
+  it('ends calls that are still running when the shutdown grace period expires', async (t) => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Hold')), data(1, message('')));
@@ -210,7 +210,7 @@ describe('connection lifecycle', () => {
     await grpc.close(0);
   });
 
-  it('reports health, and notifies watchers when it changes', async () => {
+  it('notifies health watchers when the serving status changes', async () => {
     server = await startEchoServer();
     const grpc = new GrpcServer();
     const health = new HealthService(grpc);

@@ -21,7 +21,7 @@ class SpoilingPool extends OutputPool {
   }
 }
 
-test('a reader that falls behind gets the right bytes, and all blocks return to the pool', async (t) => {
+test('output buffers return to the pool without corrupting the data sent to a slow reader', async (t) => {
   const server = createServer({ pauseOnConnect: true }).listen(0, '127.0.0.1');
   t.after(() => server.close());
   await once(server, 'listening');

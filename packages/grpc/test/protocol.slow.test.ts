@@ -57,7 +57,7 @@ describe('the protocol', () => {
   describe('header blocks', () => HEADER_CASES.forEach((one) => run(one)));
   describe('gRPC', () => GRPC_CASES.forEach((one) => run(one)));
 
-  it('refuses a connection that does not begin with the preface', async () => {
+  it('refuses a connection that does not begin with the HTTP/2 preface', async () => {
     const client = await RawClient.bare(server.port);
     client.send(Buffer.from('GET / HTTP/1.1\r\nHost: test\r\n\r\n'));
     assert.equal(await client.error(FrameType.goAway), 'protocolError');

@@ -34,7 +34,7 @@ async function clientOf(t: TestContext, grpc: GrpcServer): Promise<RawClient> {
 }
 
 for (const [name, frames] of Object.entries(BURSTS)) {
-  test(`${name} are processed in order, yielding to the event loop`, async (t) => {
+  test(`the server yields to the event loop between ${name} and preserves their order`, async (t) => {
     const events: unknown[] = [];
     const work = (request: Uint8Array): void => {
       events.push(request.at(-1));
@@ -54,7 +54,7 @@ for (const [name, frames] of Object.entries(BURSTS)) {
   });
 }
 
-test('an exhausted time slice admits only a few more bytes per connection, even in tiny chunks', () => {
+test('each connection can process only a few more bytes once the time slice is used up', () => {
   const line = new Turns();
   const [flood, probe] = [{}, {}];
   assert.ok(line.admits(flood, 65_536));
@@ -63,7 +63,7 @@ test('an exhausted time slice admits only a few more bytes per connection, even 
   assert.ok(line.admits(probe, 200));
 });
 
-test('calls sent in tiny frames yield to the event loop', async (t) => {
+test('the server yields to the event loop between calls that arrive in one-byte frames', async (t) => {
   const events: string[] = [];
   const grpc = new GrpcServer({});
   grpc.unary('/test.Echo/Unary', () => {
@@ -80,7 +80,7 @@ test('calls sent in tiny frames yield to the event loop', async (t) => {
   assert.equal(events.join(), 'call,other work,'.repeat(3).slice(0, -1));
 });
 
-test('a stream of small messages yields to other work once its time slice is used up', async (t) => {
+test('the server yields to the event loop when a stream of small messages uses up its time slice', async (t) => {
   const events: string[] = [];
   const grpc = new GrpcServer({});
   grpc.bidi('/test.Echo/Chat', (call) =>

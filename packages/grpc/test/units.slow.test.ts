@@ -29,7 +29,7 @@ describe('grpc-timeout', () => {
   });
 });
 
-describe('metadata', () => {
+describe('exposes text and binary values but hides reserved headers', () => {
   it('reads text, binary, repeated and joined values, and hides reserved headers', () => {
     const metadata = new Metadata([
       ':path',
@@ -92,7 +92,7 @@ describe('metadata', () => {
   });
 });
 
-describe('methods', () => {
+describe('must each have a unique path of the form /service/method', () => {
   it('require a unique path of the form /service/method', () => {
     const table = new MethodTable();
     table.add('/a.B/C', { kind: 'unary', handler: () => undefined });
@@ -108,7 +108,7 @@ function entry(deadlineMs: number, expire: () => void): DeadlineEntry {
 }
 
 describe('deadlines', () => {
-  it('fire in order, never early, and not after removal', async () => {
+  it('fire in order, and never fire early or after being removed', async () => {
     const wheel = new DeadlineWheel(() => performance.now());
     const expired: number[] = [];
     let early = 0;
@@ -139,7 +139,7 @@ describe('deadlines', () => {
     assert.equal(wheel.size, 0);
   });
 
-  it('fire beyond one rotation of the timer wheel, even if the clock jumps', async () => {
+  it('fire even when they are more than one timer wheel rotation in the future', async () => {
     let now = 0;
     const wheel = new DeadlineWheel(() => now);
     const expired: number[] = [];
@@ -157,7 +157,7 @@ describe('deadlines', () => {
   });
 });
 
-describe('budgets', () => {
+describe('rate limiters', () => {
   it('refill over time up to their burst size', () => {
     const budget = new TokenBucket(10, 1000, 0);
     assert.equal(budget.take(0, 10), true);
@@ -170,7 +170,7 @@ describe('budgets', () => {
     assert.equal(budget.take(1000, 3), true);
   });
 
-  it('reject the third early ping, and allow pings again after a response', () => {
+  it('reject the third ping that arrives too soon after the previous ping', () => {
     const rule = new PingPolicy(100);
     assert.deepEqual(
       [0, 10, 20, 30].map((ms) => rule.ping(ms, true)),
