@@ -67,27 +67,30 @@ testModes('status lists all members, including unreachable ones', async (t, mode
   assert.equal((await mode.quorate(['status', '-e', nobody])).code, 4);
 });
 
-testModes('status distinguishes a member that is down from one that only the CLI cannot reach', async (t, mode) => {
-  const member = new FakeMember();
-  const [{ address }, nobody] = [await run(t, mode, member), await unusedAddress()];
-  const members = [address, nobody, nobody].map((at, index) => info(index + 1, `node${index + 1}`, 'p:1', at));
-  const view = { ...member.cluster.status(), members, role: 'follower', leaderId: 0 } as const;
-  const reports = (member.door as ServedDoor).reports ?? assert.fail('the member gives no reports');
-  t.mock.method(reports, 'status', () => view);
-  t.mock.method(reports, 'versionWith', (id: number) => (id === 2 ? 1 : undefined));
-  t.mock.method(member.cluster, 'status', () => view);
-  const { out } = await mode.quorate(['status', '-e', address]);
-  assert.match(out, /^2 +node2 +\S+ +connected .*\n3 +node3 +\S+ +unreachable /m);
-  assert.match(
-    out,
-    /^node2: .*; the member is running \(node1 is connected to it\): .*\nnode3: \S+ connection refused$/m,
-  );
-  assert.match(out, /cannot determine which member to keep: node2 is running/);
-  assert.match(
-    (await mode.quorate(['status', '--json', '-e', address])).out,
-    /"reachable":false,[^}]*"seenBy":"node1"/,
-  );
-});
+testModes(
+  'status distinguishes a member that is down from a running member that the CLI cannot reach',
+  async (t, mode) => {
+    const member = new FakeMember();
+    const [{ address }, nobody] = [await run(t, mode, member), await unusedAddress()];
+    const members = [address, nobody, nobody].map((at, index) => info(index + 1, `node${index + 1}`, 'p:1', at));
+    const view = { ...member.cluster.status(), members, role: 'follower', leaderId: 0 } as const;
+    const reports = (member.door as ServedDoor).reports ?? assert.fail('the member gives no reports');
+    t.mock.method(reports, 'status', () => view);
+    t.mock.method(reports, 'versionWith', (id: number) => (id === 2 ? 1 : undefined));
+    t.mock.method(member.cluster, 'status', () => view);
+    const { out } = await mode.quorate(['status', '-e', address]);
+    assert.match(out, /^2 +node2 +\S+ +connected .*\n3 +node3 +\S+ +unreachable /m);
+    assert.match(
+      out,
+      /^node2: .*; the member is running \(node1 is connected to it\): .*\nnode3: \S+ connection refused$/m,
+    );
+    assert.match(out, /cannot determine which member to keep: node2 is running/);
+    assert.match(
+      (await mode.quorate(['status', '--json', '-e', address])).out,
+      /"reachable":false,[^}]*"seenBy":"node1"/,
+    );
+  },
+);
 
 testModes('status --strict fails if the leader cannot reach a running member', async (t, mode) => {
   const [leader, deaf] = [new FakeMember(), new FakeMember()];
@@ -119,7 +122,7 @@ testModes('status reports alarms and a missing leader', async (t, mode) => {
   assert.deepEqual(remarks, []);
 });
 
-testModes('status recommends which member to keep when the majority is lost', async (t, mode) => {
+testModes('status recommends a surviving member to recover from when quorum is lost', async (t, mode) => {
   const [deposed, best] = [new FakeMember(), new FakeMember()];
   const addresses = [(await run(t, mode, deposed)).address, (await run(t, mode, best)).address, '', '', ''];
   const members = addresses.map((address, index) => info(index + 1, `node${index + 1}`, 'p:1', address));
@@ -137,26 +140,37 @@ testModes('status recommends which member to keep when the majority is lost', as
   assert.doesNotMatch((await mode.quorate(['status', ...endpoint])).out, /keep node/);
 });
 
-testModes('status does not recommend a member to keep while another member may be running', async (t, mode) => {
-  const member = new FakeMember();
-  const other = new FakeMember();
-  const [{ address }, { address: refusing }] = [await run(t, mode, member), await run(t, mode, other)];
-  t.mock.method(other.cluster, 'status', () => ({ message: 'no leader' }));
-  const remarksWith = async (leaderId: number, second: string, voter: boolean = true): Promise<string> => {
-    const others = [second, '', '', ''].map((at, index) => info(index + 2, `node${index + 2}`, 'p:1', at));
-    const members = [{ ...info(1, 'node1', 'p:1', address), voter }, ...others];
-    const view = { ...member.cluster.status(), id: 1, name: 'node1', members, role: 'follower', leaderId } as const;
-    t.mock.method(member.cluster, 'status', () => view);
-    return (await mode.quorate(['status', '-e', address])).out;
-  };
-  assert.match(await remarksWith(0, await unusedAddress()), /keep node1/);
-  assert.doesNotMatch(await remarksWith(3, await unusedAddress()), /keep/, 'the leader is only out of reach from here');
-  assert.match(await remarksWith(3, await unusedAddress(), false), /keep node1/, 'a learner never forgets its leader');
-  assert.match(
-    await remarksWith(0, refusing),
-    /cannot determine which member to keep: node2 is running but does not report its log/,
-  );
-});
+testModes(
+  'status does not recommend a member to recover from if an unreachable member may still be running',
+  async (t, mode) => {
+    const member = new FakeMember();
+    const other = new FakeMember();
+    const [{ address }, { address: refusing }] = [await run(t, mode, member), await run(t, mode, other)];
+    t.mock.method(other.cluster, 'status', () => ({ message: 'no leader' }));
+    const remarksWith = async (leaderId: number, second: string, voter: boolean = true): Promise<string> => {
+      const others = [second, '', '', ''].map((at, index) => info(index + 2, `node${index + 2}`, 'p:1', at));
+      const members = [{ ...info(1, 'node1', 'p:1', address), voter }, ...others];
+      const view = { ...member.cluster.status(), id: 1, name: 'node1', members, role: 'follower', leaderId } as const;
+      t.mock.method(member.cluster, 'status', () => view);
+      return (await mode.quorate(['status', '-e', address])).out;
+    };
+    assert.match(await remarksWith(0, await unusedAddress()), /keep node1/);
+    assert.doesNotMatch(
+      await remarksWith(3, await unusedAddress()),
+      /keep/,
+      'the leader is only out of reach from here',
+    );
+    assert.match(
+      await remarksWith(3, await unusedAddress(), false),
+      /keep node1/,
+      'a learner never forgets its leader',
+    );
+    assert.match(
+      await remarksWith(0, refusing),
+      /cannot determine which member to keep: node2 is running but does not report its log/,
+    );
+  },
+);
 
 testModes('status falls back to the join addresses if no endpoint is given', async (t, mode) => {
   const member = new FakeMember('node2');
@@ -211,7 +225,7 @@ testModes('control characters in member names are rejected on input and escaped 
   }
 });
 
-testModes('commands list, add, promote and remove members and transfer leadership', async (t, mode) => {
+testModes('the CLI can list, add, promote and remove members, and transfer leadership', async (t, mode) => {
   const { address } = await run(t, mode);
   const added = await mode.quorate(['member', 'add', 'node2', 'localhost:21002', '-e', address]);
   assert.deepEqual(added, { code: 0, out: 'added node2 as 2\n', err: '' });
@@ -271,7 +285,7 @@ test('commands print help with examples, and usage errors point to --help', asyn
   assert.match((await quorate(['--version'])).out, /^\d+\.\d+\.\d+\n$/);
 });
 
-test('backup commands suggest quorate snapshot when given a file name', async () => {
+test('quorate backup points to quorate snapshot when it is given a file name', async () => {
   for (const words of ['backup backup.db', 'backup restore backup.db']) {
     assert.match((await quorate(words.split(' '))).err, /for a backup file, see quorate snapshot --help/);
   }
@@ -349,7 +363,7 @@ test('get does not load the server modules', async () => {
   assert.equal(code, 4, stderr);
 });
 
-test('only simulate loads the simulator', () => {
+test('only the simulate command loads the simulator', () => {
   const simulator = /packages\/simulator\//;
   assert.equal(startWithout(simulator, '--help').status, 0);
   assert.equal(startWithout(simulator, ...SERVE, '--print-config').status, 0);

@@ -23,7 +23,7 @@ function displayOf(step: ProgressStep): { progress: ProgressLine; after: (ms: nu
   return { progress, after };
 }
 
-test('progress shows the amount, rate and time remaining after a short initial delay', () => {
+test('the progress line shows the amount done, the rate and the time remaining', () => {
   const { after } = displayOf({ label: 'saving', unit: 'bytes', total: 1024 * MIB });
   assert.equal(after(100, MIB), '');
   assert.equal(after(900, 9 * MIB), 'saving: 10.0 MiB, 0% of 1.0 GiB, 10.0 MiB/s, 1m 42s left');
@@ -32,7 +32,7 @@ test('progress shows the amount, rate and time remaining after a short initial d
   assert.equal(after(5_000, 1024 * MIB), 'saving: 1.5 GiB, 204.8 MiB/s');
 });
 
-test('progress resets for each step and shows nothing after it ends', () => {
+test('the progress line resets for each step and disappears when the work is done', () => {
   const { progress, after } = displayOf({ label: 'exporting', unit: 'keys' });
   assert.equal(after(2_000, 500), 'exporting: 500 keys, 250 keys/s');
   progress.begin({ label: 'comparing' });
@@ -41,7 +41,7 @@ test('progress resets for each step and shows nothing after it ends', () => {
   assert.equal(after(3_000, 1), '');
 });
 
-test('the status line is truncated to the terminal width and erased before output and on failure', async () => {
+test('the progress line fits the terminal width and is erased before other output', async () => {
   let screen = '';
   const write = (text: string): void => {
     screen += text;

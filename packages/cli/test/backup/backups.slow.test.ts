@@ -39,7 +39,7 @@ async function roundRobin(t: TestContext, addresses: readonly string[]): Promise
 const keysOf = (json: string): unknown => (JSON.parse(json) as { readonly keys: number }).keys;
 
 testModes(
-  'snapshot save falls back to the next endpoint if a member is partitioned, and fails if none is left',
+  'snapshot save tries the next endpoint when a member is partitioned from the cluster',
   async (t, { quorate, runEtcd }) => {
     const [behind, current] = [await runEtcd(t, { door: cutOff }), await runEtcd(t)];
     await current.member.kv.put('new', 'x');
@@ -53,7 +53,7 @@ testModes(
 );
 
 testModes(
-  'snapshot save can use a learner unless a password login is required',
+  'snapshot save can download from a learner unless the user logs in with a password',
   async (t, { login, quorate, runEtcd }) => {
     const { address } = await runEtcd(t, { door: (door) => doorWith(door, { isLearner: () => true }) });
     const voter = await runEtcd(t);
@@ -64,7 +64,7 @@ testModes(
   },
 );
 
-test('a learner that stopped serving after a split brain provides a backup only with --stale', async (t) => {
+test('snapshot save requires --stale for a learner that stopped serving because of a split brain', async (t) => {
   const { address } = await runPlain(t, {
     door: (own) => doorWith(own, { isLearner: () => true }),
     isYielding: () => true,
@@ -75,7 +75,7 @@ test('a learner that stopped serving after a split brain provides a backup only 
   assert.equal((await plainQuorate([...save, '--stale'])).code, 0);
 });
 
-testModes('snapshot save discards a backup older than the revision confirmed as current', async (t, mode) => {
+testModes("snapshot save discards a backup that is behind the cluster's current revision", async (t, mode) => {
   const behind = await mode.runEtcd(t);
   const snapshot: MemberDoor['snapshot'] = () => behind.member.door.snapshot();
   const { address, member } = await mode.runEtcd(t, { door: (door) => doorWith(door, { snapshot }) });
@@ -86,7 +86,7 @@ testModes('snapshot save discards a backup older than the revision confirmed as 
   assert.match(err, /the backup is at revision 1, but the cluster is at 2/);
 });
 
-test("snapshot save rejects a lagging learner's backup behind a load balancer", async (t) => {
+test('snapshot save rejects a stale backup when a load balancer routes the download to a lagging learner', async (t) => {
   const learner = await runPlain(t, { door: (own) => doorWith(own, { isLearner: () => true }) });
   const current = await runPlain(t);
   await current.member.kv.put('new', 'x');
@@ -98,7 +98,7 @@ test("snapshot save rejects a lagging learner's backup behind a load balancer", 
 });
 
 for (const role of ['voter', 'learner']) {
-  test(`snapshot save discards a backup whose cluster ID differs from the one the ${role} reported`, async (t) => {
+  test(`snapshot save discards a backup whose cluster ID differs from the ID reported by the ${role}`, async (t) => {
     const { address } = await runPlain(t, {
       door: (own) =>
         doorWith(own, {
@@ -128,7 +128,7 @@ test('a piped backup that fails verification is left incomplete so that it canno
   assert.equal((await plainQuorate(['snapshot', 'status', file])).code, 1);
 });
 
-test('a corrupt, truncated or interrupted backup stream leaves no file behind', async (t) => {
+test('no file is left behind when a backup download is corrupt, truncated or interrupted', async (t) => {
   const { address } = await runPlain(t);
   const client = new Client({ endpoints: [address] });
   t.after(() => client.close());
@@ -161,7 +161,7 @@ test('the best surviving member is chosen by last log term, then by log length',
   assert.deepEqual([bestSurvivor([old, best]), bestSurvivor([old])], [undefined, old]);
 });
 
-test("a backup that does not cover the member's whole log causes a warning", () => {
+test("a warning is shown when a backup is missing the last entries of the member's log", () => {
   const view = { name: 'node3', lastIndex: 16, appliedIndex: 9 };
   assert.match(backupWarning({ index: 9 }, view) ?? '', /is missing the last 7 entries in node3's log/);
   assert.match(backupWarning({ index: 9 }, undefined) ?? '', /may be missing/);

@@ -99,7 +99,7 @@ interface Listing {
   }[];
 }
 
-it('restoring a revision creates a new cluster with a higher revision and its own backup timeline', async (t) => {
+it('restoring to a past revision creates a new cluster with its own backup timeline', async (t) => {
   const site = new Site(t);
   await site.fill();
   const { code, out, err } = await site.run('restore --revision 3');
@@ -137,7 +137,7 @@ it('restoring a revision creates a new cluster with a higher revision and its ow
   assert.equal((await site.json<{ keys: number }>('restore --latest --dry-run')).keys, 1);
 });
 
-it('a second restore supersedes the first, even if it targets a point before the first restore', async (t) => {
+it("the most recently restored cluster becomes the backup's current timeline", async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.json('restore --revision 2');
@@ -155,7 +155,7 @@ it('a second restore supersedes the first, even if it targets a point before the
   assert.deepEqual(site.files, files);
 });
 
-it('backup list fails on the same missing files as backup restore --latest', async (t) => {
+it('backup list and backup restore --latest both fail when backup files are missing', async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.json('restore --latest');
@@ -182,7 +182,7 @@ it('backup list fails on the same missing files as backup restore --latest', asy
   assert.ok(again.raisedRevision >= revision + REVISION_GAP);
 });
 
-it('backup restore writes nothing on a dry run, a non-empty directory or an unreadable backup', async (t) => {
+it('backup restore writes nothing during a dry run or when validation fails', async (t) => {
   const site = new Site(t);
   await site.fill();
   const dry = await site.run('restore --dry-run --at', '0s ago');
@@ -235,7 +235,7 @@ it('backup commands explain missing or invalid arguments', async (t) => {
   }
 });
 
-it('backup restore restores a store that exceeded its quota, without the old alarm', async (t) => {
+it('a store that had exceeded its quota accepts writes again after backup restore', async (t) => {
   const site = new Site(t);
   const value = randomBytes(100_000);
   const fillUp = async ({ kv }: MemberStore): Promise<number> => {
@@ -254,7 +254,7 @@ it('backup restore restores a store that exceeded its quota, without the old ala
   await site.member('new', ({ kv }) => kv.put('more', value));
 });
 
-it('a restore deletes keys whose TTL has expired since the backup, but keeps granted leases', async (t) => {
+it('a restored cluster deletes expired keys and keeps keys whose lease is still valid', async (t) => {
   const site = new Site(t);
   const revision = await site.member('old', async ({ kv, leases }) => {
     await kv.put('held', 'x', { lease: (await leases.grant({ ttlMs: 3_600_000 })).id });
@@ -308,7 +308,7 @@ it("backup commands detect that a stopped cluster's last log file is missing", a
   }
 });
 
-it('backup prune uses the retention period recorded by the members and never guesses it', async (t) => {
+it('backup prune uses the retention period that the members recorded in the bucket', async (t) => {
   const site = new Site(t);
   const backup = { url: site.url, keyFile: site.keyFile, keepMs: 90 * 86_400_000 };
   await site.member('old', ({ kv }) => kv.put('a', '1'), { backup });
@@ -353,7 +353,7 @@ it('a restored cluster warns about writes that the old cluster accepted after th
   await site.member('third', hasWarned, { restore: 'required' });
 });
 
-it('--full never selects an earlier timeline implicitly, and verify --all checks that timeline', async (t) => {
+it('backup restore --latest requires --timeline when --full names a backup from an earlier timeline', async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.json('restore --latest');
@@ -377,7 +377,7 @@ it('--full never selects an earlier timeline implicitly, and verify --all checks
   assert.match((await site.run('verify --all')).err, /has no full backup, so none of its moments can be restored/);
 });
 
-it('a restore at startup is recorded, and reports no lost writes if the old cluster stayed down', async (t) => {
+it('a restore at startup causes no warning about lost writes if the old cluster stayed down', async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.member('new', ({ kv }) => kv.put('b', '1'), { restore: 'required' });
@@ -397,7 +397,7 @@ it('backup restore --latest warns if it cannot record the restore in the bucket'
   );
 });
 
-it('a restore record applies only to the cluster it created, unless release 0.7.0 wrote it', async (t) => {
+it('restoring a staging copy does not cause a false warning about lost writes in later restores', async (t) => {
   const site = new Site(t);
   const { revision } = await site.member('old', async ({ kv, cluster }) => {
     // The leader logs the directory's generation before it saves it, so the next write is the last entry.
@@ -418,7 +418,7 @@ it('a restore record applies only to the cluster it created, unless release 0.7.
   assert.match((await site.run('restore --latest --dry-run')).err, LACKS);
 });
 
-it('backup prune works on a full bucket', async (t) => {
+it('backup prune works when the bucket is out of space', async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.json('restore --revision 4');

@@ -267,7 +267,7 @@ describe('migrating from etcd with snapshots', { skip: skipWithoutEtcd() }, () =
   });
 });
 
-it('an empty password locks the user out as in etcd 3.7, and pre-hashed passwords are rejected', async (t) => {
+it('setting an empty password locks the user out, as in etcd 3.7', async (t) => {
   const servers = await start(t, QUORATE_ETCD);
   const { UserAdd, UserChangePassword, Authenticate } = SERVICES['etcdserverpb.Auth'];
   await as(servers, '', async (client) => {

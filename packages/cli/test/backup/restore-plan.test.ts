@@ -19,19 +19,19 @@ function plan(name: string, bumpRevision: number, initialCluster = TWO): Restore
   return planRestore(flags, SAVED);
 }
 
-test('members restored with different revision bumps get different cluster IDs', () => {
+test('members restored with different --bump-revision values get different cluster IDs', () => {
   const ids = [0, 1_000, 1_001].map((bump) => plan('a', bump).clusterId);
   assert.equal(new Set(ids).size, ids.length);
   assert.equal(plan('b', 1_000).clusterId, ids[1]);
 });
 
-test('each restore of a single member gets new ids', () => {
+test('a single-member cluster gets new cluster and member IDs each time it is restored', () => {
   const [first, second] = [0, 0].map((bump) => plan('a', bump, 'a=http://10.0.0.1:2380'));
   assert.notEqual(first?.clusterId, second?.clusterId);
   assert.notEqual(first?.members[0]?.id, second?.members[0]?.id);
 });
 
-test('a restore without a revision bump produces the same IDs as version 0.1.0', () => {
+test('a restore without --bump-revision produces the same cluster and member IDs as release 0.1.0', () => {
   const { clusterId, members } = plan('a', 0);
   assert.equal(clusterId, 5608814811429453);
   assert.deepEqual(

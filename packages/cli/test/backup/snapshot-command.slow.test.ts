@@ -58,7 +58,7 @@ function suite(mode: Mode): void {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("save appends a SHA-256 checksum, and status reports the file's contents", async () => {
+  test('snapshot save writes a checksummed file that snapshot status can summarize', async () => {
     const bytes = readFileSync(backup);
     assert.deepEqual(bytes.subarray(-32), createHash('sha256').update(bytes.subarray(0, -32)).digest());
     assert.equal((bytes.length - 32) % 512, 0);
@@ -73,7 +73,7 @@ function suite(mode: Mode): void {
     assert.match((await quorate('snapshot', 'status', backup)).out, /^revision +52\n/m);
   });
 
-  test('save replaces a file only with --overwrite and leaves no partial file', async () => {
+  test('snapshot save replaces an existing file only with --overwrite', async () => {
     const endpoint = servers.endpoints[0] as string;
     const again = await quorate('snapshot', 'save', backup, '-e', endpoint);
     assert.equal(again.code, 1);
@@ -85,7 +85,7 @@ function suite(mode: Mode): void {
     );
   });
 
-  test('save requires a file path in an existing directory', async () => {
+  test('snapshot save requires a file path in an existing directory', async () => {
     const endpoint = servers.endpoints[0] as string;
     const missing = path.join(folder, 'missing');
     for (const [file, expected] of [
@@ -104,7 +104,7 @@ function suite(mode: Mode): void {
     assert.equal(existsSync(missing), false);
   });
 
-  test('save fails fast if no member responds, despite its long timeout', {
+  test('snapshot save fails without waiting for the full timeout when no member responds', {
     skip: mode.login !== 'none' && 'the wait is the same in every mode',
   }, async () => {
     const { code, err } = await quorate('snapshot', 'save', path.join(folder, 'none.db'), '-e', '127.0.0.1:1');
@@ -165,7 +165,7 @@ function suite(mode: Mode): void {
       },
     );
 
-  test('save writes to stdout for - and /dev/stdout, and prints the summary to stderr', async () => {
+  test('snapshot save writes the backup to stdout when the path is "-" or /dev/stdout', async () => {
     const names = process.platform === 'win32' ? ['-'] : ['-', '/dev/stdout'];
     for (const name of names) {
       const { stdout, stderr } = await save(name);
@@ -177,7 +177,7 @@ function suite(mode: Mode): void {
     }
   });
 
-  test('save writes to a named pipe without replacing it', { skip: WITHOUT_SOCKET_FILES }, async () => {
+  test('snapshot save writes to a named pipe without replacing the pipe', { skip: WITHOUT_SOCKET_FILES }, async () => {
     const pipe = path.join(folder, 'pipe');
     await promisify(execFile)('mkfifo', [pipe]);
     const [{ stdout }] = await Promise.all([
@@ -191,7 +191,7 @@ function suite(mode: Mode): void {
     assert.match(refused.err, /pipe is not a regular file: save the backup to a file first/);
   });
 
-  test("save replaces a symlink's target and keeps the symlink", {
+  test("snapshot save writes to a symlink's target and keeps the symlink", {
     skip: WITHOUT_LINKS,
   }, async () => {
     const link = path.join(folder, 'latest.db');
@@ -237,7 +237,7 @@ function suite(mode: Mode): void {
     }
   });
 
-  test('restore rejects non-empty directories and inconsistent flags', async () => {
+  test('snapshot restore rejects non-empty directories and conflicting flags', async () => {
     const dir = path.join(folder, 'single');
     const one = await quorate('snapshot', 'restore', backup, '--data-dir', dir);
     assert.match(one.out, /member default \([0-9a-f]+\) of 1 in the new cluster/);

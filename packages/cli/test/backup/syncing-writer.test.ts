@@ -43,7 +43,7 @@ test('writes continue during a slow sync until the limit on unsynced bytes is re
 });
 
 for (const operation of ['writeFile', 'datasync', 'sync']) {
-  test(`one failed ${operation}() fails the whole file`, async () => {
+  test(`writing the file fails if a single ${operation}() call fails`, async () => {
     let calls = 0;
     const failOnce = (): Promise<void> => (calls++ === 0 ? Promise.reject(new Error('EIO')) : succeed());
     await assert.rejects(write(mebibytes(10), { [operation]: failOnce }), /EIO/);

@@ -103,7 +103,7 @@ test("fetching a member's status over TLS requires valid certificates from the s
   assert.match((await quorate(['status', '-e', address], { QUORATE_TLS_DIR: dir })).err, /its certificate is revoked/);
 });
 
-test('rerunning quorate certificates renews certificates, keeps the CAs and keeps keys private', async (t) => {
+test('rerunning quorate certificates renews the certificates without replacing the CAs', async (t) => {
   const dir = folder(t);
   const contents = (): ReadonlyMap<string, string> =>
     new Map(readdirSync(dir).map((name) => [name, readFileSync(path.join(dir, name), 'utf8')]));
@@ -144,7 +144,7 @@ async function written(dir: string, ...words: readonly string[]): Promise<readon
   ];
 }
 
-test('adding a client leaves other certificates unchanged, and renewal preserves hosts and validity', async (t) => {
+test('adding a client certificate leaves the other certificates unchanged', async (t) => {
   const dir = folder(t);
   const terms = (): unknown[] => {
     const { subjectAltName, validFrom, validTo } = new X509Certificate(readFileSync(path.join(dir, 'kv1.crt')));
@@ -160,7 +160,7 @@ test('adding a client leaves other certificates unchanged, and renewal preserves
   assert.deepEqual(terms(), first);
 });
 
-test('a name is rejected if it would overwrite a different kind of certificate', async (t) => {
+test('a member or client name is rejected if it is reserved or used by another kind of certificate', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', '--client', 'alice', '--dir', dir]);
   for (const name of ['ca', 'CA', 'members-ca', 'client', 'kv1.member']) {
@@ -175,7 +175,7 @@ function certificateIn(dir: string, name: string): X509Certificate {
   return new X509Certificate(readFileSync(path.join(dir, `${name}.crt`)));
 }
 
-test('revoking a name revokes every certificate issued to it, in a CRL that OpenSSL accepts', async (t) => {
+test('--revoke lists all certificates issued to a name in a CRL that OpenSSL accepts', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);
   // A directory of release 0.3.0 has no record.
@@ -275,7 +275,7 @@ test('--host accepts wildcards, bracketed IPv6 addresses and internationalized n
   }
 });
 
-test("certificate validity is capped at the CA's expiry until the CA is replaced", async (t) => {
+test('a new certificate never expires later than its CA', async (t) => {
   const dir = folder(t);
   mkdirSync(dir);
   const giveCa = (days: number): void => {
@@ -292,7 +292,7 @@ test("certificate validity is capped at the CA's expiry until the CA is replaced
   assert.match((await quorate(['certificates', '--dir', dir, '--json'])).out, /"days":365,/);
 });
 
-test('a custom Ed25519 CA is accepted, and an unusable CA is rejected with the reason', async (t) => {
+test('a user-supplied CA is accepted if it can sign certificates, and rejected with a reason otherwise', async (t) => {
   const dir = folder(t);
   mkdirSync(dir);
   const withCa = (...words: readonly string[]): ReturnType<typeof quorate> => {
@@ -313,7 +313,7 @@ test('a custom Ed25519 CA is accepted, and an unusable CA is rejected with the r
   );
 });
 
-test('commands accept an intermediate CA and report unusable TLS files by name', async (t) => {
+test('commands accept an intermediate CA, and their errors name any unusable TLS file', async (t) => {
   const ca = new TestCa(t, 'issuing', new TestCa(t, 'root'));
   ca.issue('node1', 'server');
   const { certFile, keyFile, cert, key } = ca.issue('client', 'client');
@@ -334,7 +334,7 @@ test('commands accept an intermediate CA and report unusable TLS files by name',
   assert.match((await status()).err, /client\.crt cannot be used: expected PEM, but found DER/);
 });
 
-test('TLS settings that are weaker than they appear cause a warning', () => {
+test('insecure combinations of TLS settings cause a warning', () => {
   for (const [config, expected] of [
     [{ tlsAllowedHosts: ['a'] }, /^QUORATE_TLS_ALLOWED_HOSTS .* set QUORATE_TLS_CA_FILE/],
     [{ peerTlsAllowedNames: ['a'] }, /^QUORATE_PEER_TLS_ALLOWED_NAMES /],
@@ -348,7 +348,7 @@ test('TLS settings that are weaker than they appear cause a warning', () => {
   }
 });
 
-test("renewing as root preserves the key file's owner", {
+test('renewing a certificate as root preserves the owner of its key file', {
   skip: process.geteuid?.() !== 0 && 'needs root',
 }, async (t) => {
   const dir = folder(t);

@@ -38,7 +38,7 @@ async function flip(member: Member, bit: number): Promise<void> {
   value[0] = (value[0] ?? 0) ^ bit;
 }
 
-test('check reports that a single-member cluster has nothing to compare', async (t) => {
+test('quorate check reports that there is nothing to compare in a single-member cluster', async (t) => {
   const { address } = await runEtcd(t);
   const { code, err } = await quorate(['check', '-e', address]);
   assert.deepEqual(
@@ -52,12 +52,12 @@ function noteOf(witnesses: number, ...hashes: number[]): string {
   return copiedStateNote({ result, witnesses, members: hashes.map((hash, id) => ({ id, name: '', result, hash })) });
 }
 
-test('check adds a caveat when matching hashes may come from the same copied state', () => {
+test('quorate check warns when members with matching hashes may have copied the same damaged data', () => {
   assert.match(noteOf(1, 7, 7, 8), /are not independent evidence/);
   assert.deepEqual([noteOf(2, 7, 7, 8), noteOf(1, 7, 8), noteOf(1, 7, 7, 7)], ['', '', '']);
 });
 
-test('check raises the CORRUPT alarm when members diverge and identifies the one that differs', async (t) => {
+test('quorate check raises the CORRUPT alarm and names the member whose data differs', async (t) => {
   const [a, b, c] = await openThree(t);
   const { address } = await runEtcd(t, { cluster: a.cluster });
   await a.kv.put('key', 'value');

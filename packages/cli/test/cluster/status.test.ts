@@ -8,7 +8,7 @@ import { runEtcd } from '@quorate/testkit/servers/server';
 
 const COUNTS = { uploadedIndex: 1, pendingMs: 0, uploads: 1, uploadedBytes: 1, errors: 0, gaps: 0 };
 
-test('status --strict fails on a failing backup, and hides its location from unprivileged users', async (t) => {
+test('status --strict exits with code 1 when the continuous backup is failing', async (t) => {
   const alone = openStandalone();
   t.after(() => alone.close());
   let backup: BackupStatus = { url: 's3://vault/app', state: 'ok', ...COUNTS };

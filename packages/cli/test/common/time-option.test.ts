@@ -38,7 +38,7 @@ test('times are parsed in the local zone by default and round-trip through forma
   });
 });
 
-test('malformed, nonexistent, ambiguous and future times are rejected with the reason', () => {
+test('malformed, nonexistent, ambiguous and future times are each rejected with a specific error', () => {
   inBerlin(() => {
     for (const [text, cause] of [
       ['', /Expected a time such as 14:03/],

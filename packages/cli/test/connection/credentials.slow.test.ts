@@ -15,7 +15,7 @@ import { copyUsers } from '../../src/migrate/users.js';
 
 const { Authenticate } = SERVICES['etcdserverpb.Auth'];
 
-test('renewal skips certificates from other CAs and reports the preserved hosts and validity', async (t) => {
+test('certificate renewal skips certificates that were issued by another CA', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-certificates-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const read = (name: string): string => readFileSync(path.join(dir, name), 'utf8');
@@ -33,7 +33,7 @@ test('renewal skips certificates from other CAs and reports the preserved hosts 
   assert.deepEqual([members, clients, hosts.at(-1), days, read('client.crt')], [['a'], ['anna'], 'kv.test', 30, root]);
 });
 
-test('the status token is valid only for status requests', () => {
+test('the token that members use for status requests does not authorize other requests', () => {
   const headers = { [JOIN_TOKEN_HEADER]: statusTokenOf('secret') };
   const admits = (method: string, url: string): boolean =>
     new Admission({ token: 'secret' }).isProven({ method, path: url, headers } as never);
@@ -48,7 +48,7 @@ const isRefused = async (stream: WatchCall): Promise<boolean> => {
   return (await stream.next()).canceled;
 };
 
-test('a password change cancels only watches that use old tokens', async (t) => {
+test('a password change cancels only the watches that were authenticated with the old password', async (t) => {
   const server = await runEtcd(t);
   const { reader, root } = await setUpAuth(server);
   const old = new WatchCall(server, { token: reader });
@@ -62,7 +62,7 @@ test('a password change cancels only watches that use old tokens', async (t) => 
   assert.deepEqual([(await old.next()).canceled, (await fresh.next()).events.length], [true, 1]);
 });
 
-test('the audit log omits unknown login names and records only authorized backups as started', async (t) => {
+test('the audit log does not record unknown user names from failed logins', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   const { reader, root } = await setUpAuth(server);
   await assert.rejects(call(server, Authenticate, { name: 'secret' }));
@@ -78,7 +78,7 @@ test('the audit log omits unknown login names and records only authorized backup
   );
 });
 
-test('copying users causes no failed logins at a Quorate source', async (t) => {
+test('migrating users from a Quorate cluster causes no failed logins on that cluster', async (t) => {
   const [from, to] = [await runEtcd(t, { isAudited: true }), await runEtcd(t)];
   await setUpAuth(from);
   const source = new Client({ endpoints: [from.address], auth: { user: 'root', password: PASSWORD } });

@@ -21,7 +21,7 @@ test('missing credentials are a usage error only for administrative commands', a
   assert.deepEqual(await codesOf('-e', server.address), [1, 1, 2, 1]);
 });
 
-test('only key commands report a busy member with the exit code for unavailability', async (t) => {
+test('when a member is overloaded, key-value commands exit with code 4 and other commands with code 1', async (t) => {
   const busy: Failure = { ok: false, code: 'busy', outcome: 'rejected', message: 'busy' };
   const { address } = await runEtcd(t, {
     door: (door) => doorWith(door, { read: (_consistency, done) => done(busy) }),

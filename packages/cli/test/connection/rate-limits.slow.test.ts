@@ -40,7 +40,7 @@ describe('under a rate limit', { concurrency: true }, () => {
     assert.equal((await store.client.maintenance.snapshot().next()).done, false);
   });
 
-  test('a call fails immediately if waiting would exceed its deadline', async (t) => {
+  test('a call fails immediately if the required wait would exceed its deadline', async (t) => {
     const endpoints = [await limited(t, 3_600_000)];
     await assert.rejects(connect({ endpoints, callTimeoutMs: 600_000 }), { code: 'busy', outcome: 'rejected' });
   });

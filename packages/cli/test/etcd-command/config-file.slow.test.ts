@@ -74,7 +74,7 @@ describe('the etcd configuration file reader', () => {
     }
   });
 
-  it('uses defaults for empty values and does not require an advertised URL', () => {
+  it('uses the defaults for options with empty values', () => {
     const { values, warnings } = taken(
       "wal-dir:\nproxy: off\ncipher-suites: []\ndiscovery: ''\nlisten-client-urls: http://0.0.0.0:2379\n" +
         'quota-backend-bytes: 8589934592\nauto-compaction-retention: "1"\nclient-transport-security:\n  allowed-cn:\n',

@@ -178,7 +178,7 @@ describe('the server configuration built from etcd flags', () => {
       { historyMode: 'revision', historyRetentionRevisions: 1000 },
     ],
   ] as const) {
-    it(`sets history retention from "${line}", limited only by the quota`, () => {
+    it(`translates "${line}" into history retention options with no size limit`, () => {
       const { historyMode, historyRetentionMs, historyRetentionRevisions, historyBytesMax } =
         planned(line).etcdOptions.member;
       const made = { historyMode, historyRetentionMs, historyRetentionRevisions, historyBytesMax };
@@ -235,12 +235,12 @@ describe('the server configuration built from etcd flags', () => {
     assert.equal(planned('').etcdOptions.settings.isStrict, true);
   });
 
-  it("allows --max-txn-ops up to the store's own limit", () => {
+  it("accepts --max-txn-ops values up to the store's maximum", () => {
     assert.equal(TXN_OPERATIONS_CEILING, TXN_OPERATIONS_MAX);
     assert.equal(planned('--max-txn-ops 16384').etcdOptions.settings.txnOperationsMax, TXN_OPERATIONS_MAX);
   });
 
-  it('skips the --initial-cluster membership check if the data directory has data', () => {
+  it('does not require the member to be listed in --initial-cluster if it already has data', () => {
     assert.equal(refused('--initial-cluster a=http://x:1', {}, true), 'not refused');
   });
 
@@ -280,7 +280,7 @@ describe('the quorate-etcd command', () => {
   });
 });
 
-describe('peer URLs that are listed and advertised under different host names', () => {
+describe('peer URLs with different host names in --initial-cluster and --initial-advertise-peer-urls', () => {
   const hosts: Readonly<Record<string, readonly string[]>> = {
     a: ['10.0.0.1', 'fd00::1'],
     b: ['10.0.0.2'],
@@ -331,7 +331,7 @@ it('a member name with control characters is rejected unless the member already 
   assert.ok(plan('', env, true).ok);
 });
 
-it('stray quotes from a Docker env file are rejected unless the member already has data', () => {
+it("quoted values from a Docker env file are rejected on a member's first start", () => {
   const env = { ETCD_DATA_DIR: '"/data"', ETCD_NAME: 'a\r' };
   const errors = refused('', env);
   assert.match(errors, /--data-dir is "\\"\/data\\""; did you mean "\/data"\?/);
@@ -347,14 +347,14 @@ describe('QUORATE_USER_LEASES_MAX', () => {
 });
 
 describe('security settings that only quorate serve supports', () => {
-  it('are rejected if ignoring them would leave the member unprotected', () => {
+  it('are rejected by quorate-etcd if ignoring them would leave the member unprotected', () => {
     for (const name of ['QUORATE_ROOT_PASSWORD', 'QUORATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_CERTIFICATE']) {
       assert.match(refused('', { [name]: 'true' }), new RegExp(`^${name} is refused: .*auth enable`));
     }
     assert.ok(plan('', { QUORATE_ROOT_CERTIFICATE: 'false' }).ok);
   });
 
-  it('cause a warning if they protect only the peer port', () => {
+  it('cause a warning in quorate-etcd if they apply only to the peer port', () => {
     for (const name of ['QUORATE_JOIN_TOKEN', 'QUORATE_JOIN_TOKEN_FILE']) {
       assert.match(planned('', { [name]: 'sixteen-characters' }).warnings.join(), new RegExp(`${name} is ignored: `));
     }

@@ -28,7 +28,7 @@ test('TLS is disabled by default', () => {
   assert.deepEqual([clients, members], [undefined, undefined]);
 });
 
-test('a TLS directory secures both ports, and individual file settings override it', () => {
+test('a TLS directory configures the client and peer ports unless individual files override it', () => {
   const { clients, members } = planned({ tlsDir: 'tls', tlsCertFile: 'own.crt', tlsKeyFile: 'own.key' });
   assert.deepEqual([clients?.certFile, clients?.keyFile, clients?.caFile], ['own.crt', 'own.key', 'tls/ca.crt']);
   assert.deepEqual(
@@ -43,7 +43,7 @@ test('allowed names and hosts are configured separately for the client and peer 
   assert.deepEqual(planned({ tlsDir: 'tls', peerTlsAllowedNames: 'c,d' }).members?.allowedNames, ['c', 'd']);
 });
 
-test('conflicting TLS settings are rejected, and weak ones cause a warning', () => {
+test('conflicting TLS settings are rejected, and insecure settings cause a warning', () => {
   const rows: readonly (readonly [Partial<Record<SettingKey, string>>, RegExp])[] = [
     [{ tlsCertFile: 'a' }, /QUORATE_TLS_CERT_FILE requires QUORATE_TLS_KEY_FILE/],
     [{ peerTlsKeyFile: 'a' }, /QUORATE_PEER_TLS_KEY_FILE requires QUORATE_PEER_TLS_CERT_FILE/],

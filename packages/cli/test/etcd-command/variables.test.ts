@@ -31,7 +31,7 @@ test('invalid environment variables are rejected without revealing their values'
   ]);
 });
 
-test('each setting is read, refused, ignored, or replaced by a supported flag', () => {
+test('quorate-etcd handles every QUORATE_* variable as declared in the settings table', () => {
   for (const key of settingKeys) {
     const { name, etcd } = settings[key];
     const planned = plan({ [name]: 'no\nvalue' });

@@ -56,7 +56,7 @@ async function* pieces(...bytes: readonly Buffer[]): AsyncGenerator<Buffer> {
   yield* bytes;
 }
 
-testModes('a large binary value round-trips unchanged through stdin and stdout', async (t, { quorate, runEtcd }) => {
+testModes('put accepts a value with a leading dash when it follows "--"', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   const value = Buffer.alloc(300_000, Buffer.from([0xff, 0, 0x0a, 0xfe, 0x0d]));
   const input = (): AsyncIterable<Uint8Array> => pieces(value.subarray(0, 7), value.subarray(7));
@@ -101,7 +101,7 @@ testModes(
   { skip: LINUX },
 );
 
-test('arbitrary bytes round-trip through argument encoding', () => {
+test('encoding and decoding a command-line argument preserves arbitrary bytes', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
       const argument = textOfBytes(Buffer.from(bytes));
@@ -172,20 +172,17 @@ const NO_LEADER: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', 
 const UNKNOWN: Failure = { ok: false, code: 'outcome-unknown', outcome: 'unknown', message: 'the leader was lost' };
 const NOT_SAID: Failure = { ok: false, code: 'timeout', outcome: 'rejected', message: 'timed out' };
 
-testModes(
-  'commands skip a member with no leader, and print advice if no member has one',
-  async (t, { quorate, runEtcd }) => {
-    const { address } = await runEtcd(t, { door: failing(NO_LEADER) });
-    const { address: healthy } = await runEtcd(t);
-    assert.equal((await quorate(['put', 'a', 'b', '-e', address, '-e', healthy])).code, 0);
-    assert.equal((await quorate(['get', 'a', '-e', address, '-e', healthy])).out, 'b\n');
-    const alone = await quorate(['put', 'a', 'b', '--timeout', '2s', '-e', address]);
-    assert.equal(alone.code, 4);
-    assert.equal((await quorate(['put', 'a', 'b', '--timeout', '1000h', '-e', address, '-e', healthy])).code, 0);
-    assert.ok(alone.err.startsWith(`quorate: ${address}: no leader: less than a majority`), alone.err);
-    assert.match(alone.err, /save a snapshot .* restore it, or let that member continue alone/);
-  },
-);
+testModes('commands try the next endpoint when a member has no leader', async (t, { quorate, runEtcd }) => {
+  const { address } = await runEtcd(t, { door: failing(NO_LEADER) });
+  const { address: healthy } = await runEtcd(t);
+  assert.equal((await quorate(['put', 'a', 'b', '-e', address, '-e', healthy])).code, 0);
+  assert.equal((await quorate(['get', 'a', '-e', address, '-e', healthy])).out, 'b\n');
+  const alone = await quorate(['put', 'a', 'b', '--timeout', '2s', '-e', address]);
+  assert.equal(alone.code, 4);
+  assert.equal((await quorate(['put', 'a', 'b', '--timeout', '1000h', '-e', address, '-e', healthy])).code, 0);
+  assert.ok(alone.err.startsWith(`quorate: ${address}: no leader: less than a majority`), alone.err);
+  assert.match(alone.err, /save a snapshot .* restore it, or let that member continue alone/);
+});
 
 /**
  * Starts a member that never responds to a read or write. Resolves with the address of a relay, which then hangs up if
@@ -243,7 +240,7 @@ testModes('commands skip an unresponsive endpoint without sending writes to it',
   assert.deepEqual([alone.code, alone.err], [4, `quorate: ${frozen}: no response in time\n`]);
 });
 
-test('put succeeds through a load balancer that sends every other connection to a frozen member', async (t) => {
+test('put succeeds through a load balancer that routes half of its connections to an unresponsive member', async (t) => {
   const targets = [await runFrozen(t), (await runPlainEtcd(t)).address];
   let dials = 0;
   const link = await Link.to(() => targets[dials++ % 2]);
@@ -252,19 +249,23 @@ test('put succeeds through a load balancer that sends every other connection to 
   assert.deepEqual(ran, { code: 0, out: 'created\n', err: '' });
 });
 
-testModes('a serializable read works without a leader, even with authentication', async (t, { quorate, runEtcd }) => {
-  const { member, address } = await runEtcd(t, {
-    door: (door) =>
-      doorWith(door, {
-        read: (consistency, done) => (consistency === 'serializable' ? door.read(consistency, done) : done(NO_LEADER)),
-      }),
-  });
-  await member.kv.put('a', 'b');
-  assert.equal((await quorate(['get', 'a', '--consistency', 'serializable', '-e', address])).out, 'b\n');
-  assert.equal((await quorate(['get', 'a', '--timeout', '1s', '-e', address])).code, 4);
-});
+testModes(
+  'a serializable read works without a leader when authentication is enabled',
+  async (t, { quorate, runEtcd }) => {
+    const { member, address } = await runEtcd(t, {
+      door: (door) =>
+        doorWith(door, {
+          read: (consistency, done) =>
+            consistency === 'serializable' ? door.read(consistency, done) : done(NO_LEADER),
+        }),
+    });
+    await member.kv.put('a', 'b');
+    assert.equal((await quorate(['get', 'a', '--consistency', 'serializable', '-e', address])).out, 'b\n');
+    assert.equal((await quorate(['get', 'a', '--timeout', '1s', '-e', address])).code, 4);
+  },
+);
 
-test('a write blocked by login throttling is reported as failed, not as an unknown outcome', async (t) => {
+test('put reports a definite failure when it is blocked by too many failed logins', async (t) => {
   const server = await runPlainEtcd(t);
   await setUpAuth(server);
   // The date moves only here, so that the wait grows beyond the command's timeout.
@@ -297,7 +298,7 @@ test('a write whose response is lost is retried and applied exactly once', async
   }
 });
 
-test('without sessions, reads are retried after a lost response but writes are not', async (t) => {
+test('only reads are retried after a lost response if the server cannot deduplicate writes', async (t) => {
   // A server of this mode stays at a cluster version that has no sessions.
   const mode = new Mode('none');
   const { quorate, runEtcd } = mode;

@@ -9,7 +9,7 @@ import { waitUntil } from '@quorate/testkit/common/waiting';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
-test("--at with a deletion's timestamp reads the deleted keys until the history is compacted", async (t) => {
+test('deleted keys can be read by passing the time of their deletion to --at', async (t) => {
   const { address } = await runEtcd(t);
   const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address]);
   for (const key of ['a/1', 'a/2', 'b']) await run('put', key, 'old');
@@ -61,7 +61,7 @@ test('--at fails with a clear error if the server does not report revision times
   assert.match(err, /--at requires Quorate 0\.6\.0 or later.*; use --revision/);
 });
 
-test('looking up a revision by time fails if timestamps are missing or in the future', () => {
+test('looking up a revision by time fails if revision timestamps are missing or in the future', () => {
   const dates = new RevisionDates();
   const errorAt = (dateMs: number): unknown => Reflect.get(revisionAtTime({ dates, revision: 9 }, dateMs), 'error');
   assert.equal(errorAt(5_000), 'no-dates');

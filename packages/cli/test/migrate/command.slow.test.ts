@@ -114,7 +114,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('resumes after an interruption, even if the source has since deleted keys and compacted', async () => {
+  test('resumes an interrupted migration even if the source has compacted its history in the meantime', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       for (let index = 0; index < 500; index += 1) await source.kv.put(`k${index}`, 'x'.repeat(100));
       const interrupted = migrate({
@@ -152,7 +152,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('rejects a non-empty target without --replace-target, and a target that is also the source', async () => {
+  test('refuses to migrate into the source cluster, or into a non-empty cluster without --replace-target', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       await source.kv.put('a', '1');
       await target.kv.put('b', '2');

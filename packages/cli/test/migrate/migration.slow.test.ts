@@ -92,7 +92,7 @@ async function assertNotLowered({ source, target }: Pair, keys: readonly string[
 }
 
 describe('a migration', () => {
-  test("never lowers a key's revision, in the initial copy or in later changes", async (t) => {
+  test('never gives a key a lower revision on the target than it has on the source', async (t) => {
     const both = await pair(t);
     const { source, member, origin, migrate } = both;
     for (let n = 0; n < 20; n += 1) await source.kv.put('copied', String(n));
@@ -111,7 +111,7 @@ describe('a migration', () => {
     await assertNotLowered(both, ['copied', 'followed']);
   });
 
-  test('rewrites keys that an interrupted run left at a lower revision', async (t) => {
+  test('rewrites keys that an interrupted run copied with a lower revision than on the source', async (t) => {
     const both = await pair(t);
     for (let n = 0; n < 20; n += 1) await both.source.kv.put('a', String(n));
     await assert.rejects(both.migrate({ onProgress: failAtVerify }), { code: 'ERR_ASSERTION' });
@@ -119,7 +119,7 @@ describe('a migration', () => {
     await assertNotLowered(both, ['a']);
   });
 
-  test('preserves a lock even if the cut-over takes longer than its TTL', async (t) => {
+  test("preserves a lock even if the cut-over takes longer than the lock's TTL", async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(5);
     await source.kv.put('lock/1', 'holder', { lease: lease.id });
@@ -144,7 +144,7 @@ describe('a migration', () => {
     assert.ok(here >= there, `${here} s are left at the target, ${there} s at the source`);
   });
 
-  test('copies a lock again if the target loses its lease after verification', async (t) => {
+  test("copies a lock again if the lock's lease is revoked on the target after verification", async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(9);
     await source.kv.put('lock/1', 'holder', { lease: lease.id });
@@ -174,7 +174,7 @@ describe('a migration', () => {
     assert.deepEqual(new Set(copied.map((one) => one.lease)), new Set([lease.id]));
   });
 
-  test('preserves the order of election candidates if the leader re-enters during an interruption', async (t) => {
+  test('preserves the order of election candidates when that order changes between two migration attempts', async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(60);
     for (const key of ['e/1', 'e/2', 'e/3']) await source.kv.put(key, key, { lease: lease.id });
@@ -199,7 +199,7 @@ describe('a migration', () => {
     assert.equal((await source.kv.range({ countOnly: true })).count, 0);
   });
 
-  test('requires an explicit count to delete more keys than the source has', async (t) => {
+  test('requires --replace-target=N to delete more keys from the target than the source contains', async (t) => {
     const { source, target, migrate } = await pair(t);
     await source.kv.put('b', 'of a trial');
     for (const key of ['a', 'b', 'c', 'd']) await target.kv.put(key, 'production');
@@ -253,7 +253,7 @@ describe('reconciling the target with the source', () => {
     );
   });
 
-  test('recreates leased keys starting at the first one that is missing or out of order', () => {
+  test('recreates leased keys as needed to restore their creation order', () => {
     const keys = [source('a', 5), source('b', 3), source('c', 7), source('d', 4)];
     assert.deepEqual(
       difference(
@@ -282,7 +282,7 @@ describe('reconciling the target with the source', () => {
     );
   });
 
-  test('overwrites changed keys without leases and deletes keys missing from the source', () => {
+  test('overwrites non-leased keys that changed and deletes keys that the source no longer has', () => {
     const keys = [source('a', 5, 0n, 12), source('b', 3, 0n), source('c', 4, 0n, 10)];
     assert.deepEqual(
       difference(
@@ -298,7 +298,7 @@ describe('reconciling the target with the source', () => {
     );
   });
 
-  test("raises the target's revision so that watches resumed from a source revision fail as compacted", async (t) => {
+  test('after a migration, resuming a watch from a source revision fails with a compaction error', async (t) => {
     const { member, source, target, migrate } = await pair(t);
     for (let n = 0; n < 20; n += 1) await source.kv.put('a', String(n));
     const { revision: known } = await source.kv.range({ countOnly: true });
@@ -351,7 +351,7 @@ test('a migration preserves job order within a queue group, including jobs added
   assert.deepEqual(names(line), ids);
 });
 
-test("a migration does not copy a channel's messages", async (t) => {
+test('a migration does not copy messages published to a channel', async (t) => {
   const { source, target, migrate } = await pair(t);
   const cutOver = new AbortController();
   await source.kv.put('first', '');

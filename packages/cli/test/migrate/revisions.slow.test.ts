@@ -42,7 +42,7 @@ const TARGETS = {
 };
 
 for (const [name, status] of Object.entries(TARGETS)) {
-  test(`migrate leaves a target that ${name} untouched unless --allow-lower-revisions is set`, async (t) => {
+  test(`migrate requires --allow-lower-revisions for a target that ${name}`, async (t) => {
     const to = await runEtcd(t);
     const response =
       status === undefined ? '' : `HTTP/1.1 ${status} No\r\ncontent-length: 0\r\nconnection: close\r\n\r\n`;

@@ -54,7 +54,7 @@ test('a permission whose range starts at the empty key is not copied, since etcd
   assert.deepEqual(await target.auth.permissionsOf('app'), []);
 });
 
-test('the cut-over syncs user and role changes and warns about users that exist only on the target', async (t) => {
+test('user and role changes made during a migration are copied at the cut-over', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-migrate-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const [from, to] = [await runEtcd(t), await otherCluster(t)];
@@ -108,7 +108,7 @@ test('no users are copied to a target that fails validation', async (t) => {
   assert.deepEqual([code, await to.target.auth.users()], [1, []]);
 });
 
-test('trial logins to etcd 3.4 detect whether authentication is on and which users have no password', async (t) => {
+test('copying users from etcd 3.4 detects passwordless users by attempting to log in', async (t) => {
   const [from, to] = [await runEtcd(t), await runEtcd(t)];
   const [source, target] = [new Client({ endpoints: [from.address] }), new Client({ endpoints: [to.address] })];
   t.after(() => Promise.all([source.close(), target.close()]));

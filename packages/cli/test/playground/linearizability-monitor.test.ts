@@ -52,7 +52,7 @@ test('reads that disagree on the order of concurrent writes are a violation', ()
   assert.equal(verdict().evidence, 'A read from node2 returned 1, although 2 had been read 10 ms earlier.');
 });
 
-test('a write with an unknown outcome may become visible later, but a rejected write may not', () => {
+test("reading the value of a failed write is a violation unless the write's outcome was unknown", () => {
   const { write, read, verdict } = setUp();
   write(1, 'unknown');
   write(2);
@@ -65,7 +65,7 @@ test('a write with an unknown outcome may become visible later, but a rejected w
   assert.equal(verdict().evidence, 'A read from node2 returned 3, and no order of the operations explains that.');
 });
 
-test("the checker rotates keys and drops a key's history once all its operations have finished", () => {
+test("the checker discards an old key's history once all operations on that key have finished", () => {
   const { judge, write, verdict, done } = setUp();
   const slow = judge.begin('node3', null);
   for (let value = 1; value < 3 * KEY_OPERATIONS_MAX; value += 1) write(value);
@@ -76,7 +76,7 @@ test("the checker rotates keys and drops a key's history once all its operations
   assert.deepEqual(done, ['key2', 'key1']);
 });
 
-test('the checker keeps the same key during a long outage, so a lost write is detected', () => {
+test('the checker detects a write that was lost during a long outage', () => {
   const { write, read, verdict } = setUp();
   write(1);
   for (let value = 2; value < 3 * KEY_OPERATIONS_MAX; value += 1) write(value, 'rejected');

@@ -30,7 +30,7 @@ function forked(): LogTerms {
   return terms;
 }
 
-test('the terms of earlier log entries are inferred from the last entry', () => {
+test("the terms of a member's earlier log entries are inferred from the index and term of its last entry", () => {
   const terms = forked();
   const tailOf = (index: number, term: number): string =>
     terms
@@ -46,7 +46,7 @@ test('the terms of earlier log entries are inferred from the last entry', () => 
   assert.equal(terms.countReplaced({ index: 9, term: 2 }, { index: 20, term: 5 }), 0);
 });
 
-test('the narrator reports an election with only the votes the winner received in that term', () => {
+test('the narrator lists only the members that voted for the winner of an election', () => {
   const { narrator, role, told } = narrated();
   role('node1', 'leader', 2);
   role('node3', 'pre-candidate', 2);
@@ -111,7 +111,7 @@ const viewOf = (statuses: readonly (Partial<MemberStatus> | undefined)[], cut = 
   isCut: (one, other) => one !== other && (one === cut || other === cut),
 });
 
-test('the summary counts only reachable voters and describes data lost when a majority is wiped', () => {
+test('the cluster summary reports a lost majority and any lost data', () => {
   const led = [{ role: 'leader' } as const, {}, {}];
   assert.match(summaryOf(viewOf(led, 'node3')).why, /2 take part: no other may fail/);
   assert.match(summaryOf(viewOf(led, 'node1')).text, /node1 still takes itself for the leader/);

@@ -7,7 +7,7 @@ import type { CliResult } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
 import { findLossyNumber } from '../../src/queue/json-numbers.js';
 
-testModes('the queue commands show and change jobs', async (t, mode) => {
+testModes('the queue commands can inspect and modify jobs', async (t, mode) => {
   const { address } = await mode.runEtcd(t);
   const run = (...argv: readonly string[]): Promise<CliResult> => mode.quorate(['queue', ...argv, '-e', address]);
   const out = async (...argv: readonly string[]): Promise<string> => (await run(...argv)).out;
@@ -107,7 +107,7 @@ testModes('the queue commands reject invalid arguments and escape control charac
   }
 });
 
-test('a JSON number is reported as lossy only if parsing changes its value', () => {
+test('precision loss is reported for a JSON number only if parsing changes its value', () => {
   for (const number of ['9007199254740993', '1e400', '1e-400', '0.12345678901234567890']) {
     assert.equal(findLossyNumber(`{"a":[1,${number}]}`), number);
   }

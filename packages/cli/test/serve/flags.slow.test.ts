@@ -35,7 +35,7 @@ function workplace(t: TestContext) {
   return { run, start };
 }
 
-test('a single member started with three flags can grow into a cluster', async (t) => {
+test('a member started with only --name, --data-dir and --listen can later be expanded into a cluster', async (t) => {
   const { run, start } = workplace(t);
   const [a, b, peerA, peerB] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
   const alone = `serve --name a --data-dir a --listen ${a}`;
@@ -70,7 +70,7 @@ test('a member that finds no existing cluster to join explains how to bootstrap 
   assert.match(workplace(t).run(line).stderr, /to create a new cluster, start every member with --bootstrap-expect/);
 });
 
-test("a flag named after an environment variable is an alias for the setting's regular flag", (t) => {
+test('every setting can also be passed as a flag named after its environment variable', (t) => {
   const { run } = workplace(t);
   const errorsWith = (flagOf: (key: (typeof settingKeys)[number]) => string) =>
     run(`serve ${settingKeys.map((key) => `--${flagOf(key)}=\u0001`).join(' ')}`).stderr;
@@ -83,7 +83,7 @@ test("a flag named after an environment variable is an alias for the setting's r
   );
 });
 
-test('repeated list flags accumulate, and other repeated flags use the last value', (t) => {
+test('repeating a flag adds to a list setting and overrides any other setting', (t) => {
   const lists =
     '--join a:1,b:1 --service-raft-join-addr b:1,c:1 --http-hosts * --http-hosts a --http-hosts b --http-origins http://a --http-origins http://b';
   const { stdout } = workplace(t).run(
@@ -96,7 +96,7 @@ test('repeated list flags accumulate, and other repeated flags use the last valu
   assert.match(stdout, /^QUORATE_ADVERTISE_ADDRESS +a:1 +from SERVER_ADDRESS$/m);
 });
 
-test('serve --help lists common flags first, and errors mention both the variable and the flag', (t) => {
+test('serve --help lists the most common flags first', (t) => {
   const { run } = workplace(t);
   const flags = [...run('serve --help').stdout.matchAll(/^ {2}(--[\w-]+)/gm)].map(([, flag]) => flag);
   assert.deepEqual(flags.slice(0, 5), ['--name', '--data-dir', '--listen', '--peer-listen', '--join']);

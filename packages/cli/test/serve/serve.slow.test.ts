@@ -86,7 +86,7 @@ const request: JoinRequest = {
   instance: 'i',
 };
 
-test('the HTTP server answers health checks during startup and serves requests once the member is open', async (t) => {
+test('the HTTP server answers health checks while the member is still starting', async (t) => {
   const opened = new EventEmitter();
   let clientAddress = '';
   const starting = start(t, {}, (options) => {
@@ -117,7 +117,7 @@ test('the HTTP server answers health checks during startup and serves requests o
 const refuseWithOptions: OpenMember = ({ segmentBytes, awaitDisk, clusterVersionMax, quotaBytes }) =>
   Promise.reject(new Error([segmentBytes, awaitDisk, clusterVersionMax, quotaBytes].join()));
 
-test('settings that map to member options are passed to the member', async () => {
+test('storage and cluster version settings are passed on to the member', async () => {
   const flags = { segmentBytes: '65536', awaitDisk: 'never', clusterVersionMax: '1', quotaBytes: '12345' };
   await assert.rejects(startServer(config(flags), { openMember: refuseWithOptions, openStandalone, log }), {
     message: '65536,never,1,12345',
@@ -126,14 +126,14 @@ test('settings that map to member options are passed to the member', async () =>
 
 const refuseWithPlace: OpenMember = ({ place }) => Promise.reject(new Error(JSON.stringify(place)));
 
-test('`place` omits options that a custom openMember sets itself', async () => {
+test('options.place omits the settings that a custom openMember() is expected to set', async () => {
   const flags = { quotaBytes: '500000000', heartbeatIntervalMs: '50ms' };
   await assert.rejects(startServer(config(flags), { openMember: refuseWithPlace, openStandalone, log }), {
     message: '{"quotaBytes":500000000}',
   });
 });
 
-test('a member advertises https client URLs once plaintext is no longer allowed', async (t) => {
+test('a member advertises https client URLs when plaintext client connections are not allowed', async (t) => {
   const { certFile: tlsCertFile, keyFile: tlsKeyFile } = new TestCa(t).issue('node1', 'server');
   const told = async (tlsPlain: string): Promise<unknown> => {
     let clientUrls: unknown;
@@ -148,7 +148,7 @@ test('a member advertises https client URLs once plaintext is no longer allowed'
   assert.deepEqual([await told('allowed'), await told('probes')], [undefined, ['https://kv1:2379']]);
 });
 
-test('SERVICE_DEBUG runs without Raft', async (t) => {
+test('the server runs without Raft when SERVICE_DEBUG is set', async (t) => {
   const server = await start(t, { debug: 'true' }, () => Promise.reject(new Error('not this one')));
   assert.equal((await ask(server.address, '/key', 'POST', { key: 'a', value: 'b' })).status, 201);
 });
@@ -163,7 +163,7 @@ test('the server shuts down if the member fails to open', async () => {
   await assert.rejects(ask(address, '/hello'), { kind: 'refused' });
 });
 
-test('a listen error includes the setting, the address and a suggested fix', async (t) => {
+test('the error for a failure to listen includes the setting, the address and a suggested fix', async (t) => {
   const taken = createServer();
   await new Promise<void>((resolve) => {
     taken.listen(0, '127.0.0.1', resolve);
@@ -191,7 +191,7 @@ test('a listen error includes the setting, the address and a suggested fix', asy
   }
 });
 
-test('the server shuts down and reports the reason when its member stops itself', async (t) => {
+test('the server shuts down and reports the reason when its Raft member stops unexpectedly', async (t) => {
   const member = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(member));
   member.settleStopped(new QuorateError('removed', 'rejected', 'this member was removed'));
@@ -252,7 +252,7 @@ test('joining retries until the cluster has a leader', async (t) => {
   assert.equal(((await joining) as JoinResult).memberId, 2);
 });
 
-test('joining fails with the cause on timeout and stops immediately when cancelled', async () => {
+test('joining stops when it times out or is canceled', async () => {
   const nobody = await nobodyAt();
   await assert.rejects(joinCluster(request, { addresses: [nobody], found: false, timeoutMs: 30, log }), {
     name: 'JoinError',
@@ -285,7 +285,7 @@ test('joining retries while the leader still considers a member with the same na
   assert.ok(await joining);
 });
 
-test('a bootstrap member joins an existing cluster instead of creating a second one', async (t) => {
+test('a member that is allowed to bootstrap joins an existing cluster instead of creating a second one', async (t) => {
   const leader = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(leader));
   const addresses = [await nobodyAt(), server.address];
@@ -298,7 +298,7 @@ const openAsNode3: OpenMember = async (options) => {
   return new FakeMember();
 };
 
-test('a bootstrap member creates the cluster as soon as a majority of members report having none', async (t) => {
+test('a member bootstraps a cluster as soon as a majority of members report that no cluster exists', async (t) => {
   const stop = new AbortController();
   const addresses = [await nobodyAt(), await nobodyAt(), await nobodyAt()];
   const [own, second] = addresses;
@@ -317,7 +317,7 @@ test('a bootstrap member creates the cluster as soon as a majority of members re
   await assert.rejects(other, /stopped/);
 });
 
-test('a bootstrap member that reaches no other member waits before it bootstraps a cluster alone', async () => {
+test('a member that cannot reach any peer waits for a timeout before bootstrapping a cluster', async () => {
   const addresses = [await nobodyAt(), await nobodyAt()];
   const begunMs = performance.now();
   const options = { addresses, found: true, timeoutMs: 60_000, waitForOthersMs: 300, log };
@@ -325,7 +325,7 @@ test('a bootstrap member that reaches no other member waits before it bootstraps
   assert.ok(performance.now() - begunMs >= 300);
 });
 
-test('a bootstrap member does not create a cluster while another member is still starting', async () => {
+test('a member does not bootstrap a cluster while another member is still starting', async () => {
   let address = '';
   const stop = new AbortController();
   const openMember: OpenMember = (options) => {
@@ -342,7 +342,7 @@ test('a bootstrap member does not create a cluster while another member is still
   await assert.rejects(other, /stopped/);
 });
 
-test('a signal aborts startup while the member is opening', async () => {
+test('startup can be aborted while the member is being opened', async () => {
   const stop = new AbortController();
   const flags = { raftLeader: 'false', raftJoinAddresses: await nobodyAt() };
   const modules = { openMember: openByJoining, openStandalone, log, signal: stop.signal };
@@ -351,7 +351,7 @@ test('a signal aborts startup while the member is opening', async () => {
   await assert.rejects(starting, /stopped by SIGTERM/);
 });
 
-test('a member gets a `join` callback unless it may bootstrap and has no join addresses', async () => {
+test('a member tries to join a cluster if it has join addresses or is not allowed to bootstrap', async () => {
   const opened: OpenOptions['join'][] = [];
   const openMember = openWith((options) => {
     opened.push(options.join);

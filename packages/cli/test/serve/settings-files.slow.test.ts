@@ -134,7 +134,7 @@ for (const [name, read, blocks, sign, joints] of [
   ['an env file', ofEnvFile, ENV_LINES, '=', [' ', '', '\t', ';', '\\n']],
   ['an etcd configuration file', ofConfigFile, YAML_BLOCKS, ': ', [' ', '', '\t', '\\n']],
 ] as const) {
-  test(`reformatting ${name} yields the same settings or an error, and never leaks a secret`, () => {
+  test(`whitespace or encoding changes in ${name} never silently alter a setting or leak a secret`, () => {
     const original = Buffer.from(blocks.join('\n'));
     const { settings: wanted } = delivered(original, 'file', read);
     assert.notEqual(wanted, undefined);
@@ -149,18 +149,18 @@ for (const [name, read, blocks, sign, joints] of [
   });
 }
 
-test('a security setting accidentally merged into a comment causes a warning', () => {
+test('a warning is shown when a missing newline makes a security setting part of a comment', () => {
   const text = ENV_LINES.join('\n').replace('\nQUORATE_ROOT', ' # a note QUORATE_ROOT');
   const { output } = delivered(Buffer.from(text), 'file', ofEnvFile);
   assert.match(output, /^\S+ line 7: QUORATE_ROOT_PASSWORD= is part of a comment/);
 });
 
-test('a value that appears to contain another variable causes a warning', () => {
+test("a warning is shown when a variable's value contains another NAME=value assignment", () => {
   const { output } = delivered(Buffer.from(ENV_LINES.join('\n').replace('=tls', '=tls TZ=UTC')), 'file', ofEnvFile);
   assert.match(output, /^\S+ line 6: the value of QUORATE_TLS_DIR seems to include another variable/);
 });
 
-test('a drained pipe, broken symlink or oversized settings file is rejected, but /dev/null is accepted', () => {
+test('a settings file is rejected if it is an empty pipe, a broken symlink or too large', () => {
   const { output } = delivered(Buffer.from('A=1'), 'drained pipe', ofEnvFile);
   assert.match(output, /the pipe is empty.* QUORATE_SETTINGS_FILE/);
   symlinkSync('missing', path.join(folder, 'link'));
@@ -189,7 +189,7 @@ const problemsOf = (env: Record<string, string>): unknown => {
   return [result.ok, result.warnings.some((warning) => warning.includes('QUORATE_ROOT_PASSWORD= is part of'))];
 };
 
-test('a mangled security variable in the environment is reported without revealing its value', () => {
+test('a malformed QUORATE_ROOT_PASSWORD variable is reported without revealing the password', () => {
   const joined = `UTC QUORATE_ROOT_PASSWORD=${SECRET}`;
   assert.deepEqual(problemsOf({ TZ: joined }), [true, true]);
   assert.deepEqual(problemsOf({ quorate_join_token: '' }), [true, false]);
@@ -220,12 +220,12 @@ test('a TLS option with a missing value or separator is reported', () => {
   assert.match(said('\n  client-cert-auth:\n'), /client-cert-auth is empty/);
 });
 
-test('a TLS option merged into a comment causes a warning, but a commented-out option does not', () => {
+test('a warning is shown when a missing newline makes a TLS option part of a comment', () => {
   assert.match(outputOf(' # ours  client-cert-auth'), /line 6: client-cert-auth is part of a comment/);
   assert.doesNotMatch(outputOf('\n  # client-cert-auth'), /comment/);
 });
 
-test('a repeated --env-file is rejected, and a key passed instead of a file path is not printed', async () => {
+test('--env-file cannot be repeated, and an encryption key passed to --key-file is never printed', async () => {
   for (const command of [['serve', '--print-config'], ['backup', 'list'], ['undo']]) {
     const { code, err } = await quorate([...command, '--env-file', 'one.env', '--env-file', '/dev/null']);
     assert.deepEqual([code, err.includes('--env-file can be specified only once')], [2, true]);

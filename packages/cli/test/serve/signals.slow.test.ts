@@ -45,7 +45,9 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   });
 }
 
-test('a second signal after the debounce period exits the process immediately', { skip: POSIX }, async (t) => {
+test('a second signal terminates the process immediately if it arrives at least a second after the first', {
+  skip: POSIX,
+}, async (t) => {
   const program = `
     import { onStopSignals } from ${JSON.stringify(SIGNALS)};
     onStopSignals(['SIGINT', 'SIGTERM'], (signal) => console.error('asked by ' + signal));

@@ -53,7 +53,7 @@ async function nextSecond(): Promise<number> {
   return nextMs;
 }
 
-test("undo falls back to the cluster's own backup after compaction and rejects other backups", async (t) => {
+test("undo reads from the cluster's backup when the history has been compacted", async (t) => {
   const [{ address, backup, cluster }, other] = await Promise.all([backedUp(t), backedUp(t)]);
   const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<CliResult> =>
     quorate([...argv, '-e', address], env);
@@ -103,7 +103,7 @@ test("undo falls back to the cluster's own backup after compaction and rejects o
 
 for (const lastIndex of [2, 1]) {
   const evidence = lastIndex === 2 ? 'the timeline record' : 'a marker in the backup';
-  test(`undo distrusts times and revisions if ${evidence} shows that the cluster lost writes`, async (t) => {
+  test(`undo treats the history as unreliable if ${evidence} shows that the cluster lost writes`, async (t) => {
     const { address, backup, cluster } = await backedUp(t);
     const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address], backup);
     await run('put', 'a/1', 'old');
@@ -132,7 +132,7 @@ for (const lastIndex of [2, 1]) {
   });
 }
 
-test('undo --yes changes nothing if the backup cannot confirm the history', async (t) => {
+test("undo --yes changes nothing if the cluster's history cannot be verified against the backup", async (t) => {
   const { address, backup, cluster } = await backedUp(t);
   await quorate(['put', 'a/1', 'old', '-e', address], {});
   const atMs = await nextSecond();
@@ -169,7 +169,7 @@ test('undo --yes changes nothing if the backup cannot confirm the history', asyn
   assert.match(await undo(backup), /reading the backup.*has a different state for that time.*nothing was changed/s);
 });
 
-test('undo --at rejects a backup timestamped by an incorrect clock', async (t) => {
+test("undo --at rejects a backup that was written while the member's clock was wrong", async (t) => {
   const { address, backup, cluster } = await backedUp(t);
   const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address], backup);
   const ahead = t.mock.method(systemWallClock, 'dateMs', () => Date.now() + 3_600_000);
@@ -191,7 +191,7 @@ test('undo --at rejects a backup timestamped by an incorrect clock', async (t) =
   assert.match(err, refusal);
 });
 
-test('undo --at rejects a time affected by a clock error that the member or the backup recorded', async (t) => {
+test("undo --at rejects a time at which a member's clock is known to have been wrong", async (t) => {
   const { address, backup } = await backedUp(t);
   const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<CliResult> =>
     quorate([...argv, '-e', address], env);
@@ -222,7 +222,7 @@ test('undo --at rejects a time affected by a clock error that the member or the 
   }
 });
 
-test('undo to an earlier timeline suggests rerunning with --at, since revisions may be ambiguous', async (t) => {
+test('undo suggests --at instead of --revision when the old state predates a cluster restore', async (t) => {
   const old = await backedUp(t);
   // A transaction names this key twice, and is then too large.
   const body = JSON.stringify({ key: btoa(`a/${'k'.repeat(400_000)}`), value: btoa('v'.repeat(1_000_000)) });

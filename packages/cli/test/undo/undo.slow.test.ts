@@ -66,7 +66,7 @@ async function contents(store: ClientStore): Promise<Record<string, string>> {
   return Object.fromEntries(keyValues.map(({ key, value }) => [key.toString('latin1'), value.toString('latin1')]));
 }
 
-test('undo shows the diff, asks for confirmation, applies it in one revision and is reversible', async (t) => {
+test('undo shows a diff, asks for confirmation and then reverts the keys in a single revision', async (t) => {
   const { store, undo } = await started(t);
   const revision = await fill(store, { 'a/changed': 'old', 'a/deleted': 'gone', 'a/same': '', b: 'old' });
   await store.kv.delete('a/deleted');
@@ -100,7 +100,7 @@ from revision ${latest} back to ${revision}, read from the history: 1 to bring b
   assert.deepEqual(await contents(store), { ...before, 'a/deleted': 'gone' });
 });
 
-test('undo keeps writes made during the confirmation prompt and is unaffected by a compaction', async (t) => {
+test('undo does not overwrite keys that were changed while it waited for confirmation', async (t) => {
   const { store, undo } = await started(t);
   const revision = await fill(store, many(250));
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -131,7 +131,7 @@ test('undo keeps writes made during the confirmation prompt and is unaffected by
   assert.deepEqual([code, await contents(store)], [1, { ...many(250), ...concurrent }]);
 });
 
-test('undo skips and lists leased keys and internal records, and warns about queues', async (t) => {
+test('undo skips leased keys and internal records, and lists them in its output', async (t) => {
   const { store, undo } = await started(t);
   await store.queue('mail').add('hello', { id: 'one' });
   await store.kv.put('was-leased', '', { ttlMs: 600_000 });
@@ -171,7 +171,7 @@ test('undo restores binary keys and large values intact and escapes them in outp
   assert.deepEqual(await contents(store), before);
 });
 
-test('undo stops on a full store, advises against compacting, and succeeds when rerun', async (t) => {
+test('undo fails when the store is full and succeeds when rerun after space is freed', async (t) => {
   const { store, undo, alarm } = await started(t);
   const revision = await fill(store, many(3));
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -187,7 +187,7 @@ test('undo stops on a full store, advises against compacting, and succeeds when 
 const denied = (): Promise<never> => Promise.reject(new StoreError('permission-denied', 'rejected', 'denied'));
 const down = (): Promise<never> => Promise.reject(new StoreError('no-leader', 'rejected', 'the member restarts'));
 
-test('undo waits for free space if it holds the only copy of the old values, even across a restart', async (t) => {
+test('undo waits for free space instead of failing if the old values have already been compacted', async (t) => {
   const { store, undo, alarm } = await started(t);
   const revision = await fill(store, many(250));
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -240,13 +240,13 @@ async function failingHalfWay(
   return { code, err, store, address };
 }
 
-test('a partially applied undo waits while the cluster is unavailable', async (t) => {
+test('undo waits for the cluster to recover from an outage that occurs halfway through', async (t) => {
   const { code, err, store } = await failingHalfWay(t, down, (_, mend) => mend());
   assert.match(err, /^quorate: .*; waiting for the cluster, because .*\n$/);
   assert.deepEqual([code, await contents(store)], [0, many(250)]);
 });
 
-test('an undo that stops halfway after a compaction saves the remaining keys to files', async (t) => {
+test('an interrupted undo saves the remaining keys to files if their history has been compacted', async (t) => {
   for (const fail of [down, denied]) {
     const { code, err, store, address } = await failingHalfWay(t, fail, (text) => {
       // The test runner has a handler of its own.
@@ -267,7 +267,7 @@ function maintenanceOf({ client }: ClientStore): { status(): Promise<object> } {
   return Object.getPrototypeOf(client.maintenance) as ClientStore['client']['maintenance'];
 }
 
-test('undo saves writes that the cluster lost, and fails if an election also occurred', async (t) => {
+test('undo saves a restored key to a file if the key is missing again afterwards', async (t) => {
   for (const [lost, step, exit] of [
     [[], 1, 0],
     [['a/0001'], 1, 1],
@@ -292,7 +292,7 @@ test('undo saves writes that the cluster lost, and fails if an election also occ
   }
 });
 
-test('undo fails and saves the old values if the cluster is replaced before or during its writes', async (t) => {
+test('undo fails and saves the old values if the cluster ID changes while the command is running', async (t) => {
   for (const sameCalls of [1, 2]) {
     const { store, undo } = await started(t);
     const revision = await fill(store, many(3));
@@ -311,7 +311,7 @@ test('undo fails and saves the old values if the cluster is replaced before or d
   }
 });
 
-test("undo respects the server's transaction limits, and an oversized key does not block the others", async (t) => {
+test('undo skips a key that is too large for a transaction and restores the other keys', async (t) => {
   const { store, undo, address } = await started(t, { requestBytesMax: 4_000, txnOperationsMax: 20 });
   const values = { ...many(30), 'a/0003': 'x'.repeat(3_000), 'a/0004': 'x'.repeat(3_000) };
   for (const [key, value] of Object.entries(values)) await store.kv.put(key, value);
@@ -327,7 +327,7 @@ test("undo respects the server's transaction limits, and an oversized key does n
   assert.equal(JSON.parse(readFileSync(savedIn(err)[0] as string, 'utf8')).key, large);
 });
 
-test('an interrupted undo finishes in-flight transactions and does not treat a lost response as a conflict', async (t) => {
+test('an interrupted undo finishes its in-flight transactions, and a rerun restores the remaining keys', async (t) => {
   const { store, undo } = await started(t);
   const revision = await fill(store, many(1000));
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -365,7 +365,7 @@ test('an interrupted undo finishes in-flight transactions and does not treat a l
   assert.match((await undo(revision, ['--yes'])).out, /put back 200 keys/);
 });
 
-test('undo requires permission on the whole prefix, while time lookups require only a login', async (t) => {
+test('undo requires read and write permission on every key under the prefix', async (t) => {
   const { store, member, address } = await started(t);
   const revision = await fill(store, { 'a/mine/1': 'x', 'a/other': 'x' });
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -405,7 +405,7 @@ test('undo restores a delayed job with its remaining delay', async (t) => {
   assert.ok(grantedSeconds > 3_000 && grantedSeconds <= 3_601, `${grantedSeconds} s`);
 });
 
-test('undo restores a job group in order even while a worker is waiting', async (t) => {
+test("undo restores a group's jobs in their original order even while a worker is waiting for jobs", async (t) => {
   const { store, undo } = await started(t);
   const [queue, runs] = [store.queue('a'), [] as unknown[]];
   const values = Array.from({ length: 120 }, (_, value) => value);

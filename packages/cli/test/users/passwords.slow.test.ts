@@ -34,7 +34,7 @@ test('a secret is read from a single-line file in UTF-8 or UTF-16', () => {
   }
 });
 
-test('an empty, multi-line or badly encoded secret is rejected with the reason', () => {
+test('an empty, multi-line or badly encoded secret is rejected with a specific error', () => {
   for (const [bytes, cause] of [
     [Buffer.from(SECRET, 'latin1'), /is not UTF-8/],
     [Buffer.from(' \r\n'), /is empty/],
@@ -63,7 +63,7 @@ test('a password set from a UTF-16 PowerShell file works when typed at login', a
   assert.equal((await run(['user', 'get', 'anna', '--user', 'anna:from a variable'], {})).code, 0);
 });
 
-test('login accepts a password from a file, or from a variable with a trailing newline or quotes', async (t) => {
+test('login ignores a trailing newline or surrounding quotes in the supplied password', async (t) => {
   const run = await guarded(t);
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-password-'));
   t.after(() => rmSync(dir, { recursive: true }));
