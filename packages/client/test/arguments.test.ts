@@ -64,7 +64,7 @@ describe('arguments', () => {
     assert.deepEqual(received, []);
   }
 
-  test('a missing, undefined or invalid key selection is rejected', async () => {
+  test('a missing or invalid key, prefix or range is rejected', async () => {
     const kv = client.kv as unknown as Loose;
     const user: { readonly id?: string } = {};
     for (const name of ['get', 'delete'] as const) {
@@ -105,7 +105,7 @@ describe('arguments', () => {
     await refused(() => make['range']?.({ prefix: user.id }), /must not be undefined/);
   });
 
-  test('all keys are selected by an empty prefix or start key, or by a read without a selection', async () => {
+  test('an empty prefix, an empty start key and a read without bounds each select all keys', async () => {
     await client.kv.range();
     await client.kv.range({ limit: 5 });
     await client.kv.scan({ keysOnly: true }).next();
@@ -263,7 +263,7 @@ describe('arguments', () => {
     );
   });
 
-  test('hand-built operations are validated, and arrays or promises are rejected as operations', async () => {
+  test('a transaction rejects malformed operations and conditions', async () => {
     const txn = client.kv.txn() as unknown as Loose;
     await refused(
       () => txn['do']?.([op.get('a')]),

@@ -20,7 +20,7 @@ import { startServers } from './servers.js';
 
 const { Put } = SERVICES['etcdserverpb.KV'];
 
-test('calls share one timer, one listener per signal, and one write per event loop turn', async (t) => {
+test('concurrent calls share a single timer, abort listener and socket write', async (t) => {
   const { client, opened } = await scene(t, { onRequest: (peer, id) => peer.write(success(id)) });
   await client.call(Put, {});
   const peer = await opened(1);
@@ -55,7 +55,7 @@ test('each call times out at its own deadline, regardless of call order', async 
   assert.deepEqual(await Promise.all(ends), [300, 100, 200, 100]);
 });
 
-test('an expired lease cancels only its own requests, and the connection stays open', async (t) => {
+test('an expired lease cancels the requests that depend on it without closing the connection', async (t) => {
   const values: string[] = [];
   const server = await answeringServer((method, request) => {
     if (method === 'LeaseGrant') return { ID: 1n, TTL: 1 };

@@ -5,7 +5,7 @@ import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
 import { connect as connectBrowser } from '../src/browser/index.js';
 import { connect } from '../src/index.js';
 
-test('connect() accepts options after an address, and ignores the index passed by map()', async (t) => {
+test('connect() accepts options as its second argument and also works as an Array.map() callback', async (t) => {
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   t.after(() => servers.stop());
   const auth = { user: 'root', password: 'for-this-test' };

@@ -17,7 +17,7 @@ import { withoutTickets } from './without-tickets.js';
 const { Put } = SERVICES['etcdserverpb.KV'];
 const KINDS: readonly Kind[] = ['etcd', 'quorate'];
 
-test('many calls can share a signal without a warning', async () => {
+test('many calls can share an AbortSignal without causing a listener leak warning', async () => {
   const warnings: Error[] = [];
   const onWarning = (warning: Error): unknown => warnings.push(warning);
   process.on('warning', onWarning);
@@ -31,7 +31,7 @@ test('many calls can share a signal without a warning', async () => {
   await server.stop();
 });
 
-test('a connection stuck writing a finished call is closed, so that the process can exit', async (t) => {
+test('a connection is closed if the server stops reading and the pending call has timed out', async (t) => {
   const { client, opened } = await scene(t, {
     keepAliveMs: 500,
     keepAliveTimeoutMs: 500,
@@ -48,7 +48,7 @@ test('a connection stuck writing a finished call is closed, so that the process 
   );
 });
 
-test("deadlines and pings work again after an application's test uses fake timers", async (t) => {
+test('deadlines and pings still work after fake timers have been installed and removed', async (t) => {
   const { client } = await scene(t, {
     keepAliveMs: 50,
     keepAliveTimeoutMs: 1000,
@@ -81,7 +81,7 @@ describe('call retries', () => {
     await Promise.all([client.close(), writer.close(), down.stop(), up.stop()]);
   });
 
-  test('a write is retried after a refused stream, but has an unknown outcome after a disconnect', async () => {
+  test('a write is retried after REFUSED_STREAM, but not after a disconnect', async () => {
     let asked = 0;
     const server = await fakeServer((stream, path) => {
       if (isProbe(path)) return;
@@ -95,7 +95,7 @@ describe('call retries', () => {
     await Promise.all([client.close(), server.stop()]);
   });
 
-  test('a call to a silent server times out, and a non-gRPC server is reported as such', async (t) => {
+  test('a call fails if the server never responds or does not speak gRPC', async (t) => {
     const clock = new TestClock(t);
     // The deadline passes when the request has arrived.
     const silent = await fakeServer(() => clock.pass(100));

@@ -57,7 +57,7 @@ test('a write falls back to the preferred endpoint if the leader is partitioned 
   assert.equal(await servedAfter(t, (_, depose) => depose()), HOME);
 });
 
-test('a write stays with a slow leader while the preferred endpoint does not report the leader', async (t) => {
+test('a write keeps waiting for a slow leader if the client cannot check whether the leader has changed', async (t) => {
   let waiting: ServerHttp2Stream | undefined;
   let refusals = 0;
   const header = { clusterId: 9n, memberId: BigInt(LEADER), revision: LEADER, raftTerm: 1 };
@@ -69,7 +69,7 @@ test('a write stays with a slow leader while the preferred endpoint does not rep
   assert.equal(await servedAfter(t, (stream) => (waiting = stream), refusesStatus), LEADER);
 });
 
-test('a client logs in again at its preferred endpoint if only the leader rejects its token', async (t) => {
+test('a client logs in again at its preferred endpoint when the leader rejects the auth token', async (t) => {
   t.mock.method(Math, 'random', () => 0);
   const logins: number[] = [];
   const start = async (id: number): Promise<string> => {

@@ -50,7 +50,7 @@ const continued = (count: number, bytes: number): Buffer[] =>
   Array.from({ length: count }, () => frame(FrameType.continuation, Flag.none, 1, Buffer.alloc(bytes)));
 
 describe('requests', () => {
-  test('a request respects the stream and connection windows, even when SETTINGS shrinks them', async (t) => {
+  test('a request respects the flow-control windows, even when a SETTINGS frame shrinks them', async (t) => {
     const { client, opened } = await scene(t, {
       settings: [[Setting.initialWindowSize, 1000]],
       onRequest: (peer, id) => peer.write(success(id)),
@@ -73,7 +73,7 @@ describe('requests', () => {
     assert.deepEqual(sent, Buffer.from(frameOf(Put.request, request)));
   });
 
-  test('calls beyond MAX_CONCURRENT_STREAMS wait, and one that is canceled meanwhile is never sent', async (t) => {
+  test('calls that exceed MAX_CONCURRENT_STREAMS are queued and can be canceled before they are sent', async (t) => {
     const { client, opened } = await scene(t, { settings: [[Setting.maxConcurrentStreams, 2]] });
     const stop = new AbortController();
     const first = [client.call(Put, { key: KEY }), client.call(Put, { key: KEY })];
@@ -104,7 +104,7 @@ describe('requests', () => {
     await sent;
   });
 
-  test('a request that waits for a full socket can still be canceled without being sent', async (t) => {
+  test("a request is never sent if it times out while the socket's send buffer is full", async (t) => {
     const { client, opened } = await scene(t, {
       settings: [[Setting.initialWindowSize, 2 ** 30]],
       onRequest: (peer, id) => peer.write(windowUpdate(0, 2 ** 28), success(id)),
@@ -119,7 +119,7 @@ describe('requests', () => {
     assert.equal(peer.received(FrameType.headers).length, 2);
   });
 
-  test('an early status ends a request that is still being sent, and frees its stream', async (t) => {
+  test('the client stops sending a request when the server responds early with an error', async (t) => {
     const { client, opened } = await scene(t);
     const put = failure(client.call(Put, { key: KEY, value: Buffer.alloc(100_000) }));
     const peer = await opened(1);
@@ -174,7 +174,7 @@ describe('requests', () => {
     assert.ok(responses.every(({ prevKv }, index) => values[index]?.equals(prevKv?.value ?? KEY)));
   });
 
-  test('a session that has used all its stream ids finishes its calls, and a new one takes over', async (t) => {
+  test('the client opens a new HTTP/2 session when it runs out of stream IDs', async (t) => {
     const { endpoint, peers } = await scene(t, { onRequest: (peer, id) => peer.write(success(id)) });
     const { origins, security, settings } = configOf({ endpoints: [endpoint] });
     const endpoints = new Endpoints(origins, {
@@ -220,7 +220,7 @@ describe('responses', () => {
     assert.equal((await read).count, 7);
   });
 
-  test('messages are reassembled wherever the data is split', () => {
+  test('messages are reassembled regardless of where the data is split', () => {
     const messages = [0, 1, 0, 0, 300, 70_000, 300_000, 0].map((length) => Buffer.alloc(length, length));
     const bytes = Buffer.concat(messages.flatMap((one) => [Buffer.of(0), u32(one.length), one]));
     for (const step of [1, 2, 5, 7, 16_384, bytes.length]) {
@@ -252,7 +252,7 @@ describe('responses', () => {
     await waitUntil(() => granted() > sent * piece(0).length, 'the client grants window again');
   });
 
-  test('the status of a paused stream comes after all its messages', async (t) => {
+  test('a paused stream delivers all of its messages before its final status', async (t) => {
     const { client, opened } = await scene(t);
     const stream = await client.stream(Snapshot);
     const peer = await opened(1);
@@ -273,7 +273,7 @@ describe('responses', () => {
     assert.equal((await failure(stream.next())).message, 'the server sent more than flow control allows');
   });
 
-  test('headers for a canceled call still update the header table', async (t) => {
+  test('response headers for a canceled call still update the HPACK table', async (t) => {
     const { client, opened } = await scene(t);
     const stop = new AbortController();
     const canceled = failure(client.call(Put, { key: KEY }, { signal: stop.signal }));
@@ -291,7 +291,7 @@ describe('responses', () => {
 });
 
 describe('failures', () => {
-  test('after GOAWAY, accepted writes finish, the others are retried, and the connection closes', async (t) => {
+  test('after GOAWAY, writes that the server did not accept are retried on a new connection', async (t) => {
     const { client, opened, peers } = await scene(t, {
       settings: [[Setting.maxConcurrentStreams, 2]],
       onRequest: (peer, id) => peer !== peers[0] && peer.write(success(id)),
@@ -306,7 +306,7 @@ describe('failures', () => {
     await waitUntil(() => peer.socket.closed, 'the old connection is closed');
   });
 
-  test('a write accepted before GOAWAY reports an unknown outcome and the reason on disconnect', async (t) => {
+  test('a write has an unknown outcome if the server accepts it, sends GOAWAY and disconnects', async (t) => {
     const { client, peers } = await scene(t, { onRequest: (peer) => peer.socket.end(goAway(1, 11, 'too_many_pings')) });
     const { outcome, message } = await failure(client.call(Put, { key: KEY }));
     assert.deepEqual([outcome, peers.length], ['unknown', 1]);
@@ -366,7 +366,7 @@ describe('failures', () => {
     [[frame(FrameType.goAway, Flag.none, 0)], /GOAWAY of the wrong size/],
     [[frame(FrameType.settings, 0, 0, settingsPayload([[Setting.maxFrameSize, 1]]))], /MAX_FRAME_SIZE/],
   ];
-  test('a malformed frame closes the connection with the cause, and the next call reconnects', async (t) => {
+  test('a malformed frame closes the connection, and the next call reconnects', async (t) => {
     for (const [frames, message] of ofConnection) {
       const { client, peers } = await scene(t, {
         onRequest: (peer, id) => peer.write(...(peer === peers[0] ? frames : [success(id)])),
@@ -378,7 +378,7 @@ describe('failures', () => {
     }
   });
 
-  test('a server that sends pings and reads nothing is dropped', async (t) => {
+  test('the client disconnects from a server that keeps sending pings but never reads the replies', async (t) => {
     const { client, opened } = await scene(t, { callTimeoutMs: 60_000 });
     const put = failure(client.call(Put, { key: KEY }));
     const { socket } = await opened(1);

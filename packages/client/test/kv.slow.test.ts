@@ -19,7 +19,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await servers.stop();
     });
 
-    test('a put reports whether the key is new, and returns the previous value on request', async () => {
+    test('put() reports whether the key was created and can return the previous value', async () => {
       const first = await client.kv.put('colour', 'blue');
       assert.equal(first.created, true);
       const second = await client.kv.put('colour', new Uint8Array([0xff, 0]), { previous: true });
@@ -33,7 +33,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(await client.kv.get('nothing'), undefined);
     });
 
-    test('a put reports a new key for both small and large values, with or without a TTL', async () => {
+    test('put() reports whether the key was created regardless of value size and TTL', async () => {
       for (const options of kind === 'etcd' ? [{}] : [{}, { ttlMs: 60_000 }]) {
         for (const value of ['', 'small', 'x'.repeat(5_000)]) {
           await client.kv.delete('sized');
@@ -55,7 +55,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       }
     });
 
-    test('a call aborted in the same tick is never sent, however many calls follow it', async () => {
+    test('a call is never sent if it is aborted in the same tick in which it was made', async () => {
       await client.kv.get('warm');
       const aborter = new AbortController();
       const guarded = failure(client.kv.put('guarded', 'x', { signal: aborter.signal }));
@@ -66,7 +66,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(await client.kv.get('guarded'), undefined);
     });
 
-    test('a retained result uses at most twice its size in memory', async () => {
+    test('returned keys and values do not keep a larger buffer in memory', async () => {
       await client.kv.put('kept/1', 'x'.repeat(100));
       await client.kv.put('kept/2', 'y'.repeat(100));
       const { keyValues } = await client.kv.range({ prefix: 'kept/' });
@@ -74,7 +74,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.deepEqual(sizes, [6, 100, 6, 100]);
     });
 
-    test('create and compareAndSet do nothing when the key is not as expected', async () => {
+    test('create() and compareAndSet() write nothing when their precondition fails', async () => {
       const { created, revision } = await client.kv.create('once', '1');
       assert.equal(created, true);
       assert.equal((await client.kv.create('once', '2')).created, false);
@@ -84,7 +84,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal((await client.kv.get('once'))?.value.toString(), '4');
     });
 
-    test('ranges select by prefix or bounds, and a multi-page scan reads a single revision', async () => {
+    test('range() selects keys by prefix or bounds, and scan() reads all pages at the same revision', async () => {
       for (let index = 0; index < 25; index += 1) {
         await client.kv.put(`s/${String(index).padStart(2, '0')}`, `${index}`);
       }
@@ -116,7 +116,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       );
     });
 
-    test('a value is sent once, however large it is', async () => {
+    test('put() can create and overwrite a value close to the request size limit', async () => {
       const value = Buffer.alloc(1_500_000, 7);
       const first = await client.kv.put('large', value);
       const second = await client.kv.put('large', value, { previous: true });

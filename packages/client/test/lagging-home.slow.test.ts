@@ -76,7 +76,7 @@ const LOCAL_READS: Record<string, (store: ClientStore) => Promise<number | undef
   getMany: async ({ kv }) => (await kv.getMany(['a'], LOCAL))[0]?.modRevision,
 };
 for (const [name, read] of Object.entries(LOCAL_READS)) {
-  test(`a serializable ${name}() sees the client's own write, and only the first call needs a quorum`, async (t) => {
+  test(`a serializable ${name}() on a lagging member sees the client's own writes`, async (t) => {
     const members = new Members();
     const store = await members.start(t);
     assert.equal(await members.writeAtLeader(store), await read(store));
@@ -94,7 +94,7 @@ test("status() reflects the client's own write, unless an endpoint is specified"
   assert.equal(members.quorumReads, 0);
 });
 
-test("a hash and a snapshot include the client's write", async (t) => {
+test("hash() and snapshot() include the client's latest write when its preferred member is lagging", async (t) => {
   const members = new Members();
   const store = await members.start(t);
   const { maintenance } = store.client;
@@ -104,7 +104,7 @@ test("a hash and a snapshot include the client's write", async (t) => {
   await pieces.return();
 });
 
-test('follow-up reads skip the quorum without a prior connect() or write, and writes still go to the leader', async (t) => {
+test('only the first read in a transaction needs a quorum, even if the client has never written', async (t) => {
   const members = new Members();
   const store = await members.start(t);
   // The first read vouches for the later ones only for a second.

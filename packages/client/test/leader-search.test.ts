@@ -40,14 +40,14 @@ async function isTaken(
   return isOpen;
 }
 
-test('the client uses the leader unless it refuses, has higher latency, or uses another URL scheme', async (t) => {
+test('the client connects directly to the leader only if it is reachable, nearby and uses the same URL scheme', async (t) => {
   assert.equal(await isTaken(t, LEADER), true);
   assert.equal(await isTaken(t, undefined), false);
   assert.equal(await isTaken(t, LEADER, 60), false);
   assert.equal(await isTaken(t, LEADER, 20, 'https://other:1'), false);
 });
 
-test('the client ignores a follower, a deposed leader, and the leader of another or a restored cluster', async (t) => {
+test("the leader search ignores members that are not the current leader of the client's cluster", async (t) => {
   const changes: readonly Status[] = [
     { header: { clusterId: 9n, memberId: 3n } },
     { leader: 0n },

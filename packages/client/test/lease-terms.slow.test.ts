@@ -75,7 +75,7 @@ describe('lease expiry', () => {
     }, 'a read is answered');
   }
 
-  test('after the event loop is blocked, an expired lease aborts its signal and no write uses it', async (t) => {
+  test('a pending write is canceled if its lease expires while the event loop is blocked', async (t) => {
     const clock = new TestClock(t);
     for (let turns = 0; turns < 40; turns += 8) {
       const { signal } = await client.leases.grant(1);
@@ -95,7 +95,7 @@ describe('lease expiry', () => {
     assert.deepEqual(puts, ['free']);
   });
 
-  test('a process suspended for longer than its lease writes nothing when it resumes', async () => {
+  test("a process that was suspended for longer than its lease's TTL writes nothing when it resumes", async () => {
     const holder = fork(fileURLToPath(new URL('lease-holder.js', import.meta.url)), [server.endpoint]);
     assert.deepEqual(await once(holder, 'message'), ['holding', undefined]);
     const isStopped = (): boolean => readFileSync(`/proc/${holder.pid}/stat`, 'latin1').includes(') T ');
@@ -141,7 +141,7 @@ describe('lease expiry', () => {
     assert.equal(lease.signal.aborted, true);
   });
 
-  test('a lease granted just as the previous one stops its keep-alive is still renewed', async (t) => {
+  test('a new lease is kept alive even if it is granted just as the client stops renewing another lease', async (t) => {
     const clock = new TestClock(t);
     const codec = SERVICES['etcdserverpb.Lease'].LeaseGrant.response;
     const decode = codec.decode.bind(codec);

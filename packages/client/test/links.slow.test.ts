@@ -42,7 +42,7 @@ describe('connections', () => {
     await server.stop();
   });
 
-  test('a canceled write is `rejected` only if no server ever gets it', async () => {
+  test('a canceled write reports the outcome "rejected" only if it never reached a server', async () => {
     const server = await answeringServer(() => ({}));
     const link = await Link.to(server.endpoint);
     link.kept = [];
@@ -76,7 +76,7 @@ describe('connections', () => {
     );
   });
 
-  test('a program that is busy for longer than the timeouts still gets its responses', async (t) => {
+  test('a call still succeeds if its response arrives while the event loop is blocked past the deadline', async (t) => {
     const folder = mkdtempSync(path.join(tmpdir(), 'quorate-busy-'));
     t.after(() => rmSync(folder, { recursive: true }));
     const answers = path.join(folder, 'answers');
@@ -164,7 +164,7 @@ describe('connections', () => {
     await Promise.all([client.close(), silent.stop(), server.stop()]);
   });
 
-  test('the client switches from a learner, which serves no keys, to another member', async () => {
+  test('the client switches to another member when a learner rejects its request', async () => {
     const learner = await fakeServer((stream) => refuse(stream, 9, 'etcdserver: rpc not supported for learner'));
     const server = await answeringServer(() => ({}));
     const client = new Client({ endpoints: [learner.endpoint, server.endpoint] });
@@ -174,7 +174,7 @@ describe('connections', () => {
     await Promise.all([client.close(), learner.stop(), server.stop()]);
   });
 
-  test('watches and lease renewals also switch away from a learner', async (t) => {
+  test('watches and lease renewals switch from a learner to another member', async (t) => {
     const learner = await fakeServer((stream) => refuse(stream, 9, 'etcdserver: rpc not supported for learner'));
     const server = await answeringServer((method) => (method === 'Watch' ? { created: true } : { ID: 1n, TTL: 5 }));
     const clients = [[learner, server], [learner, server], [learner]].map(
@@ -188,7 +188,7 @@ describe('connections', () => {
     assert.equal((await failure(alone.watch({ key: 'a' }).batches().next())).kind, 'invalid');
   });
 
-  test('the only endpoint is reported as unavailable while it rejoins, so that workers wait for it', async (t) => {
+  test('a read fails as "unavailable" while the client\'s only endpoint is rejoining as a learner', async (t) => {
     let isLearner = false;
     const server = await fakeServer((stream) => {
       if (isLearner) return refuse(stream, 9, 'etcdserver: rpc not supported for learner');
@@ -206,7 +206,7 @@ describe('connections', () => {
     assert.deepEqual([await kindAfter(true), await kindAfter(false)], ['invalid', 'unavailable']);
   });
 
-  test('a value does not keep its whole response in memory', async () => {
+  test('holding on to one value does not keep the whole response in memory', async () => {
     const kvs = [
       { key: Buffer.from('small'), value: Buffer.from('four') },
       { key: Buffer.from('large'), value: Buffer.alloc(1_000_000) },

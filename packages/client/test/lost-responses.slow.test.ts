@@ -73,7 +73,7 @@ describe('a write whose response is lost', () => {
   });
   after(() => root.close().then(() => servers.stop()));
 
-  test("fails over from a frozen member, even as the client's first write", async (t) => {
+  test("is retried on another member, even if it is the client's first write", async (t) => {
     const link = await Link.to(servers.endpoints[0] as string);
     const client = new Client({
       endpoints: [link.endpoint, ...servers.endpoints],
@@ -87,21 +87,21 @@ describe('a write whose response is lost', () => {
     assert.equal(await versionOf('app/first'), 1);
   });
 
-  test('reports that it created its key without an extra request', async (t) => {
+  test('needs no extra request to find out whether it created the key', async (t) => {
     const { relay, store, kv } = await relayed(t, servers, { auth: APP });
     const call = t.mock.method(wireOf(store.client).calls, 'call');
     relay.loseNext();
     assert.deepEqual([(await kv.put('app/fresh', '1')).created, call.mock.callCount()], [true, 1]);
   });
 
-  test('increments once, and returns its own sum', async (t) => {
+  test('increments a counter only once and returns the original result', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     relay.loseNext(() => root.kv.increment('app/sum', { by: 10 }));
     assert.deepEqual([await kv.increment('app/sum'), relay.writes], [1, 2]);
     assert.equal(String((await kv.get('app/sum'))?.value), '11');
   });
 
-  test('returns the branch and the reads of the first attempt', async (t) => {
+  test('returns the transaction results of the first attempt', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     const { revision: earlier } = await kv.put('app/read/a', 'first');
     relay.loseNext(() => root.kv.put('app/read/a', 'later'));
@@ -117,7 +117,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([relay.writes, await versionOf('app/read/b')], [2, 1]);
   });
 
-  test('returns what it deleted, and does not delete a key written later', async (t) => {
+  test('returns the originally deleted value and does not delete the key a second time', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     await kv.put('app/deleted', 'first');
     relay.loseNext(() => root.kv.put('app/deleted', 'later'));
@@ -126,7 +126,7 @@ describe('a write whose response is lost', () => {
     assert.equal(await versionOf('app/deleted'), 1);
   });
 
-  test('reports that it created the key', async (t) => {
+  test('still reports that it created the key', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     relay.loseNext();
     const { created, revision } = await kv.put('app/created', 'value');
@@ -134,7 +134,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([created, relay.writes, version, modRevision], [true, 2, 1, revision]);
   });
 
-  test('grants one lease, and revokes it without an error', async (t) => {
+  test('grants or revokes a lease exactly once', async (t) => {
     const { relay, store } = await relayed(t, servers, { auth: APP });
     relay.loseNext();
     const { id } = await store.leases.grant({ ttlMs: 600_000, keepAlive: false });
@@ -144,7 +144,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([await root.leases.list(), relay.writes], [[], 2]);
   });
 
-  test('fails with its original error, even if it would now succeed', async (t) => {
+  test('fails with the error of its first attempt, even if a new attempt would succeed', async (t) => {
     const { relay, store, kv } = await relayed(t, servers, { auth: ROOT });
     relay.loseNext(() => root.leases.grant({ id: 7n, ttlMs: 600_000, keepAlive: false }));
     await assert.rejects(kv.put('leased', 'value', { lease: 7n }), { code: 'lease-not-found', outcome: 'rejected' });
@@ -152,7 +152,7 @@ describe('a write whose response is lost', () => {
     await store.leases.revoke(7n);
   });
 
-  test('is applied once, with an unknown outcome, if its result was too large to keep', async (t) => {
+  test('reports an unknown outcome if its result was too large for the server to cache', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     await kv.put('app/large', Buffer.alloc(100_000));
     relay.loseNext();
@@ -160,7 +160,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([relay.writes, await versionOf('app/large')], [2, 2]);
   });
 
-  test('reports whether it created its key, even if the old value was large or the key is gone', async (t) => {
+  test('reports whether it created the key, even if another client has since deleted the key', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     // The server has a fast path for the first two.
     for (const options of [{}, { ttlMs: 60_000 }, { keepLease: true }]) {
@@ -173,7 +173,7 @@ describe('a write whose response is lost', () => {
     assert.equal((await kv.put('app/cart', '[]')).created, true);
   });
 
-  test('is not sent as a new write by the fallback for stores without sessions', async (t) => {
+  test('is not applied a second time by withFallback()', async (t) => {
     const { relay, store, kv } = await relayed(t, servers, { auth: APP });
     await kv.put('app/log', Buffer.alloc(100_000));
     relay.loseNext();
@@ -184,7 +184,7 @@ describe('a write whose response is lost', () => {
     assert.equal(await versionOf('app/log'), 2);
   });
 
-  test('has an unknown outcome if its retry is denied', async (t) => {
+  test('has an unknown outcome if the retry fails with "permission denied"', async (t) => {
     await root.client.auth.grantPermission('app', 'readwrite', { prefix: 'lent/' });
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     relay.loseNext(() => root.client.auth.revokePermission('app', { prefix: 'lent/' }));
@@ -193,7 +193,7 @@ describe('a write whose response is lost', () => {
   });
 
   for (const days of [-1, 1]) {
-    test(`is applied once by a client whose clock is off by ${days} day`, async (t) => {
+    test(`is applied exactly once when the client's clock is off by ${days} day`, async (t) => {
       const { relay, store, kv } = await relayed(t, servers, { auth: APP });
       const clock = { nowMs: () => systemClock.nowMs(), dateMs: () => Date.now() + days * DAY_MS };
       Object.assign(wireOf(store.client).calls, { requestIds: new RequestIdIssuer(clock) });
@@ -204,7 +204,7 @@ describe('a write whose response is lost', () => {
     });
   }
 
-  test('can be as large as a write without a request id', async (t) => {
+  test('is retried successfully even if it is as large as the request size limit allows', async (t) => {
     const plain = await connect({ endpoints: servers.endpoints, auth: APP });
     t.after(() => plain.close());
     withoutTickets(t, plain.client);
@@ -226,7 +226,7 @@ describe('a write whose response is lost', () => {
   });
 });
 
-test('a retried write gets its result even if the store has become full', async (t) => {
+test('a retried write returns its original result even if the store has since become full', async (t) => {
   const [servers, direct] = await sole(t, { 'quota-backend-bytes': String(2 ** 20) });
   const { relay, kv } = await relayed(t, servers);
   const fill = async (): Promise<never> => {
@@ -240,7 +240,7 @@ test('a retried write gets its result even if the store has become full', async 
   assert.deepEqual([(await kv.delete('a')).deleted, relay.writes], [1, 2]);
 });
 
-test('a cluster restored at the same address rejects a retried write, but accepts new ones', async (t) => {
+test('a retried write is not applied if the cluster was restored from a backup after the first attempt', async (t) => {
   const [servers, direct] = await sole(t);
   const { relay, kv } = await relayed(t, servers, { keepAliveMs: 600_000 });
   const [member, file] = [servers.member(0), path.join(servers.folder, 'backup.db')];
@@ -261,7 +261,7 @@ test('a cluster restored at the same address rejects a retried write, but accept
   assert.deepEqual([relay.writes, await kv.increment('sum')], [2, 2]);
 });
 
-test("a merge that exceeds the leader's limit is not resent in another form", async (t) => {
+test('merge() fails as invalid when the JSON document is too large', async (t) => {
   const [, root] = await sole(t);
   await root.kv.put(
     'wide',

@@ -25,7 +25,7 @@ for (const [name, open] of [
   ['the client', connect],
   ["the browser's client", connectFromBrowser],
 ] as const) {
-  test(`internal reads by ${name} continue while data arrives, but explicit deadlines still apply`, {
+  test(`reads made by ${name} can exceed the default timeout as long as data keeps arriving`, {
     timeout: 120_000,
   }, async (t) => {
     const { near, link } = await behindLinks(t);
@@ -63,7 +63,9 @@ for (const [name, open] of [
   });
 }
 
-test('a read fails if every attempt is interrupted at the same point', { timeout: 120_000 }, async (t) => {
+test('a read eventually fails if the connection drops partway through every response', {
+  timeout: 120_000,
+}, async (t) => {
   const { near, link } = await behindLinks(t);
   await near.kv.put('a/1', LARGE);
   link.bytesBackMax = 40_000;
@@ -73,7 +75,7 @@ test('a read fails if every attempt is interrupted at the same point', { timeout
 });
 
 for (const direction of ['uploads', 'downloads']) {
-  test(`a lock survives its holder's slow ${direction}, and the extra connection closes afterwards`, async (t) => {
+  test(`a client keeps its lock while large ${direction} saturate a slow connection`, async (t) => {
     const { near, link } = await behindLinks(t);
     await near.kv.put('large', LARGE);
     await using store = await connect(link.endpoint);
@@ -89,7 +91,7 @@ for (const direction of ['uploads', 'downloads']) {
 }
 
 for (const members of [1, 3]) {
-  test(`a cache reloads after its ${members}-member cluster is wiped and refilled, but not after a restart`, async (t) => {
+  test(`a cache reloads when its ${members}-member cluster is wiped, but not when the members merely restart`, async (t) => {
     const { servers, near, links } = await behindLinks(t, members);
     const put = (key: string, value: string) => waitUntil(() => near.kv.put(key, value));
     await put('a/large', LARGE);

@@ -41,7 +41,7 @@ async function behindBalancer(t: TestContext, ...targets: readonly { readonly li
 }
 
 describe('members behind a single address', { concurrency: true, timeout: 30_000 }, () => {
-  test('a client switches away from a leaderless member, even if it first reconnects to the same one', async (t) => {
+  test('a client keeps reconnecting until it reaches a member that has a leader', async (t) => {
     const [cutOff, sound] = [await member(t, 1), await member(t, 2)];
     const { client } = await behindBalancer(t, cutOff, cutOff, sound);
     cutOff.refuses = (method) => method !== 'Status';
@@ -49,7 +49,7 @@ describe('members behind a single address', { concurrency: true, timeout: 30_000
     await waitUntil(() => cutOff.link.connections === 0, 'the old connections are closed');
   });
 
-  test('a client switches away from a frozen member and keeps its lease', async (t) => {
+  test('a client switches away from an unresponsive member without losing its lease', async (t) => {
     const [frozen, sound] = [await member(t, 1), await member(t, 2)];
     const { client } = await behindBalancer(t, frozen, frozen, sound);
     const { signal } = await client.leases.grant(6);
@@ -59,7 +59,7 @@ describe('members behind a single address', { concurrency: true, timeout: 30_000
     assert.equal(signal.aborted, false);
   });
 
-  test('a client keeps its connection while new ones are refused', async (t) => {
+  test('a client keeps its current connection if a new connection reaches a member that rejects requests', async (t) => {
     const [own, other] = [await member(t, 1), await member(t, 2)];
     const { client } = await behindBalancer(t, own, other);
     other.refuses = () => true;
@@ -67,7 +67,7 @@ describe('members behind a single address', { concurrency: true, timeout: 30_000
     assert.equal((await client.kv.range({})).revision, 1);
   });
 
-  test('many rejected calls to a single server share their reconnection attempts', async (t) => {
+  test('a burst of rejected calls causes only a few reconnections', async (t) => {
     const lone = await member(t, 1);
     const { client, counts } = await behindBalancer(t, lone);
     lone.refuses = (method) => method !== 'Status' && counts.dials < 3;
@@ -88,7 +88,7 @@ describe('members behind a single address', { concurrency: true, timeout: 30_000
   });
 });
 
-test('concurrent dials to one host name share a DNS lookup', async (t) => {
+test('concurrent connection attempts to the same host name share a DNS lookup', async (t) => {
   const lookup = t.mock.method(dns, 'lookup', () => undefined);
   const client = new Client({ endpoints: ['slow.invalid:1'], connectTimeoutMs: 5, backoffMs: 1 });
   t.after(() => client.close());
@@ -96,7 +96,7 @@ test('concurrent dials to one host name share a DNS lookup', async (t) => {
   assert.equal(lookup.mock.callCount(), 1);
 });
 
-test('successive dials rotate through the addresses of a host name', (t) => {
+test('successive connection attempts rotate through the IP addresses of a host name', (t) => {
   const all = ['127.0.0.1', '127.0.0.2', '::1'].map((address) => ({ address, family: address === '::1' ? 6 : 4 }));
   t.mock.method(dns, 'lookup', (_: string, __: object, done: (error: null, found: object) => void) => done(null, all));
   const orders: unknown[] = [];
@@ -104,7 +104,7 @@ test('successive dials rotate through the addresses of a host name', (t) => {
   assert.deepEqual(orders, [all, [all[1], all[0], all[2]], all]);
 });
 
-test('a failed dial reports the error for each address, and the next dial uses a longer timeout', async (t) => {
+test('a failed connection attempt reports the error for each IP address', async (t) => {
   const all = [
     { address: '127.0.0.1', family: 4 },
     { address: '::1', family: 6 },

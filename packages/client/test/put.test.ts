@@ -21,12 +21,12 @@ async function methodsAt(isQuorate: boolean): Promise<readonly string[]> {
   return methods;
 }
 
-test('put() uses the Put RPC on Quorate, and on other servers only for small values without a lease', async () => {
+test('put() uses a transaction for large or leased values only if the server is not Quorate', async () => {
   assert.deepEqual(await methodsAt(true), ['Put', 'Put', 'Put', 'Put']);
   assert.deepEqual(await methodsAt(false), ['Put', 'Txn', 'Txn', 'Txn']);
 });
 
-test('a put with a TTL uses the fallback if etcd has replaced Quorate', async () => {
+test('put() with a TTL still succeeds after the Quorate server is replaced by etcd', async () => {
   const { grpcCode, text } = ETCD_ERRORS.LeaseProvided;
   const call = async ({ name }: { name: string }): Promise<object> => {
     if (name === 'Put') throw new ClientError(grpcCode, 'invalid', text);
@@ -36,7 +36,7 @@ test('a put with a TTL uses the fallback if etcd has replaced Quorate', async ()
   assert.equal((await kv.put('a', 'small', { ttlMs: 1_000 })).revision, 5);
 });
 
-test('a retried put does not infer a new key from a missing previous value, which 0.7.0 omits', async () => {
+test('a retried put() does not report the key as created just because the response has no previous value', async () => {
   const key = Buffer.from('a');
   const call = (
     method: { name: string },

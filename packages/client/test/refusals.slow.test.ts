@@ -31,7 +31,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await failure(client.kv.put('a', '2'))).kind, 'outcome-unknown');
   });
 
-  test('a write that an overloaded 0.7.0 member rejects unread is retried, but an evicted one is not', async (t) => {
+  test('a write to an overloaded 0.7.0 member is retried after RESOURCE_EXHAUSTED, but not after UNAVAILABLE', async (t) => {
     const statuses = [8, 8, 0, 14];
     const server = await fakeServer((stream, path) => {
       const status = path.endsWith('Put') ? (statuses.shift() ?? 0) : 0;
@@ -43,7 +43,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await failure(kv.put('a', '2'))).kind, 'outcome-unknown');
   });
 
-  test('an error code overrides the message, and an unknown code falls back to the gRPC status', async (t) => {
+  test('an error is classified by its quorate-refusal trailer instead of its message text', async (t) => {
     const codes = ['NoRoom', 'RateLimited', 'FromTheFuture'];
     const server = await fakeServer((stream, path) => {
       if (!path.endsWith('Put')) return succeed(stream);
@@ -63,7 +63,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await watch.batches().next()).value?.revision, 7);
   });
 
-  test('a watch without a password, as with certificate auth, reopens once if its login is outdated', async (t) => {
+  test('a client without a password retries a watch once after an "invalid auth token" error', async (t) => {
     let streams = 0;
     const server = await fakeServer((stream) => {
       stream.respond({ ':status': 200, 'content-type': 'application/grpc' });
@@ -74,7 +74,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal(streams, 2);
   });
 
-  test('a request that is too large for a proxy is invalid, and is sent once', async (t) => {
+  test('a request is not retried when a proxy rejects it as too large', async (t) => {
     let requests = 0;
     const proxy = await fakeServer((stream) => {
       requests += 1;
@@ -85,7 +85,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal(requests, 1);
   });
 
-  test('add() has one default deadline for all its attempts', async (t) => {
+  test('all retries of queue.add() share a single default deadline', async (t) => {
     let requests = 0;
     const stalled = await fakeServer((stream, path) => (path.endsWith('Txn') ? (requests += 1) : succeed(stream)));
     const client = clientOf(t, stalled, { callTimeoutMs: 500 });
@@ -95,7 +95,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     assert.ok(requests <= 2, `${requests} requests`);
   });
 
-  test('calls beyond callsMax wait in order, until their deadline or signal', async (t) => {
+  test('calls that exceed callsMax are queued in order and can time out or be aborted while waiting', async (t) => {
     const keys: string[] = [];
     const gate = new EventTarget();
     const opened = once(gate, 'open');
@@ -123,7 +123,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     await assert.rejects(client.kv.get('a', { deadlineMs: 600_000 }), { code: 'busy' });
   });
 
-  test("watches beyond a proxy's stream limit all start, and block no calls", async (t) => {
+  test("watches and calls still work when there are more watches than a proxy's stream limit allows", async (t) => {
     const options = { settings: { maxConcurrentStreams: 4 } };
     const client = clientOf(t, await answeringServer(() => ({ created: true }), options));
     const watches = Array.from({ length: 14 }, () => client.watch());
@@ -132,7 +132,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     assert.ok(watches.every(({ resumptions }) => resumptions === 0));
   });
 
-  test('lock() replaces a lease that expires while it queues, and a lost lock reports `lock-lost`', async (t) => {
+  test('lock() gets a new lease if its first lease expires before the lock is acquired', async (t) => {
     let grants = 0n;
     const server = await answeringServer((method) => {
       if (method === 'LeaseGrant') return { ID: (grants += 1n), TTL: 1 };

@@ -135,20 +135,20 @@ test("a new watch starts after the client's own latest write", async (t) => {
   }
 });
 
-test('writes follow a new leader', async (t) => {
+test('writes go to the new leader after a leader change', async (t) => {
   const { store, other } = await routed(t);
   await operator.maintenance.moveLeader((await operator.maintenance.status({ endpoint: other })).memberId);
   await takes({ [other]: 1 }, () => store.kv.put('a', '1'));
 });
 
-test('writes go through the preferred endpoint, once each, when the leader stops responding', async (t) => {
+test('writes fall back to the preferred endpoint when the leader stops responding', async (t) => {
   const { store, home, toLeader } = await routed(t);
   toLeader.isSilent = true;
   assert.equal(await store.kv.increment('counter'), 1);
   await takes({ [home]: 1 }, () => store.kv.put('a', '1'));
 });
 
-test("a transaction's follow-up reads succeed without a quorum", async (t) => {
+test('only the first read in a transaction needs a quorum', async (t) => {
   const { home, other, leader } = await roles();
   const store = await connected(t, home);
   await store.kv.put('b', '2');

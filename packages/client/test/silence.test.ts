@@ -50,7 +50,7 @@ class Scene {
   }
 }
 
-test('an unresponsive member is reported after 350 ms, then every second until data arrives', () => {
+test('a silent member is reported as unresponsive after 350 ms and then once per second', () => {
   const scene = new Scene();
   assert.equal(scene.untilSilent(), 350);
   scene.pass(2_000);
@@ -59,7 +59,7 @@ test('an unresponsive member is reported after 350 ms, then every second until d
   assert.equal(scene.silence.isUnresponsive, false);
 });
 
-test('a member that answers pings during a slow request is still monitored', () => {
+test('a member that stops answering pings during a slow request is reported as unresponsive', () => {
   const scene = new Scene();
   for (const probes of [1, 2, 3]) {
     while (scene.probes < probes && scene.nowMs < 60_000) scene.pass(TICK_MS, scene.answerPing);
@@ -69,7 +69,7 @@ test('a member that answers pings during a slow request is still monitored', () 
   assert.deepEqual([scene.probes, scene.untilSilent()], [3, 1_300]);
 });
 
-test('a member that sends no response gets two pings', () => {
+test('a member that answers pings is pinged only twice while a request is pending', () => {
   const scene = new Scene();
   scene.pass(20_000, scene.answerPing);
   assert.deepEqual([scene.pings, scene.reports], [2, []]);
@@ -77,7 +77,7 @@ test('a member that sends no response gets two pings', () => {
   assert.equal(scene.untilSilent(), 400);
 });
 
-test('a pause of the client process counts as one tick', () => {
+test('a member is not reported as unresponsive just because the client process was paused', () => {
   const scene = new Scene();
   scene.pass(100);
   scene.nowMs += 60_000;
@@ -85,7 +85,7 @@ test('a pause of the client process counts as one tick', () => {
   assert.deepEqual([scene.pings, scene.reports], [1, []]);
 });
 
-test('a ping gets extra time during a download or an upload', () => {
+test('the ping timeout is extended while a download or upload is in progress', () => {
   const scene = new Scene();
   scene.silence.ping();
   scene.pass(10_000, () => scene.respond());
@@ -94,7 +94,7 @@ test('a ping gets extra time during a download or an upload', () => {
   assert.equal(scene.untilSilent(), 1_400);
 });
 
-test('a distant member gets a longer timeout, and a slow member gets one for a minute', () => {
+test('the ping timeout is longer for a member with high latency or a recent slow response', () => {
   const distant = new Scene(600);
   assert.equal(distant.untilSilent(), 950);
 
@@ -110,7 +110,7 @@ test('a distant member gets a longer timeout, and a slow member gets one for a m
   assert.equal(slow.untilSilent(), 400);
 });
 
-test('a network outage extends the next timeout by at most two seconds', () => {
+test('a network outage extends the next ping timeout by at most two seconds', () => {
   const scene = new Scene();
   scene.untilSilent();
   scene.pass(6_000);

@@ -40,7 +40,7 @@ const leases: Answer = (method) => ({ ID: 1n, TTL: method === 'LeaseGrant' ? 9 :
 const grantsOnly: Answer = (method, request) => (method === 'LeaseGrant' ? leases(method, request) : undefined);
 
 describe('when a member stops responding', { concurrency: true, timeout: 30_000 }, () => {
-  test('reads and new writes fail over, while a write already sent waits for its response', async (t) => {
+  test('reads and new writes fail over, but a write that was already sent keeps waiting for its response', async (t) => {
     const { client, link, seen } = await pair(t, () => ({}));
     withoutTickets(t, client);
     link.isSilent = true;
@@ -53,13 +53,13 @@ describe('when a member stops responding', { concurrency: true, timeout: 30_000 
     assert.deepEqual(seen[1], ['Range', 'DeleteRange']);
   });
 
-  test('add() fails over, because the job id makes it safe to retry', async (t) => {
+  test('queue.add() fails over, because the job ID makes a retry safe', async (t) => {
     const { client, link } = await pair(t, () => ({ succeeded: true }));
     link.isSilent = true;
     assert.equal((await new ClientStore(client).queue('q').add(1, { deadlineMs: 600_000 })).added, true);
   });
 
-  test('calls stay with that member while no other endpoint responds', async (t) => {
+  test('calls keep waiting for that member if no other endpoint responds', async (t) => {
     const { client, link, seen, other } = await pair(t, () => ({}));
     await other.stop();
     const gone = await Link.to(other.endpoint);
@@ -95,7 +95,7 @@ describe('when a member stops responding', { concurrency: true, timeout: 30_000 
     assert.equal((await events.next()).value?.keyValue.modRevision, 8);
   });
 
-  test('a watch whose revision is compacted elsewhere does not fail over until the connection is lost', async (t) => {
+  test('a watch delays failing over if the other member has compacted the revision that the watch needs', async (t) => {
     const paths: string[] = [];
     const compacted = await fakeServer((stream, path) => {
       paths.push(path.split('/').at(-1) ?? '');
@@ -125,7 +125,7 @@ describe('when a member stops responding', { concurrency: true, timeout: 30_000 
     assert.deepEqual(seen[1], ['LeaseKeepAlive']);
   });
 
-  test('lease renewals fail over even if the member still answers pings', async (t) => {
+  test('lease renewals fail over even if the connection still answers HTTP/2 pings', async (t) => {
     const { client, seen } = await pair(t, grantsOnly, leases);
     const { signal } = await client.leases.grant(9);
     await waitUntil(() => seen[1].length > 0 || signal.aborted, 'the lease is renewed or lost');

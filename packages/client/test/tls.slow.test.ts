@@ -14,7 +14,7 @@ import { Client, type TlsOptions } from '../src/index.js';
 import { Endpoints } from '../src/transport/endpoints.js';
 import { succeed } from './fake-server.js';
 
-test('a client reloads certificates without a restart, and keeps the old ones while a file is incomplete', async (t) => {
+test('a client switches to a new certificate once both the certificate and key files have been replaced', async (t) => {
   const ca = new TestCa(t);
   const server = createSecureServer({ ...ca.issue('server', 'server'), ca: ca.pair.cert, requestCert: true });
   const names: unknown[] = [];
@@ -50,7 +50,7 @@ async function dial(endpoint: string, tls: TlsOptions): Promise<void> {
   await new Endpoints(origins, { settings, security, leaseClock, probe: () => Promise.resolve(true) }).any();
 }
 
-test('certificate errors explain the fix', async (t) => {
+test('certificate errors include advice on how to fix them', async (t) => {
   const [ca, other] = [new TestCa(t), new TestCa(t, 'other CA')];
   const server = createSecureServer({ ...ca.issue('server', 'server'), ca: ca.pair.cert, requestCert: true });
   server.on('stream', (stream) => succeed(stream));
@@ -87,7 +87,7 @@ test('certificate errors explain the fix', async (t) => {
   for (const [endpoint, tls, expected] of rows) await assert.rejects(dial(endpoint, tls), expected);
 });
 
-test('a reset right after the handshake is explained as a refused certificate', async (t) => {
+test('a connection reset right after the TLS handshake is reported as a client certificate problem', async (t) => {
   const ca = new TestCa(t);
   const server = createServer({ ...ca.issue('server', 'server'), ALPNProtocols: ['h2'] });
   server.on('connection', (socket: Socket) => server.once('secureConnection', () => socket.resetAndDestroy()));
@@ -97,7 +97,7 @@ test('a reset right after the handshake is explained as a refused certificate', 
   await assert.rejects(dial(endpoint, { caFile: ca.caFile }), /the client certificate may be missing/);
 });
 
-test('errors for an https:// endpoint point to the load balancer or proxy, not the URL scheme', async (t) => {
+test('a connection error suggests checking the load balancer or proxy if the endpoint already uses https://', async (t) => {
   const ca = new TestCa(t);
   const balancer = createPlainServer((socket) => socket.resume().end());
   const proxy = createServer(ca.issue('server', 'server'), (socket) => {
@@ -115,7 +115,7 @@ test('errors for an https:// endpoint point to the load balancer or proxy, not t
   }
 });
 
-test('trusting an intermediate CA accepts its own servers, but not those of a sibling CA', async (t) => {
+test('a client that trusts an intermediate CA rejects server certificates issued by a sibling CA', async (t) => {
   const root = new TestCa(t, 'root');
   const [ours, sister] = [new TestCa(t, 'ours', root), new TestCa(t, 'sister', root)];
   const server = createSecureServer(ours.issue('server', 'server'));
@@ -131,7 +131,7 @@ test('trusting an intermediate CA accepts its own servers, but not those of a si
   await assert.rejects(dial(endpoint, { caFile: sister.caFile }), /signed by an unknown CA/);
 });
 
-test('revocation lists are checked up to the root when the CAs include an intermediate', async (t) => {
+test('revocation lists are checked for the whole chain when an intermediate CA is used', async (t) => {
   const root = new TestCa(t, 'root');
   const issuing = new TestCa(t, 'issuing', root);
   const own = issuing.issue('server', 'server');
@@ -150,7 +150,9 @@ test('revocation lists are checked up to the root when the CAs include an interm
   assert.equal(await client.kv.get('a'), undefined);
 });
 
-test("Bun checks the server's name, and calls checkServerIdentity", { skip: skipWithout('bun') }, async (t) => {
+test("on Bun, the client verifies the server's host name and calls checkServerIdentity()", {
+  skip: skipWithout('bun'),
+}, async (t) => {
   const ca = new TestCa(t);
   const server = createSecureServer(ca.issue('server', 'server', ['member.test']));
   let requests = 0;
@@ -189,7 +191,7 @@ test("Bun checks the server's name, and calls checkServerIdentity", { skip: skip
   assert.equal(requests, 3);
 });
 
-test('revocation lists are refused on Bun and Deno, which ignore them', (t) => {
+test('the tls.crl option is rejected on Bun and Deno, which would silently ignore it', (t) => {
   const ca = new TestCa(t);
   const options = { endpoints: ['https://a:1'], tls: { crl: ca.revoke(ca.issue('server', 'server')) } };
   for (const runtime of ['bun', 'deno']) {

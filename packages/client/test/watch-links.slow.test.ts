@@ -72,7 +72,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await passDuring(clock, Promise.all([far.close(), link.close()]));
     });
 
-    test('a watch can be closed while waiting, and can be iterated only once', async () => {
+    test('a watch can be closed while it waits for events, and can be iterated only once', async () => {
       const watch = client.watch({ key: 'nothing happens here' });
       const events = watch[Symbol.asyncIterator]();
       const next = events.next();
@@ -101,7 +101,7 @@ test('a watch resumes with a new token when etcd rejects the old one', async () 
 });
 
 describe('watches and leases with authentication', { skip: skipOf('etcd') }, () => {
-  test('watches and lease renewals fetch a new token when theirs becomes invalid', async (context) => {
+  test('watches and lease renewals fetch a new auth token when the current token becomes invalid', async (context) => {
     const servers = await startServers('etcd');
     context.after(() => servers.stop());
     const link = await Link.to(servers.endpoints[0] as string);
@@ -161,7 +161,7 @@ for (const [name, storeRevision] of [
   });
 }
 
-test('after an outage, a cache detects changed values at the same revisions, and current() waits for it', async (t) => {
+test('after reconnecting, a cache detects a changed value even if its revision is the same', async (t) => {
   let value = 'old';
   let [watches, reads] = [0, 0];
   const server = await answeringServer(async (method) => {
@@ -183,7 +183,7 @@ test('after an outage, a cache detects changed values at the same revisions, and
   assert.equal(String(routes.get('a')), 'new');
 });
 
-test('after an outage, follow() detects a changed value at the same revision', async (t) => {
+test('after reconnecting, follow() detects a changed value even if its revision is the same', async (t) => {
   let value = 'old';
   let watches = 0;
   const server = await answeringServer(async (method) => {

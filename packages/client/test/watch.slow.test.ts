@@ -23,7 +23,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await servers.stop();
     });
 
-    test('a watch reports puts and deletes with the previous values, from its start revision', async () => {
+    test('a watch reports every put and delete since its start revision, including previous values', async () => {
       const { revision } = await client.kv.put('w/a', '1');
       await client.kv.put('w/a', '2');
       await client.kv.put('elsewhere', '3');
@@ -51,7 +51,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await batches.return();
     });
 
-    test('a watch on a compacted revision fails with the oldest available revision', async () => {
+    test('a watch on a compacted revision fails with an error that reports the oldest available revision', async () => {
       const { revision } = await client.kv.put('c', '1');
       await client.kv.put('c', '2');
       await client.kv.compact(revision + 1);
@@ -61,7 +61,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.deepEqual([error.etcdName, error.compactRevision], ['Compacted', revision + 1]);
     });
 
-    test('a watch ends quietly when it is aborted', async () => {
+    test('a watch ends without an error when it is aborted', async () => {
       const stop = new AbortController();
       const watch = client.watch({ key: 'q', signal: stop.signal });
       const over = drain(watch);
@@ -70,7 +70,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await over;
     });
 
-    test('a lease is renewed, and its keys are deleted when it is revoked', async () => {
+    test('a lease is renewed automatically, and revoking it deletes its keys', async () => {
       const lease = await client.leases.grant(5);
       await client.kv.put('leased', 'x', { lease: lease.id });
       let lastSeconds = Number.POSITIVE_INFINITY;
