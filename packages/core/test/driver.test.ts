@@ -36,17 +36,17 @@ function roundsUntilTurn(first: number, further: number, roundMs: number): numbe
   return rounds ?? 0;
 }
 
-describe('a turn under load', () => {
-  it('does not wait after a single input', () => {
+describe('input batching', () => {
+  it('processes a single input without waiting for more', () => {
     assert.equal(roundsUntilTurn(1, 0, 0.01), 1);
   });
 
-  it('waits until an event loop iteration brings no new input', () => {
+  it('continues until an event loop iteration brings no new input', () => {
     assert.equal(roundsUntilTurn(2, 0, 0.01), 2);
     assert.equal(roundsUntilTurn(2, 3, 0.01), 5);
   });
 
-  it('waits for at most eight more event loop iterations, and starts none after 1 ms', () => {
+  it('stops after eight extra event loop iterations or 1 ms, whichever comes first', () => {
     assert.equal(roundsUntilTurn(2, 50, 0.01), 9);
     assert.equal(roundsUntilTurn(2, 50, 0.4), 3);
   });
@@ -66,7 +66,7 @@ describe('ticks', () => {
     assert.equal(ticksOf(member) - before, 11);
   });
 
-  it('are batched while the member is idle, without losing any', () => {
+  it('are batched, but not dropped, while the member is idle', () => {
     const cluster = new VirtualCluster(3);
     cluster.run(4 * ELECTION_MS);
     const term = cluster.theLeader.replica?.raft.term;
@@ -87,7 +87,7 @@ describe('ticks', () => {
     assert.equal(cluster.theLeader.replica?.raft.term, term);
   });
 
-  it('run first if they are due when a frame reaches an idle follower', () => {
+  it('that are overdue run before an idle follower handles an incoming frame', () => {
     const cluster = new VirtualCluster(3);
     cluster.run(4 * ELECTION_MS);
     const follower = cluster.followers[0] ?? assert.fail();
@@ -150,7 +150,7 @@ function reasonAfter(breakIt: (member: VirtualMember) => void): HaltReason | und
 
 describe('an uncaught error', () => {
   for (const name of ['turn', 'tick', 'frame', 'introduced'] as const) {
-    it(`from a ${name} halts the member`, () => {
+    it(`in ${name}() halts the member`, () => {
       const reason = reasonAfter(({ replica, driver }) => {
         Object.assign(replica as object, { [name]: fail });
         if (name === 'introduced') driver?.introduced({ peer: { id: 2, address: 'a:1' }, version: 1, mark: undefined });

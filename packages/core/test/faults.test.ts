@@ -14,7 +14,7 @@ const fault = (name: string) => (): never => {
   throw new Error(name);
 };
 
-test('an error thrown in a turn is reported, and all later requests are answered', () => {
+test('an error thrown by a request callback is reported and does not affect other requests', () => {
   const cluster = new VirtualCluster(3);
   const faults: string[] = [];
   cluster.faulted = (error) => faults.push((error as Error).message);

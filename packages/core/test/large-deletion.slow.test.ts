@@ -108,7 +108,7 @@ describe('a large deletion', () => {
     assert.equal(follower.store.keyCount, 50);
   });
 
-  it('behaves the same when caused by revoking a lease', () => {
+  it('caused by revoking a lease removes all keys in one revision and notifies watchers', () => {
     const cluster = new VirtualCluster(3);
     const { theLeader: leader } = cluster;
     leader.grant(5n, 60);
@@ -130,7 +130,7 @@ describe('a large deletion', () => {
 const lists = (limit: number): Operation[] => [rangeOf('k', 'l', { limit: 500 }), rangeOf('k', 'l', { limit })];
 const txn = (...success: Operation[]) => ({ kind: 'txn', compares: [], success, failure: [] }) as const;
 
-describe('a command whose output would not fit into the heap', () => {
+describe("the heap limit on a command's output", () => {
   /** A memory quota that is large enough for the stored keys, but limits a command to 1,000 results or events. */
   const SMALL_HEAP = { heapQuotaBytes: 1_000 * RESULT_HEAP_BYTES };
   const put = putOf('a', Buffer.from('x'));
@@ -139,7 +139,7 @@ describe('a command whose output would not fit into the heap', () => {
     ['a deletion that returns the keys', { ...EVERYTHING, returnPrevious: true }, 0],
     ['a transaction with ranges', txn(put, ...lists(501)), KEYS + 1],
   ] as const) {
-    it(`is applied on all members but returns an error: ${what}`, () => {
+    it(`turns an oversized response into an error, although the command is applied: ${what}`, () => {
       for (const isForwarded of [false, true]) {
         const cluster = new VirtualCluster(3, SMALL_HEAP);
         fill(cluster.theLeader);
@@ -154,7 +154,7 @@ describe('a command whose output would not fit into the heap', () => {
     });
   }
 
-  it('returns its full response up to the limit, on the leader and on a follower', () => {
+  it('allows a response that is exactly at the limit', () => {
     const cluster = new VirtualCluster(3, SMALL_HEAP);
     fill(cluster.theLeader);
     for (const member of cluster.members) {
@@ -165,7 +165,7 @@ describe('a command whose output would not fit into the heap', () => {
     }
   });
 
-  it('cannot arise from many smaller commands, because their events are delivered mid-turn', () => {
+  it('is upheld across a batch of commands by delivering watch events between them', () => {
     const cluster = new VirtualCluster(1);
     const leader = cluster.theLeader;
     const { store, replica } = leader;
@@ -178,7 +178,7 @@ describe('a command whose output would not fit into the heap', () => {
     assert.deepEqual(storeRevisions, [3, 3, 5, 5]);
   });
 
-  it('cancels only the watchers with too many events, as compacted', () => {
+  it('cancels only the watchers that would receive too many events', () => {
     const cluster = new VirtualCluster(3, SMALL_HEAP);
     const leader = cluster.theLeader;
     fill(leader);
@@ -218,7 +218,7 @@ describe('a command whose output would not fit into the heap', () => {
 
 describe('a deletion that returns the previous key-values', () => {
   for (const role of ['leader', 'follower'] as const) {
-    it(`is served from a frozen view on the ${role} that received the request`, () => {
+    it(`streams them from a point-in-time view on the ${role} that received the request`, () => {
       const cluster = new VirtualCluster(3);
       fill(cluster.theLeader);
       const member = role === 'leader' ? cluster.theLeader : (cluster.followers[0] as VirtualMember);

@@ -111,7 +111,7 @@ describe('[N5] a member keeps running', () => {
     assert.equal(other.put('key', 'value').kind, 'put');
   });
 
-  it("and responds to its caller when the leader's response is malformed", () => {
+  it('when the leader sends a malformed response to a forwarded request', () => {
     for (const [status, reason, body] of REPLIES) {
       for (const kind of ['command', 'admin'] as const) {
         const cluster = new VirtualCluster(3);
@@ -133,7 +133,7 @@ describe('[N5] a member keeps running', () => {
     }
   });
 
-  it('when another member appends an invalid configuration, or one with malformed members', () => {
+  it('when the leader appends a malformed configuration entry', () => {
     const cases: readonly (readonly ['taken' | 'refused', Uint8Array])[] = [
       ['refused', NOTHING],
       ['refused', GARBAGE],

@@ -25,7 +25,7 @@ test('an entry with an invalid command fails without effect, and the next entry 
   assert.equal(state.apply(entry(malformed.length + 1, put))?.response.kind, 'put');
 });
 
-test('an entry in a newer format halts the member, because other members may understand it', () => {
+test('applying an entry in a newer format throws an error that asks for a newer release', () => {
   const later = put.slice();
   later[0] = VERSIONS.highest + 1;
   assert.throws(

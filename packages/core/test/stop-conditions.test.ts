@@ -56,7 +56,7 @@ function isStopped(voters: readonly number[], reporters: readonly number[], lead
 }
 
 describe('a member that was removed', () => {
-  it('stops, but first replicates its removal if it is the leader', () => {
+  it('stops only once it is no longer the leader', () => {
     const state = stateOf(configOf([2, 3]), [1, 2, 3]);
     assert.equal(reasonToStop(self, state, { ...leading, role: 'follower' }, [])?.code, 'removed');
     assert.equal(reasonToStop(self, state, leading, []), undefined);
@@ -64,14 +64,14 @@ describe('a member that was removed', () => {
 });
 
 describe('a member that its peers reject as removed', () => {
-  it('[M7] keeps running while the other voters form a quorum', () => {
+  it('[M7] keeps running while it can still form a quorum with the voters that accept it', () => {
     assert.equal(isStopped([1, 2, 3], []), false);
     assert.equal(isStopped([1, 2, 3], [2]), false);
     assert.equal(isStopped([1, 2, 3, 4, 5], [2, 3]), false);
     assert.equal(isStopped([1, 2, 3], [2], 599), false);
   });
 
-  it('stops when a quorum is impossible or has been missing for a long time', () => {
+  it('stops when it cannot form a quorum, or has been without a leader for too long', () => {
     assert.equal(isStopped([1, 2, 3], [2, 3]), true);
     assert.equal(isStopped([1, 2], [2]), true);
     assert.equal(isStopped([], [2]), true);
@@ -80,8 +80,8 @@ describe('a member that its peers reject as removed', () => {
   });
 });
 
-describe('a member that was added before its data directory existed', () => {
-  it('[M4] stops if another data directory has claimed its id', () => {
+describe('the check for a reused member id', () => {
+  it('[M4] stops a member when another data directory has claimed its id', () => {
     assert.equal(reusedIdFailure(self, stateOf(configOf([1])).directory), undefined);
     assert.equal(reusedIdFailure(self, stateOf(configOf([1]), [1], '').directory), undefined);
     assert.equal(reusedIdFailure(self, new MemberList()), undefined);
@@ -90,7 +90,7 @@ describe('a member that was added before its data directory existed', () => {
     assert.match(found?.message ?? '', /member 1 has already been bootstrapped/);
   });
 
-  it('skips the data directory check if it joined on its own request instead', () => {
+  it('is skipped for a member that joined the cluster by itself', () => {
     const state = stateOf(configOf([1]), [1], 'another');
     assert.equal(reusedIdFailure({ memberId: 1, directoryOfGivenId: undefined }, state.directory), undefined);
   });
@@ -99,7 +99,7 @@ describe('a member that was added before its data directory existed', () => {
 describe('a member that is alone in its cluster', () => {
   const alone = stateOf(configOf([1]));
 
-  it('[M6] stops when an unknown member of its cluster connects', () => {
+  it('[M6] stops when an unknown member with the same cluster id connects', () => {
     const found = reasonToStop(self, alone, leading, [2]);
     assert.equal(found?.code, 'data-folder');
     assert.match(found?.message ?? '', /member 2 belongs to this cluster and is unknown to member 1/);
@@ -107,7 +107,7 @@ describe('a member that is alone in its cluster', () => {
     assert.equal(reasonToStop(self, withLearner, leading, [2, 3])?.code, 'data-folder');
   });
 
-  it('keeps running when an unknown member connects after a forced new cluster', () => {
+  it('keeps running when an unknown member connects after --force-new-cluster was used', () => {
     const severed = stateOf(configOf([1]), [1, 2]);
     const change = { changes: [], transition: 'auto', context: FORCED_REMOVAL_CONTEXT } as const;
     severed.directory.applyConfigChange(change, severed.config);
@@ -123,7 +123,7 @@ describe('a member that is alone in its cluster', () => {
     assert.equal(reasonToStop(self, stateOf(configOf([1]), [1, 2]), leading, [2]), undefined);
   });
 
-  it('[M6] ignores the messages of an unknown member from the start', () => {
+  it('[M6] ignores Raft messages from an unknown member, even right after startup', () => {
     const cluster = new VirtualCluster(1);
     const [member] = cluster.members as [VirtualMember];
     member.kill();
@@ -153,14 +153,14 @@ describe('a member that is alone in its cluster', () => {
     );
   });
 
-  it('decides only after it has applied all configurations in its log', () => {
+  it('does not stop because of an unknown member until all configuration changes are applied', () => {
     assert.equal(reasonToStop(self, alone, { ...leading, role: 'candidate' }, [2]), undefined);
     assert.equal(reasonToStop(self, alone, { ...leading, term: 4 }, [2]), undefined);
     assert.equal(reasonToStop(self, alone, { ...leading, core: { pendingConfigIndex: 10 } }, [2]), undefined);
   });
 });
 
-it('tolerates an unknown member once there are other voters, which may have added it', () => {
+it('a member of a cluster with several voters keeps running when an unknown member connects', () => {
   assert.equal(reasonToStop(self, stateOf(configOf([1, 2]), [1, 2]), leading, [3]), undefined);
   assert.equal(isUnknownPeer(3, 1, stateOf(configOf([1, 2]), [1, 2])), false);
   assert.equal(isUnknownPeer(3, 1, stateOf(configOf([1]))), true);

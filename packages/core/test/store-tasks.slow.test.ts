@@ -38,7 +38,7 @@ function disarm(member: VirtualMember): void {
 }
 
 describe('the quota', () => {
-  it('rejects puts, raises the alarm on all members and clears it when there is room again', () => {
+  it('rejects puts and keeps the NOSPACE alarm raised until space is freed', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     const [follower] = cluster.followers as [VirtualMember];
@@ -63,7 +63,7 @@ describe('the quota', () => {
     assert.equal(follower.put('a', 'b').kind, 'put');
   });
 
-  it('lets its alarm be cleared on request, and raises it again when a put does not fit', () => {
+  it('raises a manually cleared alarm again when the next put does not fit', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES });
     const { theLeader: member } = cluster;
     fill(member);
@@ -75,7 +75,7 @@ describe('the quota', () => {
     cluster.until(() => alarms(member).length === 1);
   });
 
-  it('accepts small writes as soon as the alarm is cleared, which a new leader can also do', () => {
+  it('clears its alarm once space is freed, even after a leader change', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     fill(leader);
@@ -216,7 +216,7 @@ describe('a watch', () => {
     );
   });
 
-  it('temporarily keeps revisions beyond the history budget if its client is not reading', () => {
+  it('misses no events when its client pauses and the history moderately exceeds its size limit', () => {
     const cluster = new VirtualCluster(3, { historyMode: 'off', historyBytesMax: 200_000 });
     for (const member of [cluster.theLeader, cluster.followers[0] as VirtualMember]) {
       const sink = watchAll(member, 0);

@@ -22,7 +22,7 @@ class Setting {
 }
 
 describe('turn meter', () => {
-  test('measures every turn, but does not report one within the limit', () => {
+  test('measures every turn, but does not report fast turns as slow', () => {
     const setting = new Setting();
     setting.turn(0.25);
     setting.turn(SLOW_TURN_MS);
@@ -31,7 +31,7 @@ describe('turn meter', () => {
     assert.equal(setting.meter.slowTotal, 0);
   });
 
-  test('reports a long turn with only the work done in that turn', () => {
+  test('reports a slow turn with counters that exclude the work of earlier turns', () => {
     const setting = new Setting();
     setting.turn(1, (meter) => {
       meter.entriesAppended += 99;

@@ -16,7 +16,7 @@ test('an idle member runs a turn only to send or respond to a heartbeat', () => 
   for (const turns of taken) assert.ok(Math.abs(turns - HEARTBEATS) <= 2, `turns of each member: ${taken.join()}`);
 });
 
-test('a read is retried on each tick until there is a leader', () => {
+test('a read made while there is no leader succeeds once a leader is elected', () => {
   const cluster = new VirtualCluster(3);
   cluster.catchUp();
   const [follower] = cluster.followers;
@@ -30,7 +30,7 @@ test('a read is retried on each tick until there is a leader', () => {
   cluster.until(() => isServed);
 });
 
-test('a read does not hang if the leader never receives its request', () => {
+test('a read on a follower fails instead of hanging when the follower cannot reach the leader', () => {
   const cluster = new VirtualCluster(3);
   cluster.catchUp();
   const [follower] = cluster.followers;

@@ -90,7 +90,7 @@ describe('the leases of keys with a TTL', () => {
   });
 });
 
-it('a permission check skips the keys of a lease that a range deletion has not detached yet', () => {
+it("a lease's permission check skips keys that were deleted but are still attached to the lease", () => {
   const store = new Store(platform);
   apply(store, grant(1n));
   const puts = [...timed(3_000).map(({ key }) => key), 'x'].map((key) => putOf(key, Buffer.alloc(1), { lease: 1n }));
@@ -132,8 +132,8 @@ function as(cluster: VirtualCluster, user: string, operations: readonly Command[
 const grants = (from: number, count: number) => Array.from({ length: count }, (_, n) => grant(BigInt(from + n)));
 const REFUSED = 'this user has 5 leases, and may have 5: revoke some, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)';
 
-describe('per-user leases', () => {
-  it('are capped at the limit, even with concurrent grants or a new leader', () => {
+describe('leases owned by a user', () => {
+  it('cannot exceed the per-user limit, even with concurrent grants or a new leader', () => {
     const cluster = guarded();
     assert.deepEqual(as(cluster, 'anna', grants(1, 8)), [...Array(5).fill('lease'), ...Array(3).fill(REFUSED)]);
     cluster.theLeader.kill();
@@ -142,7 +142,7 @@ describe('per-user leases', () => {
     assert.deepEqual(as(cluster, 'anna', grants(20, 2)), ['lease', REFUSED]);
   });
 
-  it('do not delay other writes while a user near the limit keeps requesting more', () => {
+  it('do not delay other writes when a user near the lease limit sends a flood of grants', () => {
     const cluster = guarded();
     as(cluster, 'ben', grants(1, 4));
     const { replica, store } = cluster.theLeader;
@@ -161,7 +161,7 @@ describe('per-user leases', () => {
     assert.deepEqual(outcomes, ['put', ...Array(5).fill('lease')]);
   });
 
-  it('have the permission checks of their keys counted as work', () => {
+  it("add the cost of checking their keys' permissions to the state machine's work counter", () => {
     const cluster = guarded();
     const change = { kind: 'auth', change: 'grant-permission', role: 'writer', type: 'write' } as const;
     as(cluster, 'root', [{ ...change, key: 'x', rangeEnd: 'y' }]);
@@ -179,7 +179,7 @@ describe('per-user leases', () => {
     assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['lease']);
   });
 
-  it('have their permissions checked only as far as needed, and once per transaction', () => {
+  it("have their keys' permissions checked once per transaction, not once per put", () => {
     const puts = timed(1_000).map(({ key }) => leased(key));
     // The first permission covers the lease's span, so its first key decides. With the second, the keys of one block
     // need a check.
@@ -199,7 +199,7 @@ describe('per-user leases', () => {
     }
   });
 
-  it('do not count against other users, and do not limit root or keys with a TTL', () => {
+  it('are limited separately for each user, with an exemption for root and for keys with a TTL', () => {
     const cluster = guarded();
     as(cluster, 'anna', grants(1, 5));
     assert.deepEqual(as(cluster, 'ben', grants(10, 5)), Array(5).fill('lease'));
@@ -207,7 +207,7 @@ describe('per-user leases', () => {
     assert.deepEqual(as(cluster, 'anna', timed(9)), Array(9).fill('put'));
   });
 
-  it('keep their owner across a renewal and a snapshot with any chunk size', () => {
+  it('keep their owner after a renewal and after loading a snapshot', () => {
     const cluster = guarded();
     as(cluster, 'anna', [...grants(1, 3), ...timed(2), { kind: 'lease-renew', lease: 1n, timeMs: 0 }]);
     const { store } = cluster.theLeader;
@@ -218,7 +218,7 @@ describe('per-user leases', () => {
     }
   });
 
-  it('take at most an eighth of the smaller quota by default', () => {
+  it('have a default limit that scales with the storage quota or heap quota, whichever is smaller', () => {
     const quotas = [
       { quotaBytes: 2048 * MiB },
       { quotaBytes: -1 },
@@ -233,7 +233,7 @@ const record = (id: number, bytes: number, options: Partial<PutOperation> = { le
   putOf(`quorate/once/k#${id}`, Buffer.alloc(bytes), options);
 
 describe('the records written by once()', () => {
-  it('require a short lease owned by the same user', () => {
+  it('require a short-lived lease owned by the user who writes them', () => {
     const cluster = guarded();
     as(cluster, 'anna', [grant(1n), { kind: 'lease-grant', lease: 2n, ttlSeconds: 100_000, timeMs: 0 }]);
     as(cluster, 'ben', [grant(3n)]);
@@ -250,7 +250,7 @@ describe('the records written by once()', () => {
     assert.match(outcomes.join(), /is a record of once/);
   });
 
-  it('are capped per user until their lease ends, even with concurrent writes or a new leader', () => {
+  it('cannot exceed the per-user size limit, even with concurrent writes or a new leader', () => {
     const cluster = guarded({ quotaBytes: 2 * MiB });
     as(cluster, 'anna', [grant(1n)]);
     const outcomes = as(
@@ -266,7 +266,7 @@ describe('the records written by once()', () => {
     assert.deepEqual(as(cluster, 'anna', [record(99, 1, { lease: 2n })]), ['put']);
   });
 
-  it('have the same tracked size after overwrites and deletions as after a snapshot load', () => {
+  it("are counted correctly in the user's usage after overwrites and deletions", () => {
     const cluster = guarded();
     as(cluster, 'anna', [grant(1n), grant(2n)]);
     as(cluster, 'anna', [record(1, 500), record(2, 900), record(3, 5), record(4, 700)]);
@@ -283,7 +283,7 @@ const doc = (value: string): PutOperation => putOf('doc', Buffer.from(value));
 const merge = (patch: string): PutOperation =>
   putOf('doc', Buffer.from(patch), { update: { computation: 'merge', ttlMs: 0 } });
 
-it('rejects a merge with too many properties, not counting those in arrays or strings', () => {
+it('a JSON merge is rejected when it has too many properties outside of arrays', () => {
   const cluster = guarded();
   const wide = JSON.stringify(Object.fromEntries(Array.from({ length: 50_001 }, (_, at) => [at, 0])));
   assert.match(as(cluster, 'root', [merge(wide)]).join(), /the merge is too large/);

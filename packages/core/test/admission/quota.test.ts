@@ -45,7 +45,7 @@ describe('the quota', () => {
     assert.equal(verdict({ ...options, quotaBytes: -1 }, filled(500, true)), 'fits');
   });
 
-  it('accepts reserve-eligible writes during the alarm until the reserve is used up', () => {
+  it('accepts `useReserve` writes during the NOSPACE alarm until the reserved space is used up', () => {
     const store = filled(1_000, false);
     const quota = new Quota({ quotaBytes: store.bytes }, store);
     store.apply({ operation: { kind: 'alarm', action: 'activate', member: 1, alarm: 'no-space' }, limits: undefined });
@@ -71,14 +71,14 @@ describe('the quota', () => {
     assert.deepEqual(seen, ['txn', 'txn', 'txn low', 'txn low', 'refused low']);
   });
 
-  it('does not compact history for an oversized reserve-eligible write while the store has room', () => {
+  it('rejects an oversized `useReserve` write without reporting the reserved space as low', () => {
     const store = filled(1_000, false);
     const quota = new Quota({ quotaBytes: 8_192 * KiB }, store);
     const huge = { bytes: 16_384 * KiB, heapBytes: 0, workBytes: 0, usesReserve: true };
     assert.deepEqual([quota.check(store, huge, new Cost()), quota.isReserveLow(store)], ['refused', false]);
   });
 
-  it('grows, up to a limit, to fit a store that already exceeds it', () => {
+  it('grows up to `quotaGrownBytes` when the existing store is already too large', () => {
     const store = filled(1_000, false);
     const grown = (quotaGrownBytes: number): number =>
       new Quota({ quotaBytes: 100 * KiB, quotaGrownBytes }, store).bytesMax;
@@ -91,7 +91,7 @@ describe('the quota', () => {
     assert.equal(verdict(heap, filled(500, true)), 'full');
   });
 
-  it('does not raise the heap limit for a store that has only just reached it', () => {
+  it('does not raise the heap limit when the store is only slightly over that limit', () => {
     const options = { quotaBytes: GiB, heapQuotaBytes: 500 * KiB, heapQuotaGrownBytes: MiB };
     assert.equal(verdict(options, filled(500, true)), 'full');
   });
@@ -112,7 +112,7 @@ describe('the quota', () => {
     assert.deepEqual(quota.review(store, false), alarm);
   });
 
-  it('raises the alarm before it rejects the first write, even one sent through a follower', () => {
+  it('raises the NOSPACE alarm before the client sees the first rejected write', () => {
     for (const isLeader of [true, false]) {
       const cluster = new VirtualCluster(3, { quotaBytes: 100_000 });
       const { id } = cluster.theLeader;
@@ -130,7 +130,7 @@ function unset(totalBytes: number): QuotaOptions {
 }
 
 describe('the default quota', () => {
-  it('is 2 GiB with enough memory, and otherwise leaves more than half of the memory free', () => {
+  it('is 2 GiB on large machines and scales down on machines with less memory', () => {
     assert.equal(unset(64 * GiB).quotaBytes, 2 * GiB);
     assert.equal(unset(512 * MiB).quotaBytes, 128 * MiB);
     assert.equal(unset(64 * MiB).quotaBytes, 32 * MiB);
@@ -140,7 +140,7 @@ describe('the default quota', () => {
     }
   });
 
-  it('does not change a configured quota, and leaves room on the heap', () => {
+  it('does not override an explicitly configured quota', () => {
     const memory: MachineMemory = { totalBytes: GiB, heapBytes: 464 * MiB };
     assert.deepEqual(quotaOptions(5 * GiB, memory), {
       quotaBytes: 5 * GiB,
@@ -149,7 +149,7 @@ describe('the default quota', () => {
     });
   });
 
-  it('allows history a quarter of the quota, up to 64 MiB', () => {
+  it('limits history to a quarter of the quota, and to 64 MiB at most', () => {
     assert.equal(historyBytesWithin(2 * GiB), 64 * MiB);
     assert.equal(historyBytesWithin(-1), 64 * MiB);
     assert.equal(historyBytesWithin(160 * MiB), 40 * MiB);

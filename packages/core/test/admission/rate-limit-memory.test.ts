@@ -25,7 +25,7 @@ function fill(store: Store, name: string, kind: 'slots' | 'tokens', author: Auth
   }
 }
 
-test('rate-limit windows may use half the heap limit and buckets 10% more, for any name length', () => {
+test('window rate limiters can fill the heap to 50% of its limit, and token buckets to 55%', () => {
   for (const length of [10, 900]) {
     const store = newStore();
     fill(store, 'x'.repeat(length), 'slots');
@@ -35,7 +35,7 @@ test('rate-limit windows may use half the heap limit and buckets 10% more, for a
   }
 });
 
-test("a user who exhausts the rate limiters' memory leaves a bounded reserve for other users", () => {
+test('other users can still create rate limiters after one user exhausts the rate limiter memory', () => {
   const store = newStore();
   const change = (one: AuthChange): void =>
     assert.notEqual(store.apply({ operation: { kind: 'auth', ...one }, limits: undefined }).response.kind, 'error');

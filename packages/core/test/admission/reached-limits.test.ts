@@ -8,7 +8,7 @@ for (const [kind, key] of [
   ['slots', 'quorate/limits/a/'],
   ['tokens', 'quorate/limits/a/bucket'],
 ] as const) {
-  test(`an exhausted rate limit (${kind}) writes no log entries and is not extended by a suspend`, () => {
+  test(`an exhausted rate limit (${kind}) denies requests without writing log entries`, () => {
     const cluster = new VirtualCluster(3);
     let lease = 0n;
     const check = (member: VirtualMember): number => {

@@ -55,7 +55,7 @@ describe('concurrent writes under a quota', () => {
   };
 
   for (const [name, write] of Object.entries(SMALL)) {
-    it(`stop at the quota: ${name}`, () => {
+    it(`are rejected once the quota is reached: ${name}`, () => {
       const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
       const [follower] = cluster.followers as [VirtualMember];
       follower.ask(putOf('key', DOCUMENT));
@@ -65,19 +65,19 @@ describe('concurrent writes under a quota', () => {
     });
   }
 
-  it('are charged for the size of a value that is not applied yet', () => {
+  it('stay within the quota when they copy a value whose put is not applied yet', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     burst(cluster, cluster.theLeader, [putOf('key', DOCUMENT), ...times(100, KEEP)]);
     assertFull(cluster);
   });
 
-  it('are charged for the bytes that pending appends will add', () => {
+  it('stay within the quota when they all append to the same key', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     burst(cluster, cluster.theLeader, times(300, computed('append', 'x'.repeat(200))));
     assertFull(cluster);
   });
 
-  it('are charged for the entries that a new leader inherits', () => {
+  it('stay within the quota when a new leader inherits unapplied entries', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const former = cluster.theLeader;
     const { followers } = cluster;
@@ -95,7 +95,7 @@ describe('concurrent writes under a quota', () => {
     assertFull(cluster);
   });
 
-  it('stay in order and raise no alarm for data that they end up not storing', () => {
+  it('raise no alarm when they are large transactions whose conditions fail', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     const lost = txn([putOf('key', DOCUMENT)], [], 1);
@@ -105,7 +105,7 @@ describe('concurrent writes under a quota', () => {
     assert.deepEqual([leader.store.alarms(), leader.store.keyCount], [[], 0]);
   });
 
-  it('do not wait for a large value that is pending under another key', () => {
+  it('are not delayed by a pending large write to another key', () => {
     for (const large of [putOf('other', Buffer.alloc(MiB)), txn([putOf('other', Buffer.alloc(MiB))])]) {
       const member = new VirtualCluster(1, { quotaBytes: 16 * MiB }).theLeader;
       const { raft } = member.replica ?? assert.fail();
@@ -121,7 +121,7 @@ describe('concurrent writes under a quota', () => {
     assert.deepEqual(outcomes, [...Array(19 + 40).fill('txn'), ...Array(41).fill('busy')]);
   });
 
-  it('continue while a transaction that copies more than the free space is rejected', () => {
+  it('still succeed after one transaction is rejected for needing more than the free space', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: 16 * MiB });
     const member = cluster.theLeader;
     const keys = Array.from({ length: 9 }, (_, n) => `k${n}`);
@@ -196,7 +196,7 @@ describe('small but expensive requests', () => {
       assert.deepEqual(turnsOf(filled(32 * MiB), times(10, write)), Array(10 / perTurn).fill(perTurn));
     });
 
-    it(`trigger a snapshot, but no further ones after they stop: ${name}`, () => {
+    it(`trigger snapshots only while they keep arriving: ${name}`, () => {
       const cluster = filled(MiB);
       const { snapshots } = cluster.theLeader.replica ?? assert.fail();
       burst(cluster, cluster.theLeader, times(25, write));
@@ -228,7 +228,7 @@ describe('small but expensive requests', () => {
     cluster.until(() => answers.every(({ result }) => result?.ok));
   });
 
-  it('are replayed in slices, with compacted versions freed in between', () => {
+  it('are replayed at startup in batches, so that memory use stays low', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;
     member.ask(putOf('key', DOCUMENT));

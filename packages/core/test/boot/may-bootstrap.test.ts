@@ -44,28 +44,25 @@ it('[M9] a member that has belonged to a cluster never bootstraps a new one', ()
 });
 
 describe('a member that bootstraps alone', () => {
-  const cases: readonly (readonly [
-    readonly ProbeResult['kind'][],
-    'at once' | 'after the waiting period' | 'never',
-  ])[] = [
-    [[], 'at once'],
-    [['self'], 'at once'],
-    [['empty', 'absent'], 'at once'],
-    [['self', 'empty', 'absent'], 'at once'],
-    [['absent'], 'after the waiting period'],
-    [['self', 'absent', 'absent'], 'after the waiting period'],
-    [['self', 'empty', 'absent', 'absent', 'absent'], 'after the waiting period'],
+  const cases: readonly (readonly [readonly ProbeResult['kind'][], 'immediately' | 'after a timeout' | 'never'])[] = [
+    [[], 'immediately'],
+    [['self'], 'immediately'],
+    [['empty', 'absent'], 'immediately'],
+    [['self', 'empty', 'absent'], 'immediately'],
+    [['absent'], 'after a timeout'],
+    [['self', 'absent', 'absent'], 'after a timeout'],
+    [['self', 'empty', 'absent', 'absent', 'absent'], 'after a timeout'],
     [['empty', 'silent'], 'never'],
     [['self', 'member', 'empty'], 'never'],
   ];
   for (const [kinds, expected] of cases) {
-    it(`with probe results [${kinds.join(', ')}] proceeds: ${expected}`, () => {
+    it(`decides when to start from the probe results [${kinds.join(', ')}]: ${expected}`, () => {
       const findings = kinds.map((kind) => ({ kind }));
       const [early, late] = [false, true].map((isLastCall) =>
         mayBootstrap({ kind: 'alone', findings, isLastCall }, false),
       );
       const isDoubtful = late?.kind === 'go' && late.value.mayClusterExist === true;
-      assert.equal(early?.kind === 'go' ? 'at once' : isDoubtful ? 'after the waiting period' : 'never', expected);
+      assert.equal(early?.kind === 'go' ? 'immediately' : isDoubtful ? 'after a timeout' : 'never', expected);
       assert.equal(late?.kind, expected === 'never' ? 'wait' : 'go');
     });
   }
@@ -78,7 +75,7 @@ describe('members that bootstrap together', () => {
     assert.deepEqual(founders(one, [itself, empty(two), empty(three)]), [one, two, three]);
   });
 
-  it('remember a bootstrap peer that has responded once, unless it has since joined a cluster', () => {
+  it('still count a peer that has stopped responding, unless that peer has joined a cluster', () => {
     const first = [itself, empty(two), absent];
     assert.deepEqual(founders(one, first, [itself, absent, empty(three)]), [one, two, three]);
     assert.equal(founders(one, first, [itself, member, empty(three)]), undefined);
@@ -89,25 +86,25 @@ describe('members that bootstrap together', () => {
     assert.deepEqual(founders(three, [empty(one), empty(two)]), [three, one, two]);
   });
 
-  it('are chosen from the first join addresses', () => {
+  it('are the members listed first in the join addresses', () => {
     assert.equal(founders(four, [empty(one), empty(two), empty(three), itself]), undefined);
     assert.equal(founders(four, [empty(one), empty(two), empty(three)]), undefined);
     assert.deepEqual(founders(one, [itself, empty(two), empty(three), empty(four)]), [one, two, three]);
   });
 
-  it('[M9] wait if an existing member responds at a later address, but ignore an empty load balancer', () => {
+  it('[M9] wait when a member of an existing cluster responds at any join address', () => {
     const all = [itself, empty(two), empty(three)];
     assert.equal(founders(one, [...all, member]), undefined);
     for (const last of [absent, silent, itself]) assert.deepEqual(founders(one, [...all, last]), [one, two, three]);
   });
 
-  it("adopt a faster peer's member list after an interruption, but not after losing their data", () => {
+  it('adopt the member list of a peer that bootstrapped first, unless they have lost their data', () => {
     const quicker: ProbeResult = { kind: 'member', founders: [one, two, three] };
     assert.deepEqual(founders(three, [quicker, absent, itself]), [one, two, three]);
     assert.equal(founders({ ...three, instance: 'another' }, [quicker, empty(two), itself]), undefined);
   });
 
-  it('derive a token that depends on their data directories but not on their order', () => {
+  it('derive the same token from the same data directories, in any order', () => {
     const token = bootstrapToken([one, two, three]);
     assert.equal(token, 'quorate directory of one directory of three directory of two');
     assert.equal(bootstrapToken([three, one, two]), token);

@@ -37,7 +37,7 @@ async function reportsOf(dir: string, sliceMs: number): Promise<readonly Readonl
   return reports;
 }
 
-test('a slow startup reports snapshot and log progress, and a fast one reports nothing', async (t) => {
+test('startup reports its progress in loading the snapshot and log only when it is slow', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-progress-'));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   for (const snapshotLogBytesMin of [4e6, 1e9]) {

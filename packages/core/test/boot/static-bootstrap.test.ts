@@ -37,29 +37,29 @@ function known(id: number, isStarted: boolean): KnownMember {
   return { id, name: `node${id}`, peerUrls: [`http://host${id}:1`], isStarted };
 }
 
-describe('a bootstrap member', () => {
-  it('starts when all members have answered, bootstrapped or not', () => {
+describe('a member that bootstraps from a static member list', () => {
+  it('starts as soon as all listed members have responded', () => {
     assert.equal(decideBootstrap(plan, [founder(2), founder(3)], false).kind, 'go');
     assert.equal(decideBootstrap(plan, [member(2), founder(3)], false).kind, 'go');
     assert.equal(decideBootstrap({ ...plan, size: 1 }, [], false).kind, 'go');
   });
 
-  it('starts with only a majority once the waiting period is over', () => {
+  it('starts with a majority of the members after it times out waiting for the rest', () => {
     assert.equal(decideBootstrap(plan, [founder(2)], false).kind, 'wait');
     assert.equal(decideBootstrap(plan, [founder(2)], true).kind, 'go');
     assert.equal(decideBootstrap({ ...plan, size: 4 }, [founder(2)], true).kind, 'wait');
   });
 
-  it('waits indefinitely while it is alone', () => {
+  it('keeps waiting as long as no other member responds', () => {
     const verdict = decideBootstrap(plan, [], true);
     assert.deepEqual(verdict, { kind: 'wait', reason: '1 of 3 members are up, 2 are needed' });
   });
 
-  it('may start after the others, if it never ran', () => {
+  it('can start for the first time after the other members have formed the cluster', () => {
     assert.equal(decideBootstrap(plan, [member(2, [2, 3]), member(3, [2, 3])], false).kind, 'go');
   });
 
-  it('[M4] is rejected if any member knows that it has started before', () => {
+  it('[M4] is rejected when a peer reports that the same member id has already been started', () => {
     const verdict = decideBootstrap(plan, [member(2), member(3, [1])], true);
     assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /member 1 has already been bootstrapped/);
   });
@@ -71,7 +71,7 @@ describe('a bootstrap member', () => {
     assert.match(foreign.kind === 'refuse' ? foreign.reason : foreign.kind, /cluster ID mismatch/);
   });
 
-  it('ignores bootstrap members of another cluster, joining members and duplicate responses', () => {
+  it('does not count duplicate responses, or responses from peers with a different cluster id', () => {
     for (const view of [founder(2, 78), founder(2, 0), founder(1)]) {
       assert.equal(decideBootstrap(plan, [view], true).kind, 'wait');
     }
@@ -79,22 +79,22 @@ describe('a bootstrap member', () => {
   });
 });
 
-describe('a member that was added', () => {
+describe('a member that was added to an existing cluster', () => {
   const listed = [1, 2, 3].map((id) => [`http://host${id}:1`]);
   const joining = { peerUrls: ['http://host1:1'], listed };
 
-  it('finds its id by its URLs', () => {
+  it('looks up its member id by its peer URLs', () => {
     const verdict = decideJoin(joining, [member(2, [2, 3]), member(3, [2, 3])], false);
     assert.deepEqual(verdict.kind === 'go' && [verdict.value.clusterId, verdict.value.memberId], [CLUSTER, 1]);
   });
 
-  it('waits for all members, then joins without the unresponsive ones after the waiting period', () => {
+  it('joins after a timeout when some members do not respond', () => {
     assert.equal(decideJoin(joining, [], true).kind, 'wait');
     assert.equal(decideJoin(joining, [member(2, [2, 3])], false).kind, 'wait');
     assert.equal(decideJoin(joining, [member(2, [2, 3])], true).kind, 'go');
   });
 
-  it('joins if any member lists it, and gives up after the waiting period if none does', () => {
+  it("joins only if it appears in at least one peer's member list", () => {
     const behind = member(2, [2, 3], { members: [known(2, true), known(3, true)] });
     assert.equal(decideJoin(joining, [behind, member(3, [2, 3])], false).kind, 'go');
     assert.equal(decideJoin(joining, [behind], false).kind, 'wait');
@@ -107,7 +107,7 @@ describe('a member that was added', () => {
     assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /already been bootstrapped/);
   });
 
-  it("is refused if its list differs from the cluster's", () => {
+  it("is refused when its configured member list differs from the cluster's", () => {
     const short = decideJoin({ ...joining, listed: listed.slice(0, 2) }, [member(2)], true);
     assert.match(short.kind === 'refuse' ? short.reason : short.kind, /member count is unequal/);
     const other = decideJoin({ ...joining, listed: [...listed.slice(0, 2), ['http://x:1']] }, [member(2)], true);
@@ -142,7 +142,7 @@ describe('a list of bootstrap members', () => {
     return undefined;
   }
 
-  it('is fetched again after a wait if it came from another member, but not if it was configured', () => {
+  it('is abandoned after 10 s without a response, unless it comes from the configuration', () => {
     assert.equal(waitAlone(true), 10);
     assert.equal(waitAlone(false), undefined);
   });
@@ -155,7 +155,7 @@ describe('the bootstrap log entries', () => {
   ];
   const batch = staticBootstrapBatch(members);
 
-  it('do not depend on the list order, and produce a configuration with all members', () => {
+  it('are identical regardless of the order of the member list', () => {
     assert.deepEqual(staticBootstrapBatch(members.toReversed()), batch);
     assert.deepEqual(batch.hardState, { term: 1, vote: 0, commit: 2 });
     let config = EMPTY_CONFIG;
@@ -199,9 +199,9 @@ function quiet(voters: number[]): InitialState {
 
 describe('forcing a single-member cluster', () => {
   for (const [what, from] of [
-    ['a voter of three', config([1, 2, 3])],
+    ['one of three voters', config([1, 2, 3])],
     ['a learner', config([2, 3], [1])],
-    ['a voter among learners', config([1, 2], [3, 4])],
+    ['a voter in a cluster with learners', config([1, 2], [3, 4])],
     ['a voter in a joint configuration', config([1, 2, 4], [], [1, 2, 3])],
   ] as const) {
     it(`appends configuration changes that make ${what} the only member`, () => {

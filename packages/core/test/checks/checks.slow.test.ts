@@ -13,7 +13,7 @@ import { ask, attempt, check, clusterOf, flip, latest, lead, pair, restart } fro
 /** Settings with which hashing takes several ticks. */
 const SLOW = { limits: { snapshotSliceBytes: 2 } };
 
-test('a consistency check requested by a follower passes and leaks no store view', () => {
+test('a consistency check requested by a follower passes and releases all its store views', () => {
   const cluster = clusterOf(3);
   const status = check(cluster, pair(cluster)[0]);
   assert.deepEqual([status.result, status.revision, status.equalDateMs], ['equal', 2, status.dateMs]);
@@ -25,7 +25,7 @@ test('a consistency check requested by a follower passes and leaks no store view
   }
 });
 
-test('a member hashes its state at the check entry one slice per turn while writes continue', () => {
+test('a consistency check hashes the state incrementally while writes continue', () => {
   const cluster = clusterOf(3, { limits: { snapshotSliceBytes: 256 } });
   const leader = cluster.theLeader;
   const write = (n: number): unknown => leader.execute(putOf(`k${n % 200}`, Buffer.alloc(200, n)));
@@ -41,7 +41,7 @@ test('a member hashes its state at the check entry one slice per turn while writ
   assert.ok(writes > 50, `the check took ${writes} writes`);
 });
 
-test('hashing has a time budget, so faster slices finish a check sooner', (t) => {
+test('a consistency check finishes sooner on members that hash faster', (t) => {
   let sliceMs = 0;
   let hashedMs = 0;
   const durationWith = (milliseconds: number): number => {
@@ -63,7 +63,7 @@ test('hashing has a time budget, so faster slices finish a check sooner', (t) =>
   assert.ok(quick < usual / 2 && slow < 1.2 * usual, `${quick}, ${usual} and ${slow} ms`);
 });
 
-test('a check reports not-checked if a member is down, and keeps the date of the last success', () => {
+test('a consistency check reports "not-checked" when a member is down', () => {
   const cluster = clusterOf(3);
   const { dateMs } = check(cluster);
   const [down] = pair(cluster);
@@ -84,7 +84,7 @@ test('a single-member cluster skips the check and writes no log entry', () => {
   assert.equal(cluster.theLeader.replica?.raft.lastIndex, lastIndex);
 });
 
-test('a diverged follower halts, and halts again after a restart has repaired its in-memory state', () => {
+test('a diverged follower halts, and halts again when it is restarted', () => {
   const cluster = clusterOf(3);
   const [bad] = pair(cluster);
   flip(bad);
@@ -97,7 +97,7 @@ test('a diverged follower halts, and halts again after a restart has repaired it
   assert.equal(cluster.theLeader.put('key', 'more').kind, 'put');
 });
 
-test('a diverged leader transfers leadership before it halts, and its caller still gets the result', () => {
+test('a diverged leader transfers leadership before it halts', () => {
   const cluster = clusterOf(3);
   const bad = cluster.theLeader;
   flip(bad);
@@ -107,7 +107,7 @@ test('a diverged leader transfers leadership before it halts, and its caller sti
   assert.deepEqual(cluster.halts, [`${bad.id} corrupt`]);
 });
 
-test('if two of five members diverge, the second rejects clients and halts once the first is replaced', () => {
+test('when two of five members diverge, the second halts only after the first is removed', () => {
   const cluster = clusterOf(5);
   const [first, second] = pair(cluster);
   flip(first, 1);
@@ -122,7 +122,7 @@ test('if two of five members diverge, the second rejects clients and halts once 
   assert.equal(cluster.halts[1], `${second.id} corrupt`);
 });
 
-test("the second of two diverged members keeps voting while the first one's replacement catches up", () => {
+test('a second diverged member keeps running while the replacement for the first is catching up', () => {
   const cluster = clusterOf(5);
   const [first, second] = pair(cluster);
   const leader = cluster.theLeader.replica ?? assert.fail('the leader is up');
@@ -139,7 +139,7 @@ test("the second of two diverged members keeps voting while the first one's repl
   cluster.until(() => cluster.halts.includes(`${second.id} corrupt`));
 });
 
-test("a diverged member's deferred stop happens once all members are back, even under a new leader", () => {
+test('a diverged member that was down during a check halts after it restarts, even under a new leader', () => {
   const cluster = clusterOf(5);
   const [first, second] = pair(cluster);
   const [, , next = assert.fail('there are four followers')] = cluster.followers;
@@ -158,7 +158,7 @@ test("a diverged member's deferred stop happens once all members are back, even 
   cluster.until(() => cluster.halts.includes(`${second.id} corrupt`));
 });
 
-test('a diverged leader sends no snapshot, even if no other member can', () => {
+test('a diverged leader never sends a snapshot to a lagging follower', () => {
   const cluster = clusterOf(3, { limits: { logMemoryStepBytes: 64 } });
   const bad = cluster.theLeader;
   const [lagging, other] = pair(cluster);
@@ -181,7 +181,7 @@ test('a diverged leader sends no snapshot, even if no other member can', () => {
   cluster.until(() => behind.replica?.snapshots.exchangedWith(sound.id).received === 1);
 });
 
-test('two members that diverge differently halt nobody, but raise the alarm until a check passes', () => {
+test('a check raises the CORRUPT alarm and halts no member when all three members disagree', () => {
   const cluster = clusterOf(3);
   const [one, other] = pair(cluster);
   flip(one, 1);
@@ -201,7 +201,7 @@ test('two members that diverge differently halt nobody, but raise the alarm unti
   assert.deepEqual(cluster.halts, []);
 });
 
-test('replaying the entry of an unfinished check produces no result', () => {
+test('a check that is interrupted by a restart of all members produces no result', () => {
   const cluster = clusterOf(3, SLOW);
   const [bad] = pair(cluster);
   flip(bad);
@@ -222,7 +222,7 @@ test('a check request survives a leader change', () => {
   assert.equal(answer.result?.ok && answer.result.value.result, 'equal');
 });
 
-test('a member that restarts while hashing gets a new check entry', () => {
+test('a check still passes when a member restarts while hashing its state', () => {
   const cluster = clusterOf(3, SLOW);
   const [member] = pair(cluster);
   const answer = ask(cluster.theLeader);
@@ -252,7 +252,7 @@ test('periodic checks stay on schedule even if all members restart more often th
   for (const gapMs of [second - first, third - second]) assert.ok(gapMs >= 10_000 && gapMs < 12_000, `${gapMs} ms`);
 });
 
-test('a check waits for cluster version 6 and runs automatically after the upgrade', () => {
+test('checks are rejected below cluster version 6 and start automatically after the upgrade', () => {
   const old = { versions: { lowest: 1, highest: 5 }, checkIntervalMs: 3_600_000 };
   const cluster = clusterOf(3, old);
   const refused = attempt(cluster, cluster.theLeader);

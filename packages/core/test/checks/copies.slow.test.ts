@@ -68,22 +68,22 @@ function allCopied(): Cluster {
 }
 
 const AFTERWARDS: Readonly<Record<string, (cluster: Cluster, copy: VirtualMember, sound: VirtualMember) => void>> = {
-  'at once': () => {},
-  'after its restart': (cluster, copy) => restart(cluster, [copy]),
-  'after a restart from a snapshot of its own': (cluster, copy) => {
+  'right after the transfer': () => {},
+  'after the follower restarts': (cluster, copy) => restart(cluster, [copy]),
+  'after the follower restarts from a local snapshot': (cluster, copy) => {
     cluster.theLeader.put('later', '');
     cluster.catchUp();
     takeSnapshot(cluster, copy);
     restart(cluster, [copy]);
   },
-  'as the leader': (cluster, copy) => lead(cluster, copy),
-  'after checks without the healthy member': (cluster) => {
+  'after the follower becomes leader': (cluster, copy) => lead(cluster, copy),
+  'after two incomplete checks': (cluster) => {
     assert.deepEqual([check(cluster).result, check(cluster).result], ['not-checked', 'not-checked']);
   },
 };
 
 for (const [when, act] of Object.entries(AFTERWARDS)) {
-  test(`a member copied from a corrupt leader does not outvote the healthy member, ${when}`, () => {
+  test(`a corrupt leader and a follower with its snapshot do not outvote the healthy member ${when}`, () => {
     const cluster = shortLogged(3);
     const [copy, sound] = pair(cluster);
     check(cluster);
@@ -101,7 +101,7 @@ for (const [when, act] of Object.entries(AFTERWARDS)) {
   });
 }
 
-test('a corrupt leader is checked before sending a snapshot, and sends none until a restart repairs it', () => {
+test('a corrupt leader sends no snapshot until a restart has repaired its state', () => {
   const cluster = shortLogged(3);
   const bad = cluster.theLeader;
   const [lagging] = pair(cluster);
@@ -116,7 +116,7 @@ test('a corrupt leader is checked before sending a snapshot, and sends none unti
   assert.deepEqual([cluster.members.map(storedAt), cluster.halts], [['value', 'value', 'value'], []]);
 });
 
-test('with five members, the pre-snapshot check stops a corrupt leader and its successor sends the snapshot', () => {
+test('in a five-member cluster, a corrupt leader halts before it can send a snapshot', () => {
   const cluster = shortLogged(5);
   const bad = cluster.theLeader;
   const [lagging] = pair(cluster);
@@ -128,7 +128,7 @@ test('with five members, the pre-snapshot check stops a corrupt leader and its s
   assert.deepEqual([storedAt(lagging), cluster.halts], ['value', [`${bad.id} corrupt`]]);
 });
 
-test('a leader and one lagging follower form a working majority, even during the alarm', () => {
+test('a lagging follower can catch up during the CORRUPT alarm when the quorum depends on it', () => {
   const cluster = shortLogged(3);
   const leader = cluster.theLeader;
   const [lagging, other] = pair(cluster);
@@ -141,7 +141,7 @@ test('a leader and one lagging follower form a working majority, even during the
   assert.equal(leader.put('key', 'more').kind, 'put');
 });
 
-test('a snapshot does not wait for a member that responds but stores nothing', () => {
+test("a lagging follower gets its snapshot even when the other follower's log writes hang", () => {
   const cluster = shortLogged(3);
   const leader = cluster.theLeader;
   const [lagging, hanging] = pair(cluster);
@@ -151,7 +151,7 @@ test('a snapshot does not wait for a member that responds but stores nothing', (
   assert.equal(leader.put('key', 'more').kind, 'put');
 });
 
-test('a check after a snapshot transfer makes the receiver an independent witness again', () => {
+test('a member that received a snapshot counts as independent again after a consistency check passes', () => {
   const cluster = shortLogged(3);
   const [copy, other] = pair(cluster);
   outrun(cluster, copy);
@@ -166,7 +166,7 @@ test('a check after a snapshot transfer makes the receiver an independent witnes
   assert.equal(check(cluster).stopped, other.id);
 });
 
-test('a member that a restart has healed is not outvoted by copies of its own corrupt state', () => {
+test('a member repaired by a restart is not outvoted by members that copied its corrupt state', () => {
   const cluster = allCopied();
   const source = cluster.theLeader;
   for (const { result, witnesses } of [check(cluster), check(cluster)]) {
@@ -178,14 +178,14 @@ test('a member that a restart has healed is not outvoted by copies of its own co
   assert.equal(storedAt(source), 'value');
 });
 
-test('members copied from one source still repair corruption that occurs after a passed check', () => {
+test('a member that diverges after a passed check is stopped, even if all others copied its snapshot', () => {
   const cluster = allCopied();
   const source = cluster.theLeader;
   flip(source, 2);
   assert.equal(check(cluster).stopped, source.id);
 });
 
-test('during the alarm, a leader backed only by its own copy cannot overwrite a member that disagrees', () => {
+test("during the CORRUPT alarm, the leader's snapshot does not overwrite a member that disagrees", () => {
   const cluster = shortLogged(3);
   const bad = cluster.theLeader;
   const [copy, sound] = pair(cluster);
@@ -201,7 +201,7 @@ test('during the alarm, a leader backed only by its own copy cannot overwrite a 
   assert.deepEqual([copies(sound, bad), storedAt(sound), isAlarmed(cluster)], [0, 'value', true]);
 });
 
-test("a lagging member's pre-snapshot check does not wait for the receiver of another snapshot", () => {
+test('a stalled snapshot transfer to one follower does not delay the snapshot for another', () => {
   const cluster = shortLogged(5);
   const leader = cluster.theLeader;
   const [slow, second] = pair(cluster);
@@ -217,7 +217,7 @@ test("a lagging member's pre-snapshot check does not wait for the receiver of an
   assert.ok(waitedMs < 2 * ELECTION_MS, `${waitedMs} ms`);
 });
 
-test('a lagging member gets its snapshot even if it never stays responsive for a whole check', () => {
+test('a lagging member gets its snapshot even if it stalls during every consistency check', () => {
   const cluster = shortLogged(3, { limits: { logMemoryStepBytes: 64, snapshotSliceBytes: 2 } });
   const leader = cluster.theLeader;
   const [lagging] = pair(cluster);
@@ -253,7 +253,7 @@ test('the alarm stays on if members agree only because snapshots overwrote the d
   assert.deepEqual([check(cluster).result, isAlarmed(cluster)], ['equal', true]);
 });
 
-test('restored members and those of release 0.6.0 count as one witness until a check passes', () => {
+test('members restored from the same backup cannot outvote another member until a check has passed', () => {
   const cluster = shortLogged(3, { isRestored: true });
   const [bad] = pair(cluster);
   flip(bad);
@@ -267,7 +267,7 @@ test('restored members and those of release 0.6.0 count as one witness until a c
   assert.equal(check(cluster).stopped, bad.id);
 });
 
-test('a 0.6.0 leader is sent no state origins, and no hash from a freshly copied member', () => {
+test('a member that just received a snapshot sends no state hash to a leader running release 0.6.0', () => {
   const cluster = shortLogged(3);
   const leader = cluster.theLeader;
   const [copy] = pair(cluster);
@@ -361,7 +361,7 @@ test('[V7] a member with no disk space to save its conflicting state halts witho
   assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');
 });
 
-test('[V7] a second conflict keeps the first saved state, and startup removes an incomplete one', () => {
+test('[V7] a second conflicting snapshot does not overwrite the state saved after the first', () => {
   const { cluster, last } = lastWitness((leader) => flip(leader));
   startAll(cluster);
   last.disk.create(`${FORMER_STATE}.tmp`, 0, () => {});
@@ -374,7 +374,7 @@ test('[V7] a second conflict keeps the first saved state, and startup removes an
   assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');
 });
 
-test('a snapshot transfer to a member with a hung disk fails, so the leader can compact its log', () => {
+test("a snapshot transfer to a member with a hung disk does not block the leader's log compaction", () => {
   for (const place of [FORMER_STATE, 'snapshots/']) {
     const { cluster, last } = lastWitness((leader) => flip(leader));
     const write = last.disk.write.bind(last.disk);

@@ -70,7 +70,7 @@ test('a pending read is rejected when the member is quarantined', () => {
   assert.match(outcome, /differs from the majority/);
 });
 
-test('a write applied during quarantine gets no response computed from the corrupt state', () => {
+test('a pending write fails with an unknown outcome when the member is quarantined', () => {
   const cluster = clusterOf(3);
   const leader = cluster.theLeader;
   const [bad] = pair(cluster);
@@ -124,7 +124,7 @@ for (const position of [0, 1]) {
   });
 }
 
-test('a quarantined member with the only complete log leads until that log is replicated', () => {
+test('a quarantined member lets a healthy member catch up and take over when the leader dies', () => {
   const cluster = clusterOf(3);
   const leader = cluster.theLeader;
   const [bad, sound] = pair(cluster);
@@ -155,7 +155,7 @@ test('a snapshot in progress fails when the member is quarantined', () => {
   assert.deepEqual(snapshots.exchangedWith(lagging.id), { sent: 0, sendFailures: 1, received: 0 });
 });
 
-test("forcing a new single-member cluster clears the member's suspect state", () => {
+test("a member's state is no longer marked as suspect after it forces a new single-member cluster", () => {
   const cluster = clusterOf(2);
   const [chosen] = pair(cluster);
   flip(cluster.theLeader);
@@ -168,7 +168,7 @@ test("forcing a new single-member cluster clears the member's suspect state", ()
   assert.equal(chosen.replica?.quarantine.isStateSuspect, false);
 });
 
-test('an unconfirmed state remains ineligible for a full backup after the operator clears the alarm', () => {
+test("a member's state stays marked as suspect until a check passes, even if the alarm is cleared", () => {
   const cluster = clusterOf(2);
   const [member] = pair(cluster);
   lead(cluster, member);

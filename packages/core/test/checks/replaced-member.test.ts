@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CHECK_INTERVAL_MS, isCheckDue } from '../../src/checks/schedule.js';
 
-test('a check is due immediately once a member that the last check missed has been replaced', () => {
+test('an incomplete consistency check is repeated as soon as the missing member is replaced', () => {
   const last = { result: 'not-checked', members: [{ id: 1 }], dateMs: 0, clusterVersion: 7, witnesses: 2 };
   const situation = {
     intervalMs: CHECK_INTERVAL_MS,

@@ -50,7 +50,7 @@ describe('NumberWindow', () => {
     );
   });
 
-  it('does not grow after a million numbers have passed through it', () => {
+  it('holds only the remaining entries after a million insertions and removals', () => {
     const window = new NumberWindow<number>();
     for (let key = 1; key <= 1_000_000; key += 1) {
       window.set(key, key);

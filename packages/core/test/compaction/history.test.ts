@@ -28,7 +28,7 @@ function weighing(historyBytes: number): HistoryView {
 }
 
 describe('size-based history compaction', () => {
-  it('drops about half of the history once it exceeds its budget, and nothing earlier', () => {
+  it('drops about half of the history once the history exceeds its size limit', () => {
     const history = keeper({ historyBytesMax: 800 });
     let compacted: number | undefined;
     let revision = 1;
@@ -52,7 +52,7 @@ describe('size-based history compaction', () => {
     ['is catching up', needing(3)],
     ['waits for its client', pausedAt(3)],
   ] as const) {
-    it(`keeps revisions for a watch that ${who}, until the history is far over budget`, () => {
+    it(`keeps revisions for a watch that ${who}, until the history is far over its size limit`, () => {
       const history = keeper({ historyBytesMax: 10 });
       let compactRevision = 0;
       for (let revision = 1; revision <= 40; revision++) {
@@ -88,14 +88,14 @@ describe('size-based history compaction', () => {
     });
   }
 
-  it('runs again in a full store, where the history cannot grow', () => {
+  it('runs again when the store is full, even though the history has not grown', () => {
     const history = keeper({ historyBytesMax: 250 });
     assert.equal(history.revisionToCompact(weighing(1_000), 0, pausedAt(3), 1_000), 3);
     assert.equal(history.revisionToCompact(viewOf(1_000, 3, 998), 0, pausedAt(3), 1_000), undefined);
     assert.equal(history.revisionToCompact({ ...viewOf(1_000, 3, 998), isSwept: true }, 0, pausedAt(3), 1_000), 1_000);
   });
 
-  it('waits for the sweep to free memory before the next compaction', () => {
+  it("waits for the previous compaction's memory to be freed before it runs again", () => {
     const history = keeper({ historyBytesMax: 800 });
     history.sample(weighing(801), 0);
     assert.equal(history.revisionToCompact(weighing(801), 0, NOBODY), 1_000);
@@ -132,7 +132,7 @@ describe('time-based history compaction', () => {
     assert.equal(history.revisionToCompact(view, 1_000, NOBODY), 9);
   });
 
-  it('waits for a watch that is catching up, but not for one whose client is not reading', () => {
+  it("waits for a watch that is catching up, unless the watch's client has stopped reading", () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
     const view = viewOf(9, 0, 0);
     history.sample(view, 0);

@@ -37,7 +37,7 @@ test('a slow snapshot does not fill the quota', () => {
   assert.equal(snapshot.stateHash(), hash);
 });
 
-test('stalled backups are aborted, oldest first, before they exceed the allowance above the quota', () => {
+test('the oldest stalled backup is aborted when backups pin too much memory', () => {
   const cluster = new VirtualCluster(1, QUOTA);
   const { store, replica } = cluster.theLeader;
   assert.ok(replica !== undefined);
@@ -65,7 +65,7 @@ test('a list operation is aborted when a snapshot replaces the store', () => {
   assert.equal(list.isAborted, true);
 });
 
-test('writes do a share of the sweep, so they cannot outrun it between ticks', () => {
+test('compacted versions are freed fast enough to keep up with heavy writes', () => {
   const cluster = new VirtualCluster(1, { historyBytesMax: 1e9 });
   const leader = cluster.theLeader;
   const write = (batch: number): void => {
@@ -83,7 +83,7 @@ test('writes do a share of the sweep, so they cannot outrun it between ticks', (
   }
 });
 
-test('a full store is swept without waiting for ticks', () => {
+test('a full store frees compacted versions immediately instead of on the next tick', () => {
   const cluster = new VirtualCluster(1, { quotaBytes: 2048 * KiB });
   const leader = cluster.theLeader;
   for (let batch = 0; batch < 200; batch++) {
@@ -142,7 +142,7 @@ for (const [limit, keyBytes, options] of [
   });
 }
 
-test('a store that is full of live keys keeps its revision', () => {
+test('the revision does not advance on its own when the store is full of live keys', () => {
   const cluster = new VirtualCluster(1, QUOTA);
   const leader = cluster.theLeader;
   fillWithKeys(leader, 400);
@@ -171,7 +171,7 @@ test('an unread watch on short-lived keys does not fill the heap quota', () => {
   assert.ok(compactRevision > 2 && seen.events === 1, `compacted at ${compactRevision}`);
 });
 
-test('without a quota, the memory that readers can pin is bounded but fits the whole store', () => {
+test('the memory that readers can pin is limited even when the quota is disabled', () => {
   const cluster = new VirtualCluster(1, { quotaBytes: -1, heapQuotaBytes: 100 * KiB });
   const leader = cluster.theLeader;
   overwrite(cluster);

@@ -99,13 +99,13 @@ it('data directory ids take effect as soon as they are in the log', () => {
   assert.equal(differ(new Node(1, '00000001'), knowing('joined', '00000002')), true);
 });
 
-it('[M9] one uncommitted entry distinguishes two bootstraps, even with different leaders', () => {
+it('[M9] members from two separate bootstraps are told apart by a single uncommitted entry', () => {
   const old = new Node(4, 'joined').append(new Node(1, '00000001').elected({ 3: 3 }));
   const again = new Node(5, 'joined').append(new Node(2, '00000002').elected({ 3: 0x33 }));
   assert.equal(differ(old, again), true);
 });
 
-it('two initial leaders of one bootstrap record matching ids, and a later leader records none', () => {
+it('two leaders from the same bootstrap record matching data directory ids', () => {
   const [one, two] = [new Node(1, '00000001'), new Node(2, '00000002')];
   one.append(one.elected({ 3: 3 }));
   const entry = two.elected({ 3: 3 });
@@ -113,7 +113,7 @@ it('two initial leaders of one bootstrap record matching ids, and a later leader
   assert.deepEqual([one.elected({}), two.elected({})], [undefined, undefined]);
 });
 
-it('[M9] the directory ids of the initial voters, including late starters, survive their removal', () => {
+it('[M9] the data directory ids of the initial voters are remembered after those voters are removed', () => {
   const old = new Node(4, 'joined').apply(new Node(1, '00000001').elected({ 2: 2 }));
   old.publish(3).setVoters(4);
   for (const id of [1, 2, 3]) {
@@ -122,7 +122,7 @@ it('[M9] the directory ids of the initial voters, including late starters, survi
   }
 });
 
-it('[M9] incompatible member lists count as a fork, but a lagging list does not', () => {
+it('[M9] conflicting member lists count as a cluster fork, but an outdated list does not', () => {
   const forced = common(1).setVoters(1).setVoters(1, 5).publish(5);
   const rest = common(4).setVoters(1, 2, 3, 4).publish(4);
   assert.equal(differ(forced, rest), false);
@@ -135,7 +135,7 @@ it('[M9] incompatible member lists count as a fork, but a lagging list does not'
   }
 });
 
-it('[M9] a member that forced a new cluster rejects its old cluster, even if that one is further ahead', () => {
+it('[M9] a member that forced a new cluster treats its old cluster as a fork', () => {
   const forced = common(3).force(3).setVoters(3, 6);
   const rest = common(4).setVoters(3, 4, 5).publish(4, 5, 4, 5);
   assert.equal(forced.judge.isForked(rest.judge.marks), true);
@@ -155,7 +155,7 @@ it('[M9] a fork is detected even if the logs do not record their initial voters'
   assert.equal(old.judge.isForked(again.judge.marks), true);
 });
 
-it('[M9] a snapshot from another bootstrap conflicts with entries received during its transfer', () => {
+it('[M9] a snapshot is detected as conflicting when the log has entries from a different bootstrap', () => {
   const entry = new Node(1, '00000001').elected({ 3: 3 });
   const { state } = new Node(1, '00000011').apply(new Node(1, '00000011').elected({ 3: 0x33 }));
   const member = new Node(2, '00000002');

@@ -27,7 +27,7 @@ describe('a graceful stop', () => {
     assert.equal(leader.replica?.raft.role, 'follower');
   });
 
-  it('transfers leadership right after an election and in an idle cluster', () => {
+  it('transfers leadership no matter how recently the leader was elected', () => {
     for (const ledMs of [0, 3, 20, 10 * ELECTION_MS]) {
       const cluster = new VirtualCluster(3);
       const [member] = cluster.followers as [VirtualMember];
@@ -56,7 +56,7 @@ describe('a graceful stop', () => {
     }
   });
 
-  it('waits for a stalled voter, so that its forwarded write succeeds', () => {
+  it('waits for a stalled follower, so that a write sent through that follower succeeds', () => {
     const cluster = new VirtualCluster(3);
     const [leader, stalled] = [cluster.theLeader, cluster.followers[0] as VirtualMember];
     stalled.pause();
@@ -72,7 +72,7 @@ describe('a graceful stop', () => {
     assert.equal(write.result?.ok, true);
   });
 
-  it('does not campaign while it waits', () => {
+  it('keeps the stopping member from starting an election', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     depart(leader);
@@ -90,7 +90,7 @@ describe('a graceful stop', () => {
     assert.ok(cluster.until(() => departure.isOver) < 3 * HEARTBEAT_MS);
   });
 
-  it('asks the next member if the first one does not take over', () => {
+  it('offers leadership to a second follower when the first does not take over', () => {
     const cluster = new VirtualCluster(3);
     const [leaving, staying] = cluster.followers as [VirtualMember, VirtualMember];
     const leader = cluster.theLeader;
@@ -119,7 +119,7 @@ describe('a graceful stop', () => {
     assert.deepEqual(outcomes, ['no-leader']);
   });
 
-  it('a leader whose peers are gone finishes stopping while it is still the leader', () => {
+  it('completes on a leader whose followers are all down', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     for (const follower of cluster.followers) follower.kill();

@@ -105,12 +105,12 @@ describe('planAdd', () => {
     assert.deepEqual([plan.kind, plan.kind === 'exists' && plan.member.id], ['exists', 2]);
   });
 
-  it('matches a key API request, which has no directory id, by member name and address', () => {
+  it('recognizes an existing member by name and address when the request has no data directory id', () => {
     const plan = planAdd(cluster(), request({ name: 'node2', peerAddress: 'host2:1', instance: '' }), NEW_ID);
     assert.equal(plan.kind, 'exists');
   });
 
-  it('[M1] replaces a member that lost its directory, in one change', () => {
+  it('[M1] uses a single configuration change to replace a member that lost its data directory', () => {
     const view = cluster({ active: [1, 3] });
     const plan = planAdd(view, request({ name: 'node2', peerAddress: 'host2:1', instance: 'another' }), NEW_ID);
     assert.equal(plan.kind, 'change');
@@ -126,7 +126,7 @@ describe('planAdd', () => {
     assert.equal(plan.kind === 'refused' && plan.failure.code, 'member-exists');
   });
 
-  it('[M1] replaces a member whose connection broke without waiting for an election timeout', () => {
+  it('[M1] replaces an unreachable member without waiting for an election timeout', () => {
     const again = request({ name: 'node2', peerAddress: 'host2:1', instance: 'another' });
     assert.equal(planAdd(cluster({ unreachable: [2] }), again, NEW_ID).kind, 'change');
   });
@@ -182,7 +182,7 @@ describe('planAdd', () => {
     });
   }
 
-  it('refuses to grow a full member list, but lets members move and be replaced', () => {
+  it('refuses only changes that enlarge the member list once the list is at its size limit', () => {
     const view = cluster({ active: [1, 3] });
     view.directory.applyPublication({ id: 3, name: 'x'.repeat(MEMBER_LIST_FULL_BYTES) });
     const grown = [
@@ -203,7 +203,7 @@ describe('planAdd', () => {
 });
 
 describe('planAddByUrls', () => {
-  it('adds a future voter or a learner by its URLs, without a name', () => {
+  it('adds a member that is identified only by its peer URLs', () => {
     assert.equal(admit(cluster(), ['http://new:1']), 'to vote');
     assert.equal(admit(cluster(), ['http://new:1'], true), 'to learn');
     const plan = planAddByUrls(cluster(), { peerUrls: ['http://b:2', 'http://a:1'], isLearner: false }, NEW_ID, 1);
@@ -223,12 +223,12 @@ describe('planAddByUrls', () => {
     assert.equal(admit(cluster(), ['http://new:1', 'http://host3:1']), 'member-exists');
   });
 
-  it('refuses a second learner, but does not count future voters', () => {
+  it('refuses a second learner, unless the first is waiting for automatic promotion', () => {
     assert.equal(admit(cluster({ learners: [4] }), ['http://new:1'], true), 'too-many-learners');
     assert.equal(admit(cluster({ learners: [4], toVote: [4] }), ['http://new:1'], true), 'to learn');
   });
 
-  it('lets a cluster of one have a second member, and a third only when the second has started', () => {
+  it('refuses to add a third voter until the second has started', () => {
     assert.equal(admit(cluster({ voters: [1] }), ['http://new:1']), 'to vote');
     for (const place of [{ voters: [1, 2] }, { voters: [1], learners: [2], toVote: [2] }]) {
       const waiting = cluster({ ...place, unstarted: [2], active: [1] });
@@ -237,13 +237,13 @@ describe('planAddByUrls', () => {
     }
   });
 
-  it("refuses any member under etcd's rules until enough voters have been connected for 5 s", () => {
+  it('refuses a new voter when too few voters are up to form the larger quorum', () => {
     assert.equal(admit(cluster({ active: [1, 2] }), ['http://new:1']), 'unhealthy');
     assert.equal(admit(cluster({ unreachable: [3] }), ['http://new:1']), 'unhealthy');
     assert.equal(admit(cluster({ voters: [1, 2, 3, 4], active: [1, 2, 3] }), ['http://new:1']), 'to vote');
   });
 
-  it("refuses any member by etcd's rules before enough voters have been connected for five seconds", () => {
+  it('in strict mode, refuses a new member until enough voters have been connected for 5 s', () => {
     const young = cluster({ stable: [1, 2] });
     for (const isLearner of [false, true]) {
       assert.equal(admit(young, ['http://new:1'], isLearner, true), 'unhealthy');
@@ -265,8 +265,8 @@ describe('planAddByUrls', () => {
   }
 });
 
-describe("changes a member's URLs, and accepts its current ones", () => {
-  it("changes a member's URLs, and accepts its present ones", () => {
+describe('planUpdate', () => {
+  it("sets a member's peer URLs, even when they are unchanged", () => {
     const said = JSON.stringify({ id: 2, peerAddress: 'new:1', peerUrls: ['http://new:1'] });
     assert.equal(update(2, ['http://new:1']), said);
     assert.match(update(2, ['http://host2:1']), /host2:1/);
@@ -312,7 +312,7 @@ describe('the member list', () => {
 });
 
 describe('planPromote', () => {
-  it('refuses a voter if only a learner is allowed', () => {
+  it('refuses a member that is already a voter when the request requires a learner', () => {
     const plan = planPromote(cluster(), 2, undefined, true);
     assert.equal(plan.kind === 'refused' && plan.failure.code, 'not-a-learner');
   });
@@ -322,7 +322,7 @@ describe('planPromote', () => {
     assert.deepEqual(plan.kind === 'change' && plan.change.changes, [{ type: 'add-voter', member: 4 }]);
   });
 
-  it('shows the member id in hexadecimal in its error, as member lists do', () => {
+  it('formats member ids as hexadecimal in error messages', () => {
     const plans = [
       planPromote(cluster({ voters: [1, 2, 0xab] }), 0xab, undefined, true),
       planPromote(cluster({ learners: [0xab] }), 0xab, { match: 50, lastIndex: 100 }),
@@ -387,7 +387,7 @@ describe('planRemove', () => {
     }
   });
 
-  it("refuses under etcd's rules until enough voters have been connected for 5 s", () => {
+  it('in strict mode, refuses a removal until enough voters have been connected for 5 s', () => {
     const young = cluster({ stable: [1] });
     assert.equal(remove(young, 2), 'change');
     assert.equal(remove(young, 2, true), 'unhealthy');

@@ -56,7 +56,7 @@ describe('[M4] evidence that a member has started', () => {
     assert.deepEqual(startedMembersIn(traced(2, 0, [])), [2]);
   });
 
-  it('includes addresses that it published in the log, even if they are not applied yet', () => {
+  it('includes a log entry in which the member published its addresses, even if not yet applied', () => {
     const published = encodePublication({ id: 2, instance: 'folder' });
     const addressed = encodePublication({ id: 3, clientUrls: ['http://host:3'] });
     assert.deepEqual(startedMembersIn(traced(0, 1, [command, published, new Uint8Array(0), addressed])), [0, 2, 3]);
@@ -67,7 +67,7 @@ describe('[M4] evidence that a member has started', () => {
     );
   });
 
-  it("excludes an operator's updates to that member, and other similar-looking entries", () => {
+  it("does not include an operator's update of the member's peer URLs", () => {
     const moved = encodePublication({ id: 2, peerUrls: ['http://host:9'] });
     assert.deepEqual(startedMembersIn(traced(0, 0, [moved])), [0]);
     assert.deepEqual(startedMembersIn(traced(0, 0, [Uint8Array.of(0xfe)], 'config')), [0]);

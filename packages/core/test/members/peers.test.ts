@@ -35,7 +35,7 @@ function directoryAt(place: string): MemberList {
 describe('a member that has announced its address', () => {
   const here = { id: 2, address: 'here:2' };
 
-  it('is dialled at that address, although the log still contains its earlier ones', () => {
+  it('is dialled at that address, even if the log still has an older address', () => {
     const { peers, dialled } = peersOf(directoryAt('first'));
     peers.introduced({ peer: here, version: 1, mark: undefined });
     peers.update(directoryAt('second'), config, 0);
@@ -43,7 +43,7 @@ describe('a member that has announced its address', () => {
   });
 
   for (const order of ['before', 'after']) {
-    it(`can move back to its former address, if it announced the move ${order} the log did`, () => {
+    it(`can return to its old address when the announcement arrived ${order} the matching log entry`, () => {
       const { peers, dialled } = peersOf(directoryAt('first'));
       if (order === 'after') peers.update(directoryAt('here'), config, 0);
       peers.introduced({ peer: here, version: 1, mark: undefined });
@@ -63,8 +63,8 @@ describe('a member that has announced its address', () => {
   });
 });
 
-describe('a member whose address others have reported', () => {
-  it('is dialled at the reported address if it is unresponsive', () => {
+describe('a member whose address was reported by a peer', () => {
+  it('is dialled at the reported address unless it is already connected', () => {
     const directory = directoryAt('host');
     const { peers, dialled } = peersOf(directory);
     peers.introduced({ peer: { id: 2, address: 'host:2' }, version: 1, mark: undefined });

@@ -66,7 +66,7 @@ function assertStays(cluster: VirtualCluster, leader: VirtualMember, forMs: numb
 }
 
 describe('election priorities', () => {
-  it('move leadership once, to the highest-priority member, after it has been stable', () => {
+  it('move leadership directly to the highest-priority member once that member is stable', () => {
     for (const priorities of [
       [1, 50, 100],
       [100, 150, 200],
@@ -103,7 +103,7 @@ describe('election priorities', () => {
     });
   }
 
-  it('back off exponentially for a member that crashes whenever it leads', () => {
+  it('double the delay before each leadership transfer to a member that keeps crashing as leader', () => {
     const { cluster, c } = trio([100, 100, 200]);
     const waits: number[] = [];
     for (let crashes = 0; crashes < 4; crashes += 1) {
@@ -125,7 +125,7 @@ describe('election priorities', () => {
     assertStays(cluster, a, 3 * STEADY_MS);
   });
 
-  it('make a low-priority member lose an election that another member can win', () => {
+  it('keep a low-priority member from winning an election when another member can win', () => {
     for (let seed = 1; seed <= 4; seed += 1) {
       const { cluster, a, b, c } = seed % 2 === 0 ? trio([100, 1, 100], {}, seed) : trio([100, 100, 1], {}, seed);
       a.kill();

@@ -26,7 +26,7 @@ function outcomeOf(second: SecondCluster | undefined): Outcome {
 
 const CASES: readonly (readonly [string, ClusterReport, ClusterReport | 'dials', Outcome])[] = [
   ['a member of its cluster', report(7, [1, 2, 3]), report(7, [2, 1, 3]), 'sees none'],
-  ['a removed member that follows nobody', report(7, [1]), report(7, [2, 1, 3], 0), 'sees none'],
+  ['a removed member that has no leader', report(7, [1]), report(7, [2, 1, 3], 0), 'sees none'],
   ['the members that it has forced out, with a leader', report(7, [1]), report(7, [2, 1, 3]), 'yields'],
   [
     'the members that it has forced out, after its own cluster has grown',
@@ -62,7 +62,7 @@ for (const [what, own, other, expected] of CASES) {
   });
 }
 
-it('the reason names the cluster to which the member yields', () => {
+it('the split-brain report names the larger cluster when two other clusters are found', () => {
   const second = secondCluster(report(7, [1, 2]), [report(8, [3]), report(9, [4, 5, 6])], undefined);
   const reason = 'n1 belongs to cluster 7, and n4 at a join address belongs to cluster 9';
   assert.deepEqual(second, { clusterId: 9, reason, mustYield: true });
@@ -74,14 +74,24 @@ const AFTER_YIELDING: readonly (readonly [string, number, ClusterReport | 'dials
   ['the second cluster without a leader', 8, report(8, [3, 4, 5], 0), 'yields'],
   ['the second cluster, which is now smaller', 8, report(8, [3]), 'yields'],
   ['an inbound connection from the second cluster', 8, 'dials', 'yields'],
-  ['a cluster without a leader, after losing the id', ANY_CLUSTER, report(8, [3, 4, 5], 0), 'yields'],
-  ['an inbound connection, after losing the id', ANY_CLUSTER, 'dials', 'yields'],
-  ['only its own cluster, after losing the id', ANY_CLUSTER, report(7, [2, 1], 1), 'sees none'],
+  [
+    'a cluster without a leader, after forgetting the id of the second cluster',
+    ANY_CLUSTER,
+    report(8, [3, 4, 5], 0),
+    'yields',
+  ],
+  ['an inbound connection, after forgetting the id of the second cluster', ANY_CLUSTER, 'dials', 'yields'],
+  [
+    'only its own cluster, after forgetting the id of the second cluster',
+    ANY_CLUSTER,
+    report(7, [2, 1], 1),
+    'sees none',
+  ],
   ['only a third cluster', 8, report(9, [3]), 'stays'],
 ];
 
 for (const [what, yieldedId, other, expected] of AFTER_YIELDING) {
-  it(`[M9] split-brain detection returns "${expected}" when a member that has yielded finds ${what}`, () => {
+  it(`[M9] split-brain detection returns "${expected}" when a member that already refuses clients finds ${what}`, () => {
     const [others, diallingId] = other === 'dials' ? [[], 8] : [[other], undefined];
     assert.equal(outcomeOf(secondCluster(report(7, [1, 2]), others, diallingId, yieldedId)), expected);
   });

@@ -19,8 +19,8 @@ const self = { memberId: 2, name: 'b', peerAddress: 'peer:1', clientAddress: 'cl
 const publish = (publisher: PublisherOptions, ...members: ListedMember[]): ReturnType<typeof publicationOf> =>
   publicationOf(publisher, MemberList.of(members));
 
-describe('a member that joined on its own request', () => {
-  it('publishes its changes, including its peer address', () => {
+describe('a member that joined the cluster by itself', () => {
+  it('publishes its peer and client addresses when they change', () => {
     assert.equal(publish(self, known), undefined);
     const moved = publish({ ...self, peerAddress: 'peer:2' }, known);
     assert.equal(moved?.peerAddress, 'peer:2');
@@ -43,7 +43,7 @@ describe('a member that joined on its own request', () => {
 describe('a member that was added before its data directory existed', () => {
   const given = { ...self, directoryOfGivenId: 'folder' };
 
-  it('claims the id for its data directory and keeps its registered peer addresses', () => {
+  it('publishes its data directory id without changing its registered peer addresses', () => {
     const said = publish(given, { ...known, name: '', instance: '', clientAddress: '', clientUrls: [] });
     assert.deepEqual(said, {
       id: 2,

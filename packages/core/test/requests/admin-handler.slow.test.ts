@@ -112,7 +112,7 @@ describe('a membership request', () => {
     cluster.until(() => isDrained);
   });
 
-  it('is handled by the next leader, even after a period without one', () => {
+  it('waits while there is no leader and is then handled by the new leader', () => {
     const { cluster, leader, follower } = setUp();
     ask(leader, { kind: 'remove', id: follower.id });
     const waiting = ask(leader, newcomer);
@@ -140,8 +140,8 @@ function answerTo(cluster: VirtualCluster, operation: AdminOperation): string | 
   return asked.answer;
 }
 
-describe('a voter that reaches the leader, but that the leader cannot reach', () => {
-  it('[M3] does not count as up when another voter is to be removed, and can itself be removed', () => {
+describe('a voter that can send to the leader but cannot receive from it', () => {
+  it('[M3] does not count towards the quorum required to remove another voter', () => {
     for (const cutMs of [200, 500, 900, 1400, 3000]) {
       const { cluster, deaf, sound } = oneWay(cutMs);
       assert.equal(answerTo(cluster, { kind: 'remove', id: sound.id }), 'configuration-refused/rejected');
@@ -149,14 +149,14 @@ describe('a voter that reaches the leader, but that the leader cannot reach', ()
     }
   });
 
-  it('is not offered the leadership until the link works', () => {
+  it('cannot be the target of a leadership transfer until the link is restored', () => {
     const { cluster, deaf } = oneWay(200);
     assert.equal(answerTo(cluster, { kind: 'transfer', target: deaf.id }), 'configuration-refused/rejected');
     cluster.network.heal();
     assert.equal(answerTo(cluster, { kind: 'transfer', target: deaf.id }), 'done');
   });
 
-  it('does not advance its acknowledgement count on the leader', () => {
+  it('has no new acknowledgements counted by the leader', () => {
     const { cluster, deaf, sound } = oneWay(200);
     const before = cluster.theLeader.replica?.acknowledgements;
     cluster.run(3000);

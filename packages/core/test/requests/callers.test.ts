@@ -87,7 +87,7 @@ class Trio {
 }
 
 describe('a lagging member', () => {
-  it('applies no anonymous write after authentication was enabled', () => {
+  it('rejects an anonymous write once the cluster has enabled authentication', () => {
     const trio = new Trio();
     trio.changeUnseen(ENABLE);
     assert.equal(trio.execute(new UserDoor(doorOf(trio.follower), undefined), PUT), 'user-empty');
@@ -143,8 +143,8 @@ describe('a cluster at version 3', () => {
   });
 });
 
-describe('the client gate', () => {
-  it('opens when the member has caught up, and stays open without a majority', () => {
+describe('ClientGate', () => {
+  it('opens once the member has caught up, and stays open if the quorum is later lost', () => {
     const trio = new Trio();
     trio.changeUnseen(ENABLE);
     const gate = new ClientGate(doorOf(trio.follower));
@@ -159,7 +159,7 @@ describe('the client gate', () => {
     assert.equal(gate.isOpen, true);
   });
 
-  it('rejects a waiting call if the member has since yielded to a second cluster', () => {
+  it('rejects a waiting request when the member stops serving because of a split brain', () => {
     const trio = new Trio();
     trio.changeUnseen(ENABLE);
     let isYielding = false;
@@ -185,7 +185,7 @@ describe('the client gate', () => {
     );
   });
 
-  it('allows a backup of the last surviving member, unless it may have missed `auth enable`', () => {
+  it('allows a backup without a quorum, unless the member may have missed `auth enable`', () => {
     const guarded = new Trio();
     guarded.change(ENABLE);
     guarded.change({ change: 'add-role', role: 'later' });

@@ -53,7 +53,7 @@ describe('a write through a follower', () => {
     assertWrittenOnce(cluster, ['after'], putAll(follower, ['after']));
   });
 
-  it('may have a response that is too large for one frame', () => {
+  it('succeeds even when its response is too large for one frame', () => {
     const { cluster, follower } = setUp();
     const value = Buffer.alloc(1024 * 1024);
     for (const key of names('key', 33)) follower.ask(putOf(key, value));
@@ -96,7 +96,7 @@ describe('a write through a follower', () => {
     assertWrittenOnce(cluster, keys, answers);
   });
 
-  it('[R4] gets its outcome from the log when the leader that proposed it is lost', () => {
+  it('[R4] succeeds when the leader dies after replicating the entry but before responding', () => {
     const { cluster, leader, follower } = setUp();
     const other = cluster.members.find((member) => member !== leader && member !== follower) as VirtualMember;
     const keys = names('key', 5);
@@ -116,7 +116,7 @@ describe('a write through a follower', () => {
 });
 
 describe('a write sent to a deposed leader', () => {
-  it('[R4] is forwarded to the next leader, even if no other write fills its log index', () => {
+  it('[R4] is forwarded to the new leader and applied only once', () => {
     const { cluster, leader, follower } = setUp();
     const { term } = cluster.theLeader.replica?.raft ?? assert.fail();
     const keys = names('key', 10);

@@ -23,7 +23,7 @@ interface Source {
 }
 
 describe('Reads', () => {
-  it('[R1] shares one read index among the reads of a turn', () => {
+  it('[R1] requests a single read index for a batch of reads', () => {
     const { reads, contexts, answers, source } = setUp();
     for (const name of ['a', 'b', 'c']) reads.add((result) => answers.push(`${name} ${result.ok}`), FAR);
     reads.issue(source, 1);
@@ -44,7 +44,7 @@ describe('Reads', () => {
     assert.deepEqual(answers, ['served']);
   });
 
-  it('[R1] never adds a read to a request that was issued before the read arrived', () => {
+  it('[R1] never serves a read with a read index that was requested before the read arrived', () => {
     const { reads, contexts, answers, source } = setUp();
     reads.add(() => answers.push('early'), FAR);
     reads.issue(source, 1);
@@ -54,7 +54,7 @@ describe('Reads', () => {
     assert.deepEqual(answers, ['early']);
   });
 
-  it('[R3] retries with a new context and ignores the response to the old one', () => {
+  it('[R3] ignores the response to a read index request that has since been retried', () => {
     const { reads, contexts, answers, source } = setUp();
     reads.add(() => answers.push('served'), FAR);
     reads.issue(source, 1);
@@ -69,7 +69,7 @@ describe('Reads', () => {
     assert.deepEqual(answers, ['served']);
   });
 
-  it('keeps reads waiting while no leader is known, until failWaiting()', () => {
+  it('queues reads while there is no leader, and fails them when failWaiting() is called', () => {
     const { reads, answers, source } = setUp();
     source.leads = false;
     reads.add((result) => answers.push(result.ok ? 'served' : result.code), FAR);
@@ -80,7 +80,7 @@ describe('Reads', () => {
     assert.equal(reads.pending, 0);
   });
 
-  it('times out a read at its deadline in every state', () => {
+  it('times out a read at its deadline, whether it is queued, sent or confirmed', () => {
     const { reads, contexts, answers, source } = setUp();
     const add = (): void => reads.add((result) => answers.push(result.ok ? 'served' : result.code), 10);
     add();
@@ -96,7 +96,7 @@ describe('Reads', () => {
     assert.equal(reads.pending, 0);
   });
 
-  it('times out a read whose request gets no response despite retries', () => {
+  it('times out a read when repeated read index requests get no response', () => {
     const { reads, contexts, answers, source } = setUp();
     reads.add((result) => answers.push(result.ok ? 'served' : result.code), 10);
     // On each tick, do what a member does: fail the overdue reads, and repeat any unanswered request for a read index.
@@ -113,7 +113,7 @@ describe('Reads', () => {
     assert.equal(answers.length, 1);
   });
 
-  it('keeps the reads in a batch that have not timed out yet', () => {
+  it('still serves the other reads in a batch when one read times out', () => {
     const { reads, contexts, answers, source } = setUp();
     for (const deadlineTick of [10, FAR]) {
       reads.add((result) => answers.push(result.ok ? 'served' : result.code), deadlineTick);

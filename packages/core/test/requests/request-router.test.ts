@@ -80,7 +80,7 @@ function answerOf(valueCount: number, kind: keyof typeof FORWARD_KINDS): readonl
 }
 
 describe('RequestRouter', () => {
-  it('[R6] rejects requests from a removed member, because it can no longer detect duplicates', () => {
+  it('[R6] does not propose a duplicate request after its sender is removed from the cluster', () => {
     const removed = new Set<number>();
     let proposed = 0;
     const router = routerAtLeader({
@@ -98,7 +98,7 @@ describe('RequestRouter', () => {
     assert.equal(proposed, 2);
   });
 
-  it('[R4] leaves the retry to the sender when another leader overwrites a forwarded command', () => {
+  it('[R4] responds with "not-leader" when a new leader overwrites a forwarded command', () => {
     const sent: PeerMessage[] = [];
     let proposed = 0;
     const requests = new Requests();
@@ -119,7 +119,7 @@ describe('RequestRouter', () => {
     );
   });
 
-  it('[N5] does not wait for an index that no log can have yet', () => {
+  it('[N5] reports an unknown outcome when the leader responds with an impossibly high log index', () => {
     const requests = new Requests(7);
     const router = routerAtLeader({ requests, appliedIndex: () => 1 });
     const outcomes: unknown[] = [];

@@ -37,7 +37,7 @@ function proposed(ends: string[], name: string, term: number, deadlineTick = FAR
 }
 
 describe('ReceivedRequests', () => {
-  it('[R6] accepts a forwarded request once from each sender', () => {
+  it('[R6] accepts each request id only once per sender', () => {
     const taken = new ReceivedRequests();
     assert.equal(taken.register(2, 7), true);
     assert.equal(taken.register(2, 7), false);
@@ -46,7 +46,7 @@ describe('ReceivedRequests', () => {
     assert.equal(taken.register(3, 7), false);
   });
 
-  it('remembers more requests than a sender can have in flight, and rejects older ones', () => {
+  it('rejects duplicate request ids, including ids that are too old to be remembered', () => {
     const taken = new ReceivedRequests();
     const last = 2 * WAITING_REQUESTS_MAX;
     for (let id = 1; id <= last; id++) taken.register(2, id);
@@ -55,7 +55,7 @@ describe('ReceivedRequests', () => {
     assert.equal(taken.find(2, last), PENDING);
   });
 
-  it('accepts requests from a restarted sender, whatever their first id', () => {
+  it('accepts requests from a restarted sender, whichever request id it starts from', () => {
     const taken = new ReceivedRequests();
     const lives = [2 ** 51, 2 ** 50, 1, 2 ** 49];
     for (const first of lives) {
@@ -67,7 +67,7 @@ describe('ReceivedRequests', () => {
     assert.equal(taken.register(2, 2 ** 49 + WAITING_REQUESTS_MAX), false);
   });
 
-  it("[R6] reports a request's log position, and refuses a request that it has reported as never received", () => {
+  it('[R6] refuses a late request after reporting that the request never arrived', () => {
     const taken = new ReceivedRequests();
     for (const id of [7, 8]) taken.register(2, id);
     taken.record(2, 7, 100);
@@ -92,7 +92,7 @@ describe('Requests', () => {
     assert.equal(requests.pending, 0);
   });
 
-  it('[R4] completes a command, proposes it again if overwritten, or reports an unknown outcome', () => {
+  it('[R4] resubmits a command only when its log entry was overwritten', () => {
     const heard: unknown[] = [];
     const requests = new Requests();
     const owner: CommandDependencies = {
@@ -130,7 +130,7 @@ describe('Requests', () => {
     assert.equal(requests.pending, 0);
   });
 
-  it('[R4] treats proposals of earlier terms as overwritten, even those registered later', () => {
+  it('[R4] treats pending proposals as overwritten once a later term is reached', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.propose(7, proposed(ends, 'displaced', 2));
@@ -181,7 +181,7 @@ describe('Requests', () => {
     assert.equal(ends.length, 3);
   });
 
-  it('[R5] stops asking an unresponsive leader', () => {
+  it('[R5] reports an unknown outcome after the leader ignores four queries about a command', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.forward(command(ends, 'a'), 2, 4, FAR);
@@ -199,7 +199,7 @@ describe('Requests', () => {
     assert.equal(requests.takeForwarded(id, 2), undefined);
   });
 
-  it('gives a former leader a short time to respond', () => {
+  it('fails a forwarded request when the former leader does not respond soon after a leader change', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.forward(command(ends, 'a'), 2, 1, FAR);
@@ -219,7 +219,7 @@ describe('Requests', () => {
     assert.deepEqual(ends, ['a outcome-unknown/unknown']);
   });
 
-  it('fails queued requests as not applied, and proposed ones with an unknown outcome', () => {
+  it('on timeout, reports queued requests as rejected and proposed requests as outcome unknown', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.wait(command(ends, 'waiting', 10));

@@ -34,7 +34,7 @@ function compared(earlier: State, later: State, between: () => void = () => {}):
   }
 }
 
-test('a renamed or missing key counts as a contradiction', () => {
+test('a snapshot contradicts the local state when a key is renamed or missing', () => {
   const earlier = storeOf([put('a'), put('b')]);
   assert.equal(compared(earlier, storeOf([put('a'), put('c'), put('d')])), 'the write at revision 3 differs');
   assert.equal(compared(earlier, storeOf([put('a'), put('a'), put('d')])), 'the write at revision 3 differs');
@@ -45,7 +45,7 @@ test('a renamed or missing key counts as a contradiction', () => {
   );
 });
 
-test('entries applied during the comparison cause no false contradiction', () => {
+test('entries applied while a snapshot is being compared do not cause a false contradiction', () => {
   const common = Array.from({ length: 5_000 }, (_, n) => put(`key ${n}`));
   const rest = [
     put('key 999'),
@@ -62,7 +62,7 @@ test('entries applied during the comparison cause no false contradiction', () =>
   }
 });
 
-test('a later state with a lower revision counts as a contradiction', () => {
+test('a newer snapshot contradicts the local state when it has a lower revision', () => {
   const nothing = { kind: 'delete', key: 'none', rangeEnd: undefined, returnPrevious: false } as const;
   const later = storeOf([put('a'), nothing, nothing]);
   assert.equal(compared(storeOf([put('a'), put('b')]), later), 'the snapshot ends at revision 2');
@@ -73,7 +73,7 @@ test('a later state with a lower revision counts as a contradiction', () => {
   assert.equal(compared(storeOf([put('a'), nothing, nothing, put('b')]), later), undefined);
 });
 
-test('an unchanged password is still compared after a role has been added', () => {
+test('a password mismatch in a snapshot is detected even when the snapshot also adds a role', () => {
   const later = storeOf([user('one'), { kind: 'auth', change: 'add-role', role: 'r' }]);
   assert.equal(compared(storeOf([user('one')]), later), undefined);
   assert.equal(compared(storeOf([user('onf')]), later), 'the users or roles differ');

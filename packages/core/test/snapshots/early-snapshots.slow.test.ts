@@ -29,7 +29,7 @@ function filled(snapshotLogBytesMin = SNAPSHOT_LOG_BYTES_MIN) {
   return { member, replica, empty, taken };
 }
 
-test('a log of deleted data triggers one early snapshot, but a log of live data does not', () => {
+test('a snapshot is taken early when the data in the log has been deleted from the store', () => {
   const { member, empty, taken } = filled();
   assert.equal(taken(), 0);
   empty();
@@ -38,7 +38,7 @@ test('a log of deleted data triggers one early snapshot, but a log of live data 
   assert.equal(taken(), 1);
 });
 
-test('a snapshot of deleted data is replaced even if the log is short', () => {
+test('a snapshot is replaced early when its data has been deleted, even if the log is short', () => {
   const { replica, empty, taken } = filled();
   replica.snapshots.takeSoon();
   assert.equal(taken(), 1);
@@ -47,13 +47,13 @@ test('a snapshot of deleted data is replaced even if the log is short', () => {
   assert.ok((replica.snapshots.newest?.bytes ?? Number.NaN) < VALUE.length);
 });
 
-test('a raised threshold applies to early snapshots too', () => {
+test('raising `snapshotLogBytesMin` also postpones early snapshots', () => {
   const { empty, taken } = filled(2 * SNAPSHOT_LOG_BYTES_MIN);
   empty();
   assert.equal(taken(), 0);
 });
 
-test('the log is kept until it is backed up, even on a member without backup settings', () => {
+test('no early snapshot is taken until the log has been backed up', () => {
   const { replica, empty, taken } = filled();
   replica.state.directory.applyPublication({ id: 0, timeline: { id: '0123456789abcdef' } });
   empty();
@@ -64,14 +64,14 @@ test('the log is kept until it is backed up, even on a member without backup set
   assert.equal(taken(), 1);
 });
 
-test('the log is kept while the CORRUPT alarm is active', () => {
+test('no early snapshot is taken while the CORRUPT alarm is active', () => {
   const { member, empty, taken } = filled();
   empty();
   member.ask({ kind: 'alarm', action: 'activate', alarm: 'corrupt', member: member.id });
   assert.equal(taken(), 0);
 });
 
-test('a state larger than estimated triggers only one early snapshot', (t) => {
+test('underestimating the snapshot size does not cause repeated early snapshots', (t) => {
   const { member, replica, taken } = filled();
   t.mock.getter(replica.state.store.keyspace, 'likelyStreamBytes', () => 0);
   assert.equal(taken(), 1);

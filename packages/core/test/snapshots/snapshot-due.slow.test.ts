@@ -10,8 +10,8 @@ import { VirtualCluster } from '../virtual-cluster.js';
 const VALUE = new Uint8Array(1_000).fill(7);
 const SNAPSHOT_LOG_BYTES_MIN = 50_000;
 
-describe('a snapshot is due', () => {
-  it('on a member whose incoming snapshot was abandoned by a failed leader', () => {
+describe('a member takes a snapshot', () => {
+  it("even after an incoming snapshot transfer was interrupted by the leader's crash", () => {
     const settings = { snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN, snapshotBytesPerSecondMax: 10_000 };
     const cluster = new VirtualCluster(3, { ...settings, limits: { snapshotChunkBytes: 1_000 } });
     cluster.catchUp();
@@ -74,7 +74,7 @@ describe('a snapshot is due', () => {
   });
 });
 
-it('[B36] a local snapshot that finishes after a newer one was installed does not replace it', () => {
+it('[B36] a slow local snapshot does not replace a newer snapshot received from the leader', () => {
   const cluster = new VirtualCluster(3, { limits: { logMemoryStepBytes: 64 } });
   const leader = cluster.theLeader;
   leader.put('key', 'value');

@@ -38,7 +38,7 @@ function takerOn(world: World): { readonly taker: SnapshotTaker; readonly taken:
 }
 
 describe('a snapshot that is being taken', () => {
-  it('respects its per-tick write limit with any disk and any number of turns', () => {
+  it('stays within its per-tick write limit, however often step() is called', () => {
     const world = new World();
     const { taker, taken } = takerOn(world);
     const serialised: number[] = [];

@@ -168,7 +168,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual([pair.outcomes, pair.sender.active, pair.state.store.viewCount], [[`${RECEIVER} failed`], 0, 0]);
   });
 
-  it('is not aborted twice in a row, because the follower would never catch up', () => {
+  it('is exempt from abortAll() when the previous transfer to that follower was aborted', () => {
     const pair = new Pair();
     const activeAfterAbort = (...receivers: readonly number[]): number => {
       for (const to of receivers) pair.sender.start(to, 3, pair.state.freeze());
@@ -184,7 +184,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.outcomes.slice(3), [`${RECEIVER} failed`]);
   });
 
-  it('contains the state from when it began, regardless of later writes', () => {
+  it('does not include writes made after the transfer began', () => {
     const pair = new Pair(CHUNK_BYTES);
     const hash = pair.state.store.hash();
     const position = pair.state.position;
@@ -211,7 +211,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('resends nothing on a link whose latency exceeds every timeout', () => {
+  it('is sent without retransmissions on a link with very high latency', () => {
     const pair = new Pair();
     pair.isActive = true;
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
@@ -231,7 +231,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('resends no chunks when acknowledgements are lost', () => {
+  it('does not have its chunks resent when only the acknowledgements are lost', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.run(({ kind }) => kind !== 'snapshot-ack');
@@ -239,7 +239,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('resends nothing while the receiver waits for its disk', () => {
+  it('does not have its chunks resent while the receiver waits for its disk', () => {
     const pair = new Pair();
     pair.installsAtOnce = false;
     pair.disk.hang();
@@ -252,7 +252,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('survives the loss of any single message', () => {
+  it('arrives intact or is reported as failed when a single message is lost', () => {
     let total = 0;
     const count = new Pair();
     count.sender.start(RECEIVER, 3, count.state.freeze());
@@ -287,7 +287,7 @@ describe('a snapshot that is being sent', () => {
     assert.equal(pair.arrived.length, 0);
   });
 
-  it('fails after a long silence', () => {
+  it('fails when the receiver does not respond for too long', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.ticks(GIVE_UP_TICKS - 1);
@@ -296,7 +296,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.outcomes, [`${RECEIVER} failed`]);
   });
 
-  it('fills its window over several turns, so that requests are served in between', () => {
+  it('is limited to two chunks per pump() call, so that requests are served in between', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     const chunksPerTurn: number[] = [];
@@ -326,7 +326,7 @@ describe('a snapshot that is being sent', () => {
   });
 
   for (const [reason, overtaken] of [
-    ['has committed all of it', { term: 3, commit: KEYS, leader: SENDER }],
+    ['has already committed up to the snapshot index', { term: 3, commit: KEYS, leader: SENDER }],
     ['is in a later term', { term: 4, commit: 0, leader: SENDER }],
   ] as const) {
     it(`is dropped by a receiver that ${reason}`, () => {
@@ -351,7 +351,7 @@ describe('a snapshot that is being sent', () => {
     });
   }
 
-  it('is dropped by the receiver after a long time without the sender as leader', () => {
+  it('is dropped by a receiver that has been without a leader for too long', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     let chunks = 0;
@@ -370,7 +370,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.disk.list('snapshots'), []);
   });
 
-  it('is left to Raft instead of being dropped once it has fully arrived', () => {
+  it('is not dropped on a term change once its last chunk has arrived', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.run((message) => {
@@ -382,7 +382,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('survives a long comparison, during which a restart would not load it [V7]', () => {
+  it('is not finalized on disk until the receiver has compared it with the local state [V7]', () => {
     const pair = new Pair();
     pair.isComparing = true;
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
@@ -421,7 +421,7 @@ describe('a snapshot that is being sent', () => {
     assert.equal(pair.arrived.length, 0);
   });
 
-  it('does not wait for a transfer to an unresponsive member', () => {
+  it('is not blocked by another transfer to an unresponsive member', () => {
     const silent = 3;
     const outcomes: string[] = [];
     const sent: [number, PeerMessage][] = [];

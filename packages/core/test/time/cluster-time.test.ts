@@ -110,7 +110,7 @@ class Model {
 }
 
 describe('ClusterTime', () => {
-  it('[L1] never runs ahead of the real time elapsed since a timestamp was proposed', () => {
+  it('[L1] never advances faster than real time since the last timestamp was proposed', () => {
     fc.assert(
       fc.property(events, (taken) => {
         const model = new Model();
@@ -120,7 +120,7 @@ describe('ClusterTime', () => {
     );
   });
 
-  it('[L1] is set back by a repeated timestamp', () => {
+  it('[L1] moves back when a new leader repeats the previous timestamp', () => {
     const clock = { now: 0, nowMs: (): number => clock.now };
     const time = new ClusterTime(clock, 0);
     time.syncTo(1_000, false);
@@ -132,7 +132,7 @@ describe('ClusterTime', () => {
     assert.equal(time.nowMs, 1_000);
   });
 
-  it("ignores the leader's own timestamps on the leader", () => {
+  it('is not adjusted when the leader applies its own timestamps', () => {
     let nowMs = 50;
     const time = new ClusterTime({ nowMs: () => nowMs }, 1_000);
     for (let stamped = 0; stamped < 100; stamped++) {

@@ -19,7 +19,7 @@ function change(cluster: VirtualCluster): [revision: number, dateMs: number] {
   return [cluster.theLeader.store.revision, dateMs];
 }
 
-test('a member knows the timestamps of changes that it missed, and of all changes after a restart', () => {
+test('all members know the timestamp of every revision after downtime and restarts', () => {
   const cluster = started(3);
   const follower = cluster.followers[0] as VirtualMember;
   follower.kill();
@@ -41,7 +41,7 @@ test('a member knows the timestamps of changes that it missed, and of all change
   }
 });
 
-test('writes in the same second share one date entry, and an idle cluster writes none', () => {
+test('writes in the same second share one timestamp entry in the log', () => {
   const cluster = started(1);
   const lastIndex = (): number => cluster.theLeader.replica?.raft.lastIndex ?? 0;
   const before = lastIndex();
@@ -68,7 +68,7 @@ test('timestamps do not go backwards under a leader whose clock is behind', () =
   assert.equal(cluster.theLeader.store.dates.dateOf(revision), dateMs);
 });
 
-test('the revision timeline restarts after a revision bump, even without a write', () => {
+test('looking up a revision by time works after a revision bump, even without a later write', () => {
   const cluster = started(1);
   const leader = cluster.theLeader;
   leader.ask({ kind: 'raise-revision', revision: 500 });

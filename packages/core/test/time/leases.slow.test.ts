@@ -87,7 +87,7 @@ describe('a lease', () => {
     assert.ok(unaware > 0, 'no new leader still had the lease');
   });
 
-  it('has each renewal counted once in the metrics of all members', () => {
+  it('has each renewal counted in the metrics of exactly one member', () => {
     const cluster = new VirtualCluster(3);
     cluster.theLeader.grant(LEASE, 9);
     for (const member of cluster.members) member.ask({ kind: 'lease-renew', lease: LEASE, timeMs: 0 });
@@ -117,7 +117,7 @@ describe('a lease', () => {
     }
   });
 
-  it('is extended by at most one checkpoint interval when the new leader has just restarted', () => {
+  it('expires at most one checkpoint interval late when the new leader has just restarted', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = new VirtualCluster(3, {}, seed);
       const grantedMs = cluster.nowMs;
@@ -178,7 +178,7 @@ describe('a lease', () => {
     assert.equal(expiredTotal(cluster), 0);
   });
 
-  it('[L2] is kept alive by a renewal that arrives while the leader is paused, however long', () => {
+  it('[L2] is kept alive by a renewal that arrives during a long pause of the leader', () => {
     for (const stillMs of [4_000, 60_000]) {
       const cluster = new VirtualCluster(1);
       const [member] = cluster.members as [VirtualMember];
@@ -210,7 +210,7 @@ describe('a lease', () => {
     assert.ok(leftMs >= 19_000 && leftMs <= 20_000 + TIME_CHECKPOINT_MS + LATE_MS, `had ${leftMs} ms left`);
   });
 
-  it('causes time checkpoints only while it exists', () => {
+  it('makes the leader write periodic time checkpoints to an otherwise idle log', () => {
     const cluster = new VirtualCluster(1);
     const [member] = cluster.members as [VirtualMember];
     const before = member.replica?.state.appliedIndex ?? 0;
@@ -248,7 +248,7 @@ describe('leases that expire together', () => {
     assert.equal(leader.store.keyCount, 1);
   });
 
-  it('do not pile up when writers create more per round trip than one entry can expire', () => {
+  it('do not pile up when clients keep creating short-lived keys at a high rate', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     cluster.network.setLatency(20, 20);
@@ -261,7 +261,7 @@ describe('leases that expire together', () => {
     assert.ok(leader.store.keyCount <= 3_000, `${leader.store.keyCount} of ${created} keys are left`);
   });
 
-  it('are retried on the next tick while the store refuses to expire them', () => {
+  it('do not cause a busy loop while the CORRUPT alarm blocks their removal', () => {
     const cluster = new VirtualCluster(1);
     const { theLeader: member } = cluster;
     member.grant(LEASE, 2);

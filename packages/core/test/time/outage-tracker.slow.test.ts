@@ -72,7 +72,7 @@ for (const size of [1, 3]) {
   });
 }
 
-it('requests wait for only a few replication rounds even if many keys are overdue', () => {
+it('thousands of keys that expired during an outage are deleted with only a few log entries', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   putMany(member, 6_000, MINUTE_MS);
@@ -83,7 +83,7 @@ it('requests wait for only a few replication rounds even if many keys are overdu
   assert.ok(entries < 10, `${entries} entries`);
 });
 
-it('a member with a wrong clock expires no key early, whether it leads before or after an outage', () => {
+it("no key expires early after an outage when one member's clock is wrong", () => {
   for (const errorMs of [DAY_MS, -DAY_MS]) {
     for (let wrong = 0; wrong < 3; wrong++) {
       for (const isWrongBefore of [true, false]) {
@@ -102,7 +102,7 @@ it('a member with a wrong clock expires no key early, whether it leads before or
   }
 });
 
-it('members whose clocks all differ expire no key early when the leader changes', () => {
+it("no key expires early after a leader change when the members' clocks all differ", () => {
   const cluster = new VirtualCluster(3);
   for (const member of cluster.members) member.dateErrorMs = member.id * DAY_MS;
   putFor(cluster.theLeader, 'key', 10 * MINUTE_MS);
@@ -116,7 +116,7 @@ it('members whose clocks all differ expire no key early when the leader changes'
   assert.ok(leftMs(cluster, 'key') > 9 * MINUTE_MS);
 });
 
-it('a clock jump on a running member expires nothing, and a later outage still counts', () => {
+it("a clock jump on a running member does not change a key's remaining TTL", () => {
   for (const jumpMs of [DAY_MS, -DAY_MS]) {
     const cluster = new VirtualCluster(1);
     putFor(cluster.theLeader, 'key', 10 * MINUTE_MS);
@@ -127,7 +127,7 @@ it('a clock jump on a running member expires nothing, and a later outage still c
   }
 });
 
-it('a clock jump while the only member is down expires no granted lease', () => {
+it('a granted lease does not expire when the clock jumps while the only member is down', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   putFor(member, 'key', MINUTE_MS);
@@ -160,7 +160,7 @@ it('below cluster version 5, an outage does not count against TTLs', () => {
   assert.equal(cluster.theLeader.store.epochMs, 0);
 });
 
-it('a leader that cannot delete overdue keys because of a corruption alarm lets the alarm be cleared', () => {
+it('the CORRUPT alarm can be cleared after an outage, even while it blocks the deletion of expired keys', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   putFor(member, 'key', MINUTE_MS);

@@ -33,13 +33,13 @@ test('an outage never expires a granted lease, whether it is empty or holds once
   );
 });
 
-test('leases expire even in a store that is never open for a whole grace period', () => {
+test('leases still expire when the store only ever runs briefly between restarts', () => {
   const cluster = new VirtualCluster(1);
   const counts = Array.from({ length: 40 }, () => reopen(cluster, HOUR_MS).store.leaseCount);
   assert.ok(Math.max(...counts) < 25, counts.join(' '));
 });
 
-test('startup compacts no history, regardless of its timestamps', () => {
+test('history is not compacted at startup, even if it is older than the retention period', () => {
   const cluster = new VirtualCluster(1, { historyMode: 'periodic', historyRetentionMs: HOUR_MS });
   cluster.theLeader.put('a', '1');
   reopen(cluster, 100 * HOUR_MS).put('a', '2');

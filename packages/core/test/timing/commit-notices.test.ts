@@ -14,7 +14,7 @@ function collecting(): { readonly notices: CommitNotices; readonly sent: Message
   return { notices: new CommitNotices((message) => void sent.push(message)), sent };
 }
 
-test('only the latest commit notice per member is sent, on the second sendOld() call', () => {
+test('sendOld() sends only the latest commit notice for each member', () => {
   const { notices, sent } = collecting();
   notices.postpone(notice(2, 5));
   notices.postpone(notice(3, 5));
@@ -25,7 +25,7 @@ test('only the latest commit notice per member is sent, on the second sendOld() 
   assert.deepEqual(sent, [notice(2, 6), notice(3, 5)]);
 });
 
-test('a commit notice replaced between two sendOld() calls waits for two more', () => {
+test('replacing a pending commit notice restarts its delay', () => {
   const { notices, sent } = collecting();
   notices.postpone(notice(2, 5));
   notices.sendOld();
@@ -36,7 +36,7 @@ test('a commit notice replaced between two sendOld() calls waits for two more', 
   assert.deepEqual(sent, [notice(2, 6)]);
 });
 
-test('a pending commit notice is dropped by another message, but flushed before a response', () => {
+test("supersede() drops a member's pending commit notice, and sendTo() sends it immediately", () => {
   const { notices, sent } = collecting();
   notices.postpone(notice(2, 5));
   notices.postpone(notice(3, 5));
@@ -47,7 +47,7 @@ test('a pending commit notice is dropped by another message, but flushed before 
   assert.equal(notices.sendOld(), false);
 });
 
-test('a former leader sends all pending commit notices', () => {
+test('sendAll() sends all pending commit notices', () => {
   const { notices, sent } = collecting();
   notices.postpone(notice(2, 5));
   notices.postpone(notice(3, 5));
@@ -58,7 +58,7 @@ test('a former leader sends all pending commit notices', () => {
   );
 });
 
-test('followers get the last commit index without another write, long before the next heartbeat', () => {
+test('followers learn the latest commit index without waiting for the next write or heartbeat', () => {
   const cluster = new VirtualCluster(3);
   const leader = cluster.theLeader;
   cluster.catchUp();
@@ -68,7 +68,7 @@ test('followers get the last commit index without another write, long before the
   assert.ok(waitedMs < HEARTBEAT_MS / 2, `${waitedMs} ms`);
 });
 
-test('a follower read is not delayed, because the commit notice is sent before the response', () => {
+test('a read on a follower sees a write that the leader has just committed', () => {
   const cluster = new VirtualCluster(3);
   const leader = cluster.theLeader;
   const [follower] = cluster.followers as [VirtualMember, VirtualMember];

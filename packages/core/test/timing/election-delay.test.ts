@@ -29,7 +29,7 @@ function draws(electionTicks: number, hasLeader: boolean): readonly (readonly [o
   return Array.from({ length: 50 }, () => [one(electionTicks), other(electionTicks)] as const);
 }
 
-test('voters that share an election slot usually get different delays, even with a short timeout', () => {
+test('two voters usually get different election delays, even with a short election timeout', () => {
   for (const electionTicks of [2, 5, 10, 100]) {
     const apart = draws(electionTicks, false).filter(([one, other]) => one !== other);
     assert.ok(apart.length > 25, `${apart.length} of 50 with ${electionTicks} ticks`);

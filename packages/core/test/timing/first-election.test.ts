@@ -39,7 +39,7 @@ function dueTick(
   return undefined;
 }
 
-test('the first voter starts one election once a majority has connected', () => {
+test('the first voter in a new cluster campaigns as soon as a majority of the voters is connected', () => {
   const met = new Set<number>([3]);
   const election = electionOf(1, met);
   assert.equal(dueTick(election, founding, [1, 2, 3, 4]), undefined);
@@ -49,7 +49,7 @@ test('the first voter starts one election once a majority has connected', () => 
   assert.equal(dueTick(election, founding, [1, 2, 3, 4], 200), undefined);
 });
 
-test('the other voters campaign in turn if no leader is elected', () => {
+test('the remaining voters campaign one after another when the first voter is not elected', () => {
   assert.equal(dueTick(electionOf(2, new Set([3])), founding, [1, 2, 3]), 1 + HEARTBEAT_TICKS);
   assert.equal(dueTick(electionOf(3, new Set([2])), founding, [1, 2, 3]), 1 + 2 * HEARTBEAT_TICKS);
   const election = electionOf(2, new Set([3]));
@@ -58,18 +58,18 @@ test('the other voters campaign in turn if no leader is elected', () => {
   assert.equal(dueTick(election, founding, [1, 2, 3]), undefined, 'nor later');
 });
 
-test('a cluster that has had a leader waits for its heartbeat', () => {
+test('a restarted voter waits two heartbeat intervals for an existing leader before it campaigns', () => {
   assert.equal(dueTick(electionOf(1, new Set([2])), restarted, [1, 2, 3]), 1 + 2 * HEARTBEAT_TICKS);
 });
 
-test('the previous leader campaigns immediately unless it has seen a later term', () => {
+test('a restarted leader campaigns immediately unless it has seen a later term', () => {
   assert.equal(dueTick(electionOf(3, new Set([2]), 3), restarted, [1, 2, 3]), 1);
   assert.equal(dueTick(electionOf(3, new Set(), 3), restarted, [1, 2, 3]), undefined);
   assert.equal(dueTick(electionOf(3, new Set([2]), 2), restarted, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
   assert.equal(dueTick(electionOf(3, new Set([2]), 3), { ...restarted, term: 8 }, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
 });
 
-test('a candidate from a term without a leader waits for its turn', () => {
+test('a restarted candidate that never won its election does not campaign ahead of the other voters', () => {
   assert.equal(dueTick(electionOf(3, new Set([2]), 3, 6), restarted, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
 });
 
@@ -79,7 +79,7 @@ test('a sole voter campaigns immediately', () => {
   assert.equal(electionOf(1, new Set()).isDue(restarted, leaving, 1), false);
 });
 
-test('a member that sees another candidate restarts its wait', () => {
+test('a member postpones its own campaign when another member starts an election', () => {
   const election = electionOf(2, new Set([3]));
   assert.equal(election.isDue(restarted, applied([1, 2, 3]), 1), false);
   assert.equal(dueTick(election, { ...restarted, term: 8 }, [1, 2, 3], 15), 15 + 3 * HEARTBEAT_TICKS);
@@ -97,7 +97,7 @@ test('a learner or a joining member starts no election', () => {
   assert.equal(dueTick(electionOf(1, new Set([2])), { term: 0, leader: NO_MEMBER, commit: 0 }, []), undefined);
 });
 
-test('a cluster has a leader within half an election timeout after a restart of all members', () => {
+test('a cluster elects a leader within one election timeout after all members restart', () => {
   for (let seed = 1; seed <= 20; seed += 1) {
     const cluster = new VirtualCluster(3, {}, seed);
     cluster.theLeader.put('key', 'value');

@@ -40,7 +40,7 @@ function failOver(cluster: VirtualCluster): number {
   return cluster.until(() => cluster.leader !== undefined);
 }
 
-test('three or five voters elect a leader within a heartbeat interval, in one term', () => {
+test("a new leader is elected within a heartbeat interval when followers detect the leader's exit", () => {
   for (const size of [3, 5]) {
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = clusterOf(
@@ -54,7 +54,7 @@ test('three or five voters elect a leader within a heartbeat interval, in one te
   }
 });
 
-test('a member with low or zero priority lets another member lead', () => {
+test('a low-priority member lets another member take over when the leader exits', () => {
   for (const priority of [0, 1]) {
     const cluster = clusterOf([{}, { priority }, {}]);
     assert.ok(failOver(cluster) < HEARTBEAT_MS);
@@ -62,7 +62,7 @@ test('a member with low or zero priority lets another member lead', () => {
   }
 });
 
-test('a member with a low priority leads before the timeout if no other can', () => {
+test('a low-priority member takes over quickly when the only other survivor has priority 0', () => {
   const cluster = clusterOf([{}, { priority: 0 }, { priority: 1 }]);
   assert.ok(failOver(cluster) < 2 * HEARTBEAT_MS);
   assert.equal(cluster.theLeader.id, 3);
@@ -78,7 +78,7 @@ test('failover waits for the election timeout if the leader or the followers use
   }
 });
 
-test('an idle member retries its request on the next tick', () => {
+test("an idle follower stops batching its ticks once it detects the leader's exit", () => {
   for (let seed = 1; seed <= 5; seed++) {
     const cluster = clusterOf([{}, {}, {}], seed * TICK_MS);
     const [leader, second] = cluster.members;
@@ -94,7 +94,7 @@ test('an idle member retries its request on the next tick', () => {
   }
 });
 
-test('repeated failure hints on one follower change neither its leader nor the term', () => {
+test('the leader and term stay the same when one follower is wrongly told that the leader has exited', () => {
   const cluster = clusterOf([{}, {}, {}]);
   const seen = (): unknown =>
     cluster.members.map(({ replica }) => [replica?.raft.term, replica?.counters.leaderChanges]);
@@ -107,7 +107,7 @@ test('repeated failure hints on one follower change neither its leader nor the t
   assert.deepEqual(seen(), before);
 });
 
-test('a queued write survives a failed early election', () => {
+test("a queued write succeeds even if the first election after the leader's exit fails", () => {
   const cluster = clusterOf([{}, {}, {}]);
   const [leader, second] = cluster.members as [VirtualMember, VirtualMember];
   leader.kill();

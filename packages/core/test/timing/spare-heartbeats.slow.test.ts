@@ -53,7 +53,7 @@ for (const size of [3, 5]) {
   });
 }
 
-test('an isolated read does not wait for a stalled follower', () => {
+test('under light load, a read does not wait for a stalled follower', () => {
   const cluster = quickCluster(3);
   for (const follower of [...cluster.followers, ...cluster.followers]) {
     for (let left = 20; left > 0; left--) read(cluster, 1);
@@ -63,7 +63,7 @@ test('an isolated read does not wait for a stalled follower', () => {
   }
 });
 
-test('with peer TLS, an isolated read contacts only one of two followers', (t) => {
+test('with peer TLS, a read contacts only one of two followers even under light load', (t) => {
   const reads = 1_000;
   const frames = framesOf(t, quickCluster(3, true), reads, 1).reduce((sum, count) => sum + count);
   assert.ok(frames < 1.2 * reads, `${frames}`);

@@ -59,7 +59,7 @@ describe('the cluster version during a rolling upgrade', () => {
     cluster.until(() => versionsOf(cluster).every((version) => version === NEXT.highest));
   });
 
-  it('waits for a member that is down, which may return with its old release', () => {
+  it('does not rise while a member is down', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
     restart(three, VERSIONS);
@@ -74,7 +74,7 @@ describe('the cluster version during a rolling upgrade', () => {
     assert.deepEqual(versionsOf(cluster), [1, 1, 1]);
   });
 
-  it('waits while an operator limits the version of one member', () => {
+  it('does not rise while one member is configured with a lower maximum version', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     for (const member of cluster.members) restart(member, VERSIONS, member.id === 2 ? 1 : undefined);
     cluster.run(10_000);
@@ -83,7 +83,7 @@ describe('the cluster version during a rolling upgrade', () => {
     cluster.until(() => versionsOf(cluster).every((version) => version === highest));
   });
 
-  it('stops a member that is downgraded too late, with an error that names the required version', () => {
+  it('halts a member that is downgraded after the version has risen', () => {
     const cluster = new VirtualCluster(3);
     cluster.until(() => versionsOf(cluster).every((version) => version === highest));
     const [member] = cluster.followers as [VirtualMember];
@@ -107,7 +107,7 @@ describe('the cluster version during a rolling upgrade', () => {
 });
 
 describe('a store command', () => {
-  it('is rejected on every member while any member does not support its version', () => {
+  it('is rejected when it requires a cluster version that some member does not support', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const put = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.from('value')), limits: undefined });
     const later = put.slice();
@@ -134,7 +134,7 @@ describe('a store command', () => {
     expect(one, `start or remove members that do not respond (${nameOf(three)})`);
   });
 
-  it('waits for a cluster version that all members support, and fails if the member stops first', () => {
+  it('waits for the cluster version to rise when all members already support the required version', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const [one, two] = cluster.members as [VirtualMember, VirtualMember];
     for (const member of cluster.members) restart(member, VERSIONS);
@@ -152,7 +152,7 @@ describe('a store command', () => {
     assert.deepEqual(results, ['stopped', 'auth']);
   });
 
-  it('keeps its order while waiting for the cluster version, unless a member is down', () => {
+  it('that is waiting for a higher cluster version holds back later commands, unless a member is down', () => {
     for (const isOneDown of [false, true]) {
       const cluster = new VirtualCluster(3, { versions: OLD });
       const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
@@ -185,7 +185,7 @@ describe('a store command', () => {
 });
 
 describe('a snapshot', () => {
-  it('[M8] stays readable by older releases until the cluster version rises, then records that version', () => {
+  it('[M8] keeps the old format until the cluster version rises', () => {
     const store = new Store(nodePlatform);
     assert.equal(streamOf(store)[4], 2);
     store.raiseClusterVersion(2);
