@@ -91,7 +91,7 @@ describe('write-ahead log: damage', () => {
     }
   });
 
-  test('a last write truncated at any byte is reported and zeroed, and all earlier data is recovered', () => {
+  test('recovery discards a truncated last write and keeps all earlier data', () => {
     const written = write();
     const bytes = written.world.disk.read(FILE, 0, SEGMENT_BYTES);
     const [begin, end] = written.ends.slice(-2) as [number, number];
@@ -122,7 +122,7 @@ describe('write-ahead log: damage', () => {
     }
   });
 
-  test('a last write with any missing sectors is treated as a torn tail', () => {
+  test('recovery discards the last write when any of its sectors is missing', () => {
     for (let missing = 1; missing < 2 ** 5; missing += 1) {
       const world = new World();
       const { wal } = world.open({ segmentBytes: SEGMENT_BYTES });

@@ -10,7 +10,7 @@ import { entries, hardState, OPTIONS, ORIGIN, show, World } from './support.js';
 const MiB = 1024 * 1024;
 
 describe('memory for entries read from the log', () => {
-  test('is reused in order once its entries are no longer needed', () => {
+  test('is reused once the entries stored in it are released', () => {
     const memory = new PayloadMemory(nodePlatform);
     const taken: Uint8Array[] = [];
     for (let index = 1; index <= 8; index += 1) {
@@ -25,7 +25,7 @@ describe('memory for entries read from the log', () => {
     assert.deepEqual(new Set(used), new Set([0, 1, 2, -1]));
   });
 
-  test('keeps a block that also holds later entries', () => {
+  test('is not reused while the same block still holds unreleased entries', () => {
     const memory = new PayloadMemory(nodePlatform);
     const before = memory.take(MiB);
     memory.setLastIndex(1);
@@ -42,7 +42,7 @@ describe('memory for entries read from the log', () => {
     assert.notEqual(memory.take(MiB).buffer, last.buffer);
   });
 
-  test('has room for an entry that is longer than a block', () => {
+  test('can be allocated for an entry that is larger than a block', () => {
     const memory = new PayloadMemory(nodePlatform);
     assert.equal(memory.take(3 * MiB).length, 3 * MiB);
     assert.equal(memory.take(10).length, 10);
@@ -50,7 +50,7 @@ describe('memory for entries read from the log', () => {
   });
 });
 
-test('keeps the remaining entries intact when recovery releases the applied ones', () => {
+test('releasing applied entries during recovery leaves the remaining entries intact', () => {
   const world = new World();
   const { wal } = world.open();
   const list = entries(1, 400, 1, 40_000);

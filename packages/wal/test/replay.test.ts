@@ -44,12 +44,12 @@ describe('log replay', () => {
     ['an entry that leaves a gap', put(5, 2), /^corrupt: gap in the log: entry 5 follows index 3/],
     ['an entry that replaces a committed one', put(2, 2), /^corrupt: entry 2 replaces a committed one/],
     [
-      'an entry of an earlier term than the one before',
+      'an entry with a lower term than the previous entry',
       put(4, 1),
       /^corrupt: entry 4 has term 1, lower than the previous entry's term 2/,
     ],
     [
-      'an entry of a later term than the hard state',
+      'an entry with a higher term than the current term',
       put(4, 3),
       /^corrupt: entry 4 has term 3, higher than the current term 2/,
     ],
@@ -91,7 +91,7 @@ describe('log replay', () => {
     assert.equal(replay.entries.length, 0);
   });
 
-  test('never restores truncated entries, even if the log temporarily ends before the snapshot [B32]', () => {
+  test('does not bring back entries that were truncated by a later term [B32]', () => {
     const replay = new Replay({ index: 3, term: 2 });
     for (const record of [state(1, 0, 0), put(1, 1), put(2, 1), put(3, 1), put(4, 1), put(5, 1)]) take(replay, record);
     assert.equal(replay.entries.length, 2);

@@ -19,7 +19,7 @@ const piece = fc.oneof(
 /** Generates a list of byte chunks to write, plus a patch that overwrites the start of the written data. */
 const run = fc.record({ pieces: fc.array(piece, { maxLength: 6 }), patch: fc.uint8Array({ maxLength: 40 }) });
 
-test('bytes land in the right sectors for any start offset and any chunking', () => {
+test('SectorWriter puts bytes in the correct sectors for any start offset and chunk size', () => {
   const writer = new SectorWriter();
   fc.assert(
     fc.property(fc.nat(3 * SECTOR_DATA_BYTES), fc.array(run, { maxLength: 5 }), (start, runs) => {

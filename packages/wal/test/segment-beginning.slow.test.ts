@@ -75,8 +75,8 @@ function openBehindHeader(world: World): Recovered {
   return recovered;
 }
 
-describe('write-ahead log: a segment with only the header of its first write', () => {
-  test('[D1] receives the term and vote later, so that earlier segments can be removed', () => {
+describe('write-ahead log: when a crash leaves only the header of a new segment', () => {
+  test('[D1] the next append rewrites the term and vote, so that older segments can be removed', () => {
     const world = worldWithOnlyHeaderSector();
     const { wal } = openBehindHeader(world);
     world.append(wal, { entries: entries(3, 4, 7) });
@@ -88,7 +88,7 @@ describe('write-ahead log: a segment with only the header of its first write', (
     assert.deepEqual(show(again.all), show(entries(3, 4, 7)));
   });
 
-  test('[D1] keeps the previous segment until its own term and vote are durable', () => {
+  test('[D1] the previous segment is kept while it has the only copy of the term and vote', () => {
     const world = worldWithOnlyHeaderSector();
     const { wal } = openBehindHeader(world);
     world.succeed((done) => wal.release(FULL.index, done));
@@ -97,7 +97,7 @@ describe('write-ahead log: a segment with only the header of its first write', (
     assert.deepEqual(world.open(OPTIONS, FULL).hardState, hardState(7, 2, FULL.index));
   });
 
-  test('[D1] keeps the previous segment if its own term and vote were written without a sync', () => {
+  test('[D1] the term and vote survive a power cut that follows an unsynced append and release()', () => {
     let crashes = 0;
     for (let seed = 1; seed <= 100; seed += 1) {
       const world = onlyHeaderSectorLeft(seed);
@@ -136,8 +136,8 @@ function failedFirstWrite(bytes: number): World {
   return world;
 }
 
-describe('write-ahead log: a segment whose first write failed', () => {
-  test('[D1] loses no acknowledged data and stays usable, wherever the write stopped', () => {
+describe('write-ahead log: when the first write to a segment fails', () => {
+  test('[D1] no acknowledged data is lost, no matter where the write stopped', () => {
     for (let bytes = 1; bytes <= 200; bytes += 1) {
       const world = failedFirstWrite(bytes);
       const recovered = world.open(OPTIONS);
@@ -151,7 +151,7 @@ describe('write-ahead log: a segment whose first write failed', () => {
     }
   });
 
-  test('[D1] loses nothing in a power cut that follows recovery', () => {
+  test('[D1] no data is lost in a power cut right after recovery', () => {
     for (let bytes = 1; bytes <= 200; bytes += 7) {
       const world = failedFirstWrite(bytes);
       world.open(OPTIONS);
@@ -162,7 +162,7 @@ describe('write-ahead log: a segment whose first write failed', () => {
     }
   });
 
-  test('[D5] is still rejected if its header is complete but has a flipped bit', () => {
+  test('[D5] a complete header with a flipped bit is rejected as corrupt, not treated as a failed write', () => {
     const world = new World();
     const wal = firstSegmentFull(world);
     world.append(wal, { entries: entries(3, 3, 7, 60) });
@@ -186,8 +186,8 @@ describe('write-ahead log: a segment whose first write failed', () => {
   });
 });
 
-describe('write-ahead log: a segment that begins with a snapshot and entries after it', () => {
-  test('[D1] contains the term and vote, even if it is the only remaining segment', () => {
+describe('write-ahead log: the first segment after a snapshot is installed', () => {
+  test('[D1] preserves the term and vote when all older segments are removed', () => {
     const world = new World();
     const wal = firstSegmentFull(world);
     const snapshot = { index: 50, term: 6 };
@@ -214,7 +214,7 @@ function copyOf(world: World): World {
 }
 
 describe('write-ahead log: a sector that reads as zeros', () => {
-  test('[D5] is refused, unless it was the last one written', () => {
+  test('[D5] is reported as corruption, unless it is the last sector written', () => {
     const world = new World();
     const options = { segmentBytes: 4096 };
     const { wal } = world.open(options);

@@ -81,7 +81,7 @@ describe('snapshot files', () => {
     assert.equal(read(world, file).bytes.length, 0);
   });
 
-  test('snapshots are listed newest first, and cleanup removes only older ones and temporary files', () => {
+  test('removeSnapshots() deletes only older snapshots and abandoned temporary files', () => {
     const world = new World();
     write(world, 90, 1, content(1));
     const newest = write(world, 1000, 2, content(1));
@@ -166,7 +166,7 @@ describe('snapshot files', () => {
     assert.throws(() => read(world, { ...file, index: 21 }), refuses('corrupt'));
   });
 
-  test('an error stops the writer: every later call fails, and abort removes the file', () => {
+  test('after a disk error, finish() keeps failing and abort() removes the file', () => {
     for (const operation of ['create', 'write', 'sync', 'rename'] as const) {
       const world = new World();
       world.disk.failNext(operation, 'full');

@@ -63,7 +63,7 @@ function sectorsOf({ from, to }: Written): readonly number[] {
   return sectors;
 }
 
-test('[D1] a torn write of several frames leaves whole entries in order, whatever sectors are missing', () => {
+test('[D1] recovery from a torn multi-frame write returns only complete entries, in order', () => {
   const written = write();
   const { bytes, from, to } = written;
   const lengths = new Set<number>();

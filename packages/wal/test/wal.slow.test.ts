@@ -21,7 +21,7 @@ describe('write-ahead log', () => {
     assert.deepEqual(second.all, []);
   });
 
-  test('restores entries of both types, empty and large data, and the hard state', () => {
+  test('recovery restores the hard state and entries of any type and size', () => {
     const world = new World();
     const { wal } = world.open();
     const list = [
@@ -40,7 +40,7 @@ describe('write-ahead log', () => {
     assert.equal(recovered.tornTail, undefined);
   });
 
-  test('term and vote without an entry are durable once acknowledged [B2] [B3]', () => {
+  test('a term and vote appended without entries are durable once acknowledged [B2] [B3]', () => {
     const world = new World();
     const { wal } = world.open();
     world.append(wal, { hardState: hardState(4, 2, 0), mustSync: false });
@@ -48,7 +48,7 @@ describe('write-ahead log', () => {
     assert.deepEqual(world.open().hardState, hardState(4, 2, 0));
   });
 
-  test('a replaced suffix never comes back, however often it is replaced [B32]', () => {
+  test('overwritten entries never reappear after a crash [B32]', () => {
     const world = new World();
     let { wal } = world.open();
     world.append(wal, { hardState: hardState(1, 1, 1), entries: entries(1, 9, 1) });
@@ -62,7 +62,7 @@ describe('write-ahead log', () => {
     assert.deepEqual(show(world.open().all), show([...entries(1, 1, 1), ...entries(2, 2, 3)]));
   });
 
-  test('appends made during a write are batched into one write and sync, and acknowledged in order', () => {
+  test('appends that arrive during a disk write are batched into a single write and sync', () => {
     const world = new World();
     const { wal } = world.open();
     world.operations.length = 0;
@@ -87,7 +87,7 @@ describe('write-ahead log', () => {
     assert.equal(count('sync'), 2);
   });
 
-  test('a commit index alone is written without a sync, and survives a killed process', () => {
+  test('an append that changes only the commit index is written without a sync', () => {
     const world = new World();
     const { wal } = world.open();
     world.append(wal, { hardState: hardState(1, 0, 0), entries: entries(1, 3, 1) });
@@ -103,7 +103,7 @@ describe('write-ahead log', () => {
     assert.equal(recovered.finalCount, 2);
   });
 
-  test('segments are contiguous, and release() removes only the old ones', () => {
+  test('release() removes old segments but keeps all entries after the given index', () => {
     const world = new World();
     let { wal } = world.open({ segmentBytes: 2048 });
     for (let i = 1; i <= 200; i += 1) {
@@ -124,7 +124,7 @@ describe('write-ahead log', () => {
     assert.equal(world.open({ segmentBytes: 2048 }, { index: 120, term: 1 }).lastIndex, 203);
   });
 
-  test('removing segments leaves no holes, wherever the power is cut', () => {
+  test('a power cut at any point during segment removal leaves no gap in the log', () => {
     for (let seed = 1; seed <= 60; seed += 1) {
       const world = new World(seed);
       const { wal } = world.open({ segmentBytes: 1024 });
@@ -138,7 +138,7 @@ describe('write-ahead log', () => {
     }
   });
 
-  test('a reset starts the log after the snapshot, and recovery fails without that snapshot', () => {
+  test('a log that was reset to a snapshot cannot be recovered without that snapshot', () => {
     const world = new World();
     const { wal } = world.open();
     world.append(wal, { hardState: hardState(1, 0, 2), entries: entries(1, 8, 1) });
@@ -151,7 +151,7 @@ describe('write-ahead log', () => {
     assert.equal(recovered.hardState.commit, 20);
   });
 
-  test('a durable snapshot replaces a conflicting log, even if the log has no record of it', () => {
+  test('recovery discards log entries that conflict with the snapshot', () => {
     for (const snapshot of [
       { index: 30, term: 4 },
       { index: 5, term: 3 },
@@ -171,14 +171,14 @@ describe('write-ahead log', () => {
     }
   });
 
-  test('a snapshot that matches the log keeps the entries after it [B5] [B64]', () => {
+  test('recovery keeps the entries after a snapshot that matches the log [B5] [B64]', () => {
     const world = new World();
     const { wal } = world.open();
     world.append(wal, { hardState: hardState(2, 0, 3), entries: entries(1, 8, 2) });
     assert.deepEqual(show(world.recover({}, { index: 5, term: 2 }).all), show(entries(6, 8, 2)));
   });
 
-  test("a snapshot whose term differs from the committed entry's is rejected [B23]", () => {
+  test('recovery fails when the snapshot and the committed entry at its index have different terms [B23]', () => {
     const world = new World();
     const { wal } = world.open();
     world.append(wal, { hardState: hardState(2, 0, 6), entries: entries(1, 8, 2) });
@@ -203,7 +203,7 @@ describe('write-ahead log', () => {
     for (const [message, batch] of bad) assert.throws(() => wal.append(makeBatch(batch), () => {}), message);
   });
 
-  test('bytesAfter() is roughly the length of the log after that index', () => {
+  test('bytesAfter() returns the approximate size of the log after a given index', () => {
     const world = new World();
     const { wal } = world.open({ segmentBytes: 1 << 20 });
     for (let i = 1; i <= 100; i += 1) {
@@ -220,7 +220,7 @@ describe('write-ahead log', () => {
     assert.ok(Math.abs(again.bytesAfter(50) - 1_000_000) < 100_000);
   });
 
-  test('close makes the last commit index durable', () => {
+  test('close() makes the last commit index durable', () => {
     const world = new World();
     const { wal } = world.open();
     world.append(wal, { hardState: hardState(1, 0, 0), entries: entries(1, 3, 1) });
@@ -309,7 +309,7 @@ describe('write-ahead log: timing-sensitive crashes', () => {
     assert.deepEqual(world.open(options, snapshot).hardState, hardState(4, 9, 2));
   });
 
-  test('the log ends at the gap if unsynced commit indexes are lost but a later append survives', () => {
+  test('recovery keeps all synced entries when a power cut leaves a gap among unsynced writes', () => {
     let gaps = 0;
     for (let seed = 1; seed <= 300; seed += 1) {
       const world = new World(seed);
@@ -331,7 +331,7 @@ describe('write-ahead log: timing-sensitive crashes', () => {
 });
 
 describe('write-ahead log: a failing disk', () => {
-  test('after a failed sync every later append is refused, and a restart restores everything acknowledged', () => {
+  test('a failed sync makes all later appends fail, but loses no acknowledged entries', () => {
     for (let seed = 1; seed <= 40; seed += 1) {
       const world = new World(seed);
       const { wal } = world.open();
@@ -357,7 +357,7 @@ describe('write-ahead log: a failing disk', () => {
     }
   });
 
-  test('a full disk fails the append, but the log keeps acknowledged entries and resumes when there is room', () => {
+  test('an append fails when the disk is full, but no acknowledged entries are lost', () => {
     const world = new World();
     let { wal } = world.open({ segmentBytes: 4096 });
     world.disk.limitTo(20_000);
@@ -383,7 +383,7 @@ describe('write-ahead log: a failing disk', () => {
     assert.equal(world.open({ segmentBytes: 4096 }).lastIndex, next + 20);
   });
 
-  test('while the disk hangs, the log waits', () => {
+  test('an append is not acknowledged while the disk hangs', () => {
     const world = new World();
     const { wal } = world.open();
     world.disk.hang();
@@ -417,7 +417,7 @@ describe('write-ahead log: recovery of an invalid directory', () => {
     assert.throws(() => world.recover({ memberId: 6 }), refuses('foreign'));
   });
 
-  test('rejects a required log that is missing entirely or has only later segments [B35] [B66]', () => {
+  test('fails when a log is expected to exist but is missing [B35] [B66]', () => {
     const world = new World();
     assert.throws(() => world.recover({ mustExist: true }), refuses('missing'));
     assert.throws(() => world.recover({}, { index: 9, term: 1 }), refuses('missing'));
@@ -454,7 +454,7 @@ describe('write-ahead log: recovery of an invalid directory', () => {
     assert.throws(() => world.recover(), refuses('corrupt', /0000000000000004\.log at byte 900/));
   });
 
-  test('rejects a newer format version and reports its number', () => {
+  test('rejects a newer format version and names that version in the error', () => {
     const world = filled();
     const file = 'wal/0000000000000001.log';
     const header = Buffer.from(world.disk.read(file, 0, 64));
@@ -464,7 +464,7 @@ describe('write-ahead log: recovery of an invalid directory', () => {
     assert.throws(() => world.recover(), refuses('version', /format version 2, this program reads 1/));
   });
 
-  test('accepts a segment whose first write failed, because it was never used', () => {
+  test('accepts a last segment that contains only a partial header', () => {
     for (const length of [1, 8, 59]) {
       const world = filled();
       const prepared = `wal/${world.disk.list('wal').at(-1)}`;
@@ -475,7 +475,7 @@ describe('write-ahead log: recovery of an invalid directory', () => {
     }
   });
 
-  test('rejects a lost sector before the end, even one that reads as zeros', () => {
+  test('rejects a log with a zeroed sector in the middle', () => {
     for (const sector of [0, 512]) {
       const world = filled();
       world.disk.loseSector('wal/0000000000000003.log', sector);
