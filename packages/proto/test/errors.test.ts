@@ -8,7 +8,7 @@ test('every etcd error can be looked up by its message', () => {
   assert.equal(etcdErrorNameOf('etcdserver: no such error'), undefined);
 });
 
-test("errors that clients depend on have etcd's message and code", () => {
+test('the errors that clients rely on have the same message and gRPC code as in etcd', () => {
   assert.deepEqual(ETCD_ERRORS.Compacted, {
     grpcCode: 11,
     text: 'etcdserver: mvcc: required revision has been compacted',
@@ -20,13 +20,13 @@ test("errors that clients depend on have etcd's message and code", () => {
   assert.deepEqual(ETCD_ERRORS.AuthOldRevision, { grpcCode: 3, text: 'etcdserver: revision of auth store is old' });
 });
 
-test('errors without a code in etcd are UNKNOWN', () => {
+test('errors for which etcd defines no gRPC code use the code UNKNOWN', () => {
   assert.equal(ETCD_ERRORS.TooManyRequests.grpcCode, GRPC_CODES.UNKNOWN);
   assert.equal(ETCD_ERRORS.MemberNotEnoughStarted.grpcCode, GRPC_CODES.UNKNOWN);
   assert.deepEqual(ETCD_ERRORS.ElectionNotLeader, { grpcCode: 2, text: 'election: not leader' });
 });
 
-test("error messages have etcd's prefix, except those from etcd's libraries", () => {
+test('error messages start with "etcdserver: " except where etcd itself omits that prefix', () => {
   const bare = Object.values(ETCD_ERRORS).filter(({ text }) => !text.startsWith('etcdserver: '));
   assert.deepEqual(
     bare.map(({ text }) => text.replace(/[: ].*/, '')),

@@ -26,7 +26,7 @@ function textOf(parts: readonly JsonPart[]): string {
 }
 
 for (const name of MESSAGE_NAMES) {
-  test(`${name}: protobufjs writes the same bytes and reads them`, () => {
+  test(`${name}: the binary encoding is compatible with protobufjs`, () => {
     const codec = CODECS.get(name) as Codec<unknown>;
     const type = FOREIGN.lookupType(name);
     fc.assert(

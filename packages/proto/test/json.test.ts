@@ -35,7 +35,7 @@ const refused = (read: () => unknown, reason: string): void => {
   assert.throws(read, (error) => error instanceof ProtoError && error.message === reason, reason);
 };
 
-test('a range response has proto names, strings for 64-bit integers, base64, and no defaults', () => {
+test('a JSON range response follows the protobuf JSON mapping, with snake_case field names', () => {
   const header = {
     clusterId: 14_841_639_068_965_178_418n,
     memberId: 10_276_657_743_932_975_437n,
@@ -52,7 +52,7 @@ test('a range response has proto names, strings for 64-bit integers, base64, and
   assert.equal(JSON.stringify(RangeResponse.toJson({ kvs: [] })), '{}');
 });
 
-test('toJson throws before building output that exceeds the length limit', () => {
+test('toJson() throws instead of building output that exceeds the length limit', () => {
   const kvs = Array.from({ length: 100 }, (_, index) => ({
     key: text(`key ${index}`),
     value: new Uint8Array(index * 10),
@@ -85,7 +85,7 @@ test('JSON field names are spelled as in the .proto files', () => {
   assert.deepEqual(UserAddOptions.toJson({ noPassword: true }), { no_password: true });
 });
 
-test('JSON uses numbers for 32-bit integers, names for known enums, and keeps zero oneof fields', () => {
+test('JSON output uses numbers for 32-bit integers and names for known enum values', () => {
   assert.deepEqual(HashKVResponse.toJson({ hash: 4_294_967_295, hashRevision: 3 }), {
     hash: 4_294_967_295,
     hash_revision: '3',
@@ -100,7 +100,7 @@ test('JSON uses numbers for 32-bit integers, names for known enums, and keeps ze
   });
 });
 
-test('JSON requests accept either form of field names, integers and enums', () => {
+test('fromJson() accepts snake_case or camelCase names, and integers and enums as strings or numbers', () => {
   const expected = {
     ...RangeRequest.create(),
     key: text('a'),
@@ -125,7 +125,7 @@ test('JSON requests accept either form of field names, integers and enums', () =
   assert.equal(RangeRequest.fromJson({ limit: 1e3 }).limit, 1000);
 });
 
-test('unknown fields and null are ignored', () => {
+test('unknown fields and null values in JSON input are ignored', () => {
   const json = {
     key: 'YQ==',
     value: null,
@@ -137,7 +137,7 @@ test('unknown fields and null are ignored', () => {
   assert.deepEqual(PutRequest.fromJson(json), { ...PutRequest.create(), key: text('a') });
 });
 
-test('an empty message sets its oneof', () => {
+test('an empty JSON object counts as a value for a oneof field', () => {
   assert.notEqual(WatchRequest.fromJson({ create_request: {} }).createRequest, undefined);
   assert.notEqual(WatchRequest.fromJson({ progress_request: {} }).progressRequest, undefined);
 });
@@ -188,7 +188,7 @@ test('a long value is truncated in an error message', () => {
   }
 });
 
-test('fractions, strings with exponents and integers out of range are invalid', () => {
+test('an integer field rejects fractions, strings with exponents and out-of-range values', () => {
   for (const TTL of [
     1.5,
     '1.5',
@@ -223,7 +223,7 @@ test('unquoted integers above 2^53 are parsed exactly', () => {
   );
 });
 
-test('parseJson does not change digits in strings, fractions and exponents', () => {
+test('parseJson() leaves long digit sequences inside strings, fractions and exponents unchanged', () => {
   const cases = [
     '{"a":"7587862094120235521","b\\"1234567890123456":"\\\\","c":[1234567890123456.5,1.2345678901234567,1234567890123456e2]}',
     '["\\u0031234567890123456789", 0.12345678901234567890, -1.5e10]',
@@ -256,7 +256,7 @@ test('messages that are nested too deeply are rejected', () => {
   refused(() => TxnRequest.fromJson(json), `messages are nested deeper than ${MAX_DEPTH}`);
 });
 
-test('base64 encoding matches Buffer, and decoding accepts all common variants', () => {
+test('the base64 codec encodes like Buffer and decodes all common base64 variants', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       const standard = Buffer.from(bytes).toString('base64');
@@ -289,7 +289,7 @@ test('JSON that is nested too deeply is rejected before parsing', (t) => {
   assert.deepEqual(parseJson(JSON.stringify(wide)), wide);
 });
 
-test('endOfString skips escaped quotation marks', () => {
+test('endOfString() skips escaped quotation marks', () => {
   fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom('"', '\\', 'a', '[') }), fc.string(), (value, rest) => {
       const string = JSON.stringify(value);
@@ -299,7 +299,7 @@ test('endOfString skips escaped quotation marks', () => {
   assert.equal(endOfString('"open\\"', 0), 7);
 });
 
-test('toJsonParts does not copy long byte strings, and its part lengths add up to the total', () => {
+test('toJsonParts() references long byte strings instead of copying them', () => {
   const kvs = [1, 4096, 4097, 100_000].map((length) => ({ value: new Uint8Array(length).fill(length) }));
   const parts = RangeResponse.toJsonParts({ kvs, count: 70_000 });
   const kept = parts.filter(({ isBase64 }) => isBase64).map(({ bytes }) => bytes);

@@ -35,14 +35,14 @@ test('a message truncated in the middle of a field is rejected', () => {
   }
 });
 
-test('a nested message that is longer than its outer one is refused', () => {
+test('a nested message that extends past the end of its parent is rejected', () => {
   // The bytes encode a transaction: success { request_put { key: "abc" } }. The `success` field wrongly declares a
   // length of 4, although its content takes 7 bytes.
   refused(TxnRequest, '12 04 12 05 0a 03 61 62 63', /truncated at byte 6/);
   refused(TxnRequest, '12 03 12 03 0a', /truncated/);
 });
 
-test('a varint of more than ten bytes or 64 bits is refused', () => {
+test('a varint longer than ten bytes or 64 bits is rejected', () => {
   refused(PutRequest, '18 ff ff ff ff ff ff ff ff ff ff 01', /varint exceeds/);
   refused(PutRequest, '18 ff ff ff ff ff ff ff ff ff 02', /varint exceeds 64 bits/);
   refused(PutRequest, '18 80 80 80 80 80 80 80 80 80 80 00', /varint exceeds 64 bits/);
@@ -54,13 +54,13 @@ test('varints with redundant bytes are accepted', () => {
   assert.equal(RangeRequest.decode(bytes('18 ff ff ff ff ff ff ff ff ff 01')).limit, -1);
 });
 
-test('a known field with a wrong wire type is refused', () => {
+test('a known field with the wrong wire type is rejected', () => {
   refused(PutRequest, '08 01', /^wrong wire type 0 for field 1$/);
   refused(PutRequest, '1a 00', /^wrong wire type 2 for field 3$/);
   refused(RequestOp, '08 01', /^wrong wire type 0 for field 1/);
 });
 
-test('groups, unknown wire types and the field number 0 are refused', () => {
+test('protobuf groups, unknown wire types and field number 0 are rejected', () => {
   refused(PutRequest, '3b 3c', /^field 7 has unsupported wire type 3 \(group or unknown\)$/);
   refused(PutRequest, '3c', /wire type 4/);
   refused(PutRequest, '3e', /wire type 6/);
@@ -69,7 +69,7 @@ test('groups, unknown wire types and the field number 0 are refused', () => {
   refused(PutRequest, '80 80 80 80 10 00', /field number exceeds/);
 });
 
-test('a string that is not UTF-8 is refused', () => {
+test('a string that is not valid UTF-8 is rejected', () => {
   refused(MemberAddRequest, '0a 01 ff', /not valid UTF-8/);
   refused(MemberAddRequest, '0a 03 ed a0 80', /not valid UTF-8/);
 });
@@ -105,7 +105,7 @@ test('transactions can be nested up to the depth limit, but no deeper', () => {
   );
 });
 
-test('an error does not affect the next message', () => {
+test('a decoding error does not affect the decoding of the next message', () => {
   refused(TxnRequest, '12 03 12 03 0a', /truncated/);
   assert.throws(() => TxnRequest.encode({ success: [{ requestPut: { lease: 2n ** 64n } }] }), RangeError);
   assert.equal(LeaseKeepAliveRequest.decode(LeaseKeepAliveRequest.encode({ ID: 5n })).ID, 5n);
@@ -125,7 +125,7 @@ test('both packed and unpacked enums are decoded', () => {
   refused(WatchCreateRequest, '2a 01 80', /truncated/);
 });
 
-test('the last field of a oneof wins, and repeats of the same field are merged', () => {
+test('the last field wins when the input sets several fields of the same oneof', () => {
   const put = RequestOp.encode({ requestPut: { key: Uint8Array.of(1), lease: 3n } });
   const range = RequestOp.encode({ requestRange: { limit: 2 } });
   const again = RequestOp.encode({ requestPut: { lease: 4n } });

@@ -29,7 +29,7 @@ function* within(namespace: protobuf.NamespaceBase): Generator<protobuf.Reflecti
   }
 }
 
-test('the tables match every message, enum and method in the published .proto files', () => {
+test('the generated schema tables match every message, enum and method in the published .proto files', () => {
   const counts = { messages: 0, enums: 0, methods: 0 };
   for (const found of within(published())) {
     const name = found.fullName.slice(1);

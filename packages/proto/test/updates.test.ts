@@ -10,7 +10,7 @@ function update(computation: Computation, present: string | undefined, operand: 
   return typeof value === 'string' ? `refused: ${value}` : Buffer.from(value).toString();
 }
 
-test('an increment adds integers, and rejects all other values', () => {
+test('an increment adds two integers and rejects non-integer values', () => {
   assert.equal(update('increment', undefined, '5'), '5');
   assert.equal(update('increment', '41', '1'), '42');
   assert.equal(update('increment', '3', '-3'), '0');

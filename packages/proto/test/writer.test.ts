@@ -30,7 +30,7 @@ test('a message of more than 2^31 - 1 bytes is refused before the writer allocat
   assert.deepEqual(KeyValue.decode(KeyValue.encode({ version: 3 })).version, 3);
 });
 
-test('a writer can contain several messages, each after its gRPC prefix', () => {
+test('a writer can hold several messages, each with its own gRPC length prefix', () => {
   fc.assert(
     fc.property(fc.array(message('etcdserverpb.TxnResponse'), { maxLength: 5 }), (messages) => {
       const writer = new Writer(1);
@@ -54,7 +54,7 @@ test('a writer can contain several messages, each after its gRPC prefix', () => 
   );
 });
 
-test('a nested message is encoded correctly at each size where its length prefix grows', () => {
+test('a nested message is encoded correctly at the sizes where its length prefix needs another byte', () => {
   for (const around of [0, 100, 127, 128, 16_383, 16_384, 2_097_151, 2_097_152]) {
     for (let length = Math.max(0, around - 24); length < around + 4; length += 1) {
       const value = new Uint8Array(length).fill(length);
@@ -78,7 +78,7 @@ test('later writes do not modify bytes already taken from the writer', () => {
   assert.deepEqual(writer.copy(), Uint8Array.of(7));
 });
 
-test('a message that cannot be encoded does not change the writer', () => {
+test('a writer is left unchanged when a message fails to encode', () => {
   const writer = new Writer();
   PutRequest.encodeInto(writer, { key: Uint8Array.of(1) });
   const before = writer.copy();
@@ -124,7 +124,7 @@ test('encoding a message in parts yields the same bytes without copying long byt
   assert.ok(parts.reduce((bytes, part) => bytes + (part.buffer === value.buffer ? 0 : part.length), 0) < 30);
 });
 
-test('a failed encode leaves a writer that holds buffer references unchanged', () => {
+test('a zero-copy writer is left unchanged when a message fails to encode', () => {
   const writer = new Writer(1, 2);
   KeyValue.encodeInto(writer, { value: Uint8Array.of(1, 2, 3) });
   assert.throws(() => KeyValue.encodeInto(writer, { value: Uint8Array.of(4, 5, 6), lease: 2n ** 70n }), RangeError);
