@@ -51,19 +51,22 @@ test('a member that detects a second cluster', { concurrency: true }, async (t) 
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-giving-way-'));
   t.after(() => rmSync(dir, { recursive: true }));
   await Promise.all([
-    t.test('keeps refusing clients while the other cluster responds without a leader', async () => {
+    t.test('keeps refusing clients while the other cluster is reachable but has no leader', async () => {
       assert.deepEqual(await gaveWay(t, { member }, [1, 1, 0, 0]), [false, false, true, true, true]);
     }),
-    t.test('keeps refusing clients across a restart, until the other cluster misses two checks', async () => {
+    t.test('keeps refusing clients after a restart until the other cluster is unreachable twice in a row', async () => {
       assert.deepEqual(await gaveWay(t, { member, dir }, [1, 1]), [false, false, true]);
       assert.deepEqual(await gaveWay(t, { member, dir }, [undefined, undefined]), [true, true, false]);
       assert.deepEqual(await gaveWay(t, { member, dir }, []), [false]);
     }),
-    t.test('stops refusing clients if it is still catching up and the other cluster has no leader', async () => {
-      const behind = openStandalone();
-      t.after(() => behind.close());
-      Object.defineProperty(directDoor(behind.door), 'behind', { value: 'joining' });
-      assert.deepEqual(await gaveWay(t, { member: behind }, [1, 1, 0, 0]), [false, false, true, true, false]);
-    }),
+    t.test(
+      'stops refusing clients if the other cluster loses its leader while this member is still joining',
+      async () => {
+        const behind = openStandalone();
+        t.after(() => behind.close());
+        Object.defineProperty(directDoor(behind.door), 'behind', { value: 'joining' });
+        assert.deepEqual(await gaveWay(t, { member: behind }, [1, 1, 0, 0]), [false, false, true, true, false]);
+      },
+    ),
   ]);
 });

@@ -34,7 +34,7 @@ function openLog(t: TestContext): { readonly auditLog: AuditLog; readonly lines:
   return { auditLog, lines };
 }
 
-test("a flood of anonymous denials is summarized, while a user's denial is still logged", async (t) => {
+test("the audit log summarizes a flood of denied anonymous requests without omitting a user's denied request", async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   const { outsider } = await setUpAuth(server);
@@ -79,7 +79,7 @@ test('concurrent writes with large audit entries are all applied and audited', a
   }
 });
 
-test('a write that waits 30 seconds for audit log capacity is rejected and dequeued', async (t) => {
+test('a write is rejected after waiting 30 seconds for space in the audit queue', async (t) => {
   const { auditLog } = openLog(t);
   let nowMs = 0;
   const clock = t.mock.method(performance, 'now', () => nowMs);
@@ -95,7 +95,7 @@ test('a write that waits 30 seconds for audit log capacity is rejected and deque
   clock.mock.restore();
 });
 
-test('a write cancelled while waiting for audit log capacity is not applied and frees its slot', async (t) => {
+test('a write is not applied if it is cancelled while waiting for space in the audit queue', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
@@ -126,7 +126,7 @@ async function addNewUser(server: Awaited<ReturnType<typeof runEtcd>>): Promise<
   }
 }
 
-test('an exception in a deferred write is reported and fails only that write', async (t) => {
+test('an exception in a write that waited in the audit queue does not affect later writes', async (t) => {
   const { auditLog, lines } = openLog(t);
   const fault = new Error('a bug');
   let isBroken = false;
@@ -161,7 +161,7 @@ test('an exception in a deferred write is reported and fails only that write', a
   );
 });
 
-test('a full audit queue rejects writes with large entries without blocking small writes', async (t) => {
+test('a full audit queue rejects large writes but still accepts small writes', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
@@ -177,7 +177,7 @@ test('a full audit queue rejects writes with large entries without blocking smal
   );
 });
 
-test('a Basic auth write reserves audit log capacity only after its password is verified', async (t) => {
+test('a write with Basic auth reserves space in the audit queue only after the password is verified', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   await setUpAuth(server);
@@ -195,7 +195,7 @@ test('a Basic auth write reserves audit log capacity only after its password is 
   assert.deepEqual([last?.user, last?.outcome, last?.revision], ['root', 'ok', header?.revision]);
 });
 
-test('a request that changes its own password is audited under its user', async (t) => {
+test('the audit entry names the user when a Basic auth user changes their own password', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   await setUpAuth(server);
   const { UserChangePassword } = SERVICES['etcdserverpb.Auth'];
@@ -205,7 +205,7 @@ test('a request that changes its own password is audited under its user', async 
   assert.deepEqual([last?.call, last?.user, last?.claimedUser], ['UserChangePassword', 'root', undefined]);
 });
 
-test('an election candidate is audited with its key while it is still waiting', async (t) => {
+test('an election campaign is audited with its key before the candidate is elected', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   const { LeaseGrant, LeaseRevoke } = SERVICES['etcdserverpb.Lease'];
   const { Campaign } = SERVICES['v3electionpb.Election'];
@@ -220,7 +220,7 @@ test('an election candidate is audited with its key while it is still waiting', 
   assert.deepEqual([waiting?.outcome, waiting?.about, ended?.about], ['waiting', about, about]);
 });
 
-test('a denied backup is not audited as started', async (t) => {
+test('the audit log does not record a backup as started when permission is denied', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   const { root, outsider } = await setUpAuth(server);
   const before = server.entries.length;
@@ -237,7 +237,7 @@ test('a denied backup is not audited as started', async (t) => {
   );
 });
 
-test('requests that share a password check each get an audit entry with their user', async (t) => {
+test('concurrent requests with the same Basic auth credentials are each audited with the user name', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   await setUpAuth(server);
@@ -250,7 +250,7 @@ test('requests that share a password check each get an audit entry with their us
   );
 });
 
-test('a key of control characters is audited as base64 to keep the entry small', () => {
+test('a key made of control characters is base64-encoded to keep its audit entry small', () => {
   const padded = Buffer.alloc(1_000);
   assert.deepEqual(fieldsOf({ key: padded, rangeEnd: Buffer.of(0) }), {
     key: { base64: padded.toString('base64') },
@@ -258,7 +258,7 @@ test('a key of control characters is audited as base64 to keep the entry small',
   });
 });
 
-test('the audit log drops lines and still closes when stderr is blocked', async () => {
+test('the audit log drops lines instead of hanging when stderr is blocked', async () => {
   const auditLog = new AuditLog(() => new Promise(() => {}), assert.ifError);
   const entry = { user: 'anna', address: 'a:1', call: 'Put', about: LONG, outcome: 'ok' };
   for (let count = 0; count < 8; count++) auditLog.record(entry);

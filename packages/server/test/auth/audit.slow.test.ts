@@ -23,7 +23,7 @@ async function enable(server: RunningEtcd): Promise<void> {
 const runAudited = (t: TestContext): Promise<RunningEtcd> => runEtcd(t, { isAudited: true });
 const basic = (pair: string): Record<string, string> => ({ authorization: `Basic ${btoa(pair)}` });
 
-test('only failed concurrent logins are throttled, and each is audited with the claimed user', async (t) => {
+test('concurrent failed logins are throttled and audited with the attempted user name', async (t) => {
   // Freeze the clock, so that the login throttle cannot expire during the test on a slow machine.
   const nowMs = Date.now();
   t.mock.method(Date, 'now', () => nowMs);
@@ -62,7 +62,7 @@ test('the audit log records which branches of a transaction ran', async (t) => {
   );
 });
 
-test('a watch that is denied or loses its permission is audited with its key', async (t) => {
+test('a watch is audited with its key when its read permission is missing or revoked', async (t) => {
   const server = await runAudited(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('early') });
@@ -78,7 +78,7 @@ test('a watch that is denied or loses its permission is audited with its key', a
   );
 });
 
-test('the audit log records how many lines it dropped while a write was in progress', async (t) => {
+test('the audit log records how many lines it dropped when its buffer was full', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-audit-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const file = path.join(dir, 'audit.jsonl');

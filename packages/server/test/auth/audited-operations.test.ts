@@ -51,7 +51,7 @@ test('POST /key is audited with the key that was actually written', async () => 
   );
 });
 
-test('joins and removals are audited with the affected member, and unknown routes are skipped', async () => {
+test('the audit entry for a join or a removal identifies the affected member', async () => {
   const { entries, send } = httpApi();
   const join = { follower_id: 'newcomer', follower_addr: 'b:21001', instance: 'secret', name: 'decoy' };
   assert.equal(await send('POST', '/register-follower', JSON.stringify(join)), 200);

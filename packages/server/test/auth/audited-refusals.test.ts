@@ -13,7 +13,7 @@ import { startServer } from '../../src/startup/serve.js';
 
 const open = (): Promise<FakeMember> => Promise.resolve(new FakeMember());
 
-test('rejections for a bad Origin, bad Host or missing certificate are audited, but redirects are not', async (t) => {
+test('requests rejected for a bad Origin, a bad Host or a missing client certificate are audited', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('node', 'server');
   const auditLog = ca.write('audit.jsonl', '');

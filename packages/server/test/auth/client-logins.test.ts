@@ -45,7 +45,7 @@ test('a permission error and its audit entry identify the denied keys', async (t
   assert.equal((await store.txn().commit()).succeeded, true);
 });
 
-test("a denied worker's audit line names its queue", async (t) => {
+test('the audit entry names the queue when a worker is denied access', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   await setUpAuth(server);
   const { client } = storeOf(t, server, { auth: { user: 'outsider', password: PASSWORD } });
@@ -55,7 +55,7 @@ test("a denied worker's audit line names its queue", async (t) => {
   assert.deepEqual(server.entries.find(({ call }) => call === 'Dispatch')?.about, { queue: 'mail' });
 });
 
-test('a failing password callback fails the first request and reports the cause', async (t) => {
+test("a request fails with the underlying cause when the client's password callback fails", async (t) => {
   const server = await runEtcd(t);
   await setUpAuth(server);
   for (const [password, message] of [
@@ -67,7 +67,7 @@ test('a failing password callback fails the first request and reports the cause'
   }
 });
 
-test('lease renewals, snapshots and browser clients log in once authentication is enabled', async (t) => {
+test('existing clients log in automatically after authentication is enabled', async (t) => {
   const server = await runEtcd(t);
   const auth = { user: 'root', password: () => PASSWORD };
   const [renewing, saving] = [storeOf(t, server, { auth }), storeOf(t, server, { auth })];

@@ -9,7 +9,7 @@ import { callerOptions } from '../../src/auth/caller-options.js';
 import { Jwt } from '../../src/auth/jwt.js';
 import type { AuthConfig } from '../../src/config/auth-settings.js';
 
-test('JWT key files are decoded as text, secrets are read verbatim, and invalid files are rejected', async (t) => {
+test('JWT key files are decoded as text, but HMAC secret files are read verbatim', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-jwt-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const file = path.join(dir, 'key');

@@ -21,7 +21,7 @@ test('failed logins with long user names do not exhaust a small heap', async () 
   assert.deepEqual(waits, [true, false]);
 });
 
-test('root can log in promptly while another address floods the password queue', async () => {
+test('root can log in promptly while another address floods the server with login attempts', async () => {
   const names = ['root', ...Array.from({ length: 200 }, (_, index) => `user-${index}`)];
   const users = new Map(
     names.map((name) => [name, { name, passwordHash: CHEAP_HASH, passwordRevision: 1, roles: [] }]),

@@ -25,7 +25,7 @@ async function ask(callers: Callers, password: string, address: string, isWanted
   return (await checked.catch(() => ({ outcome: 'busy' }))).outcome;
 }
 
-test('concurrent logins with identical credentials share one password check across addresses', async () => {
+test('concurrent logins with identical credentials share one password check, even from different addresses', async () => {
   const callers = annasCallers();
   const asked = Array.from({ length: 400 }, (_, index) => ask(callers, PASSWORD, `10.0.0.${index % 200}:1`));
   assert.deepEqual(new Set(await Promise.all(asked)), new Set(['ok']));
@@ -61,7 +61,7 @@ test("requests that share a password check each count against the user's rate li
   assert.deepEqual([outcomes, limits.refused.user], [['ok', 'ok', 'ok', 'limited', 'limited'], 2]);
 });
 
-test('a cached password waits behind earlier guesses, even if their clients have disconnected', async () => {
+test('a login with a cached password cannot skip the backoff caused by earlier wrong guesses', async () => {
   for (const isWanted of [true, false]) {
     const callers = annasCallers();
     assert.equal(await ask(callers, PASSWORD, HERE), 'ok');
@@ -121,7 +121,7 @@ test('rate limits and login throttling apply to Basic auth on every protocol', a
   }
 });
 
-test('the login queue is limited in bytes and still admits other addresses', async () => {
+test('a flood of very long passwords from one address does not block logins from other addresses', async () => {
   const callers = annasCallers();
   const flood = Array.from({ length: 20 }, (_, index) => ask(callers, `${index}`.padEnd(1_000_000), HERE));
   assert.equal(await ask(callers, PASSWORD, '10.0.0.2:1'), 'ok');

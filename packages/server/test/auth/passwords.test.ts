@@ -24,7 +24,7 @@ test('passwords are hashed one at a time, off the main thread', async (t) => {
   assert.deepEqual([isRight, isWrongRight, counts], [true, false, [1, 1, 1]]);
 });
 
-test('a full password queue rejects new checks until it drains', async () => {
+test('new password checks are rejected while the hashing queue is full', async () => {
   const queued = Array.from({ length: 128 }, () => verifyPassword(PASSWORD, CHEAP_HASH));
   await assert.rejects(verifyPassword(PASSWORD, CHEAP_HASH), PasswordsBusyError);
   await Promise.all(queued);

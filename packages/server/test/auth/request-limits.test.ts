@@ -12,7 +12,7 @@ import { metricsOf } from '../../src/metrics/scraped.js';
 const RANGE = SERVICES['etcdserverpb.KV'].Range;
 const NOBODY = { authorization: undefined, certificateName: undefined };
 
-test('the per-address rate limit allows a one-second burst and ignores rejected requests', () => {
+test("the per-address rate limit allows a burst of one second's worth of requests", () => {
   let nowMs = 5000;
   const limits = new RequestLimits(
     new Callers(() => EMPTY_PERMISSIONS),
@@ -31,7 +31,7 @@ test('the per-address rate limit allows a one-second burst and ignores rejected 
   assert.equal(Array.from({ length: 9 }, () => ask('10.0.0.1')).filter((one) => one === undefined).length, 4);
 });
 
-test('the rate limit allows exactly the configured number of requests at any clock value', () => {
+test('the rate limit allows exactly the configured number of requests regardless of the current time', () => {
   for (const perAddress of [1, 3, 6, 7, 11, 700]) {
     for (const nowMs of [0, 1234.567, 98_765_432.1, 7_654_321.123_456]) {
       const limits = new RequestLimits(

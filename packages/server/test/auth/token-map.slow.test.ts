@@ -16,7 +16,7 @@ function liveBytes(): number {
 
 const header = (at: number): string => Buffer.from(`${at}.`.padEnd(20_000, 'x')).toString('latin1');
 
-test('the token cache retains neither long tokens nor the headers that tokens came from', () => {
+test('the token cache does not keep long tokens or whole request headers in memory', () => {
   const [map, before] = [new TokenMap<number>(), liveBytes()];
   for (let at = 0; at < 1_000; at++) map.set(at % 2 === 0 ? header(at) : header(at).slice(0, 100), at);
   assert.ok(liveBytes() - before < 2_000_000);

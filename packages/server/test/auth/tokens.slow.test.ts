@@ -36,7 +36,7 @@ describe('a cluster-signed token', () => {
   const anna = { name: 'anna', passwordHash: 'x', passwordRevision: 2, roles: [] };
   const auth: AuthState = { ...NO_AUTH, isEnabled: true, tokenKey: Uint8Array.of(7), users: new Map([['anna', anna]]) };
 
-  it('is refused by another cluster that has the same key', () => {
+  it('is rejected by another cluster, even if that cluster has the same signing key', () => {
     const token = tokensOf(1).issue(auth, 'anna');
     assert.deepEqual([tokensOf(1).userOf(auth, token), tokensOf(2).userOf(auth, token)], ['anna', undefined]);
   });
@@ -58,13 +58,13 @@ describe('a cluster-signed token', () => {
     assert.deepEqual([backup.includes(CHEAP_HASH), backup.includes(key)], [true, false]);
   });
 
-  it('has the same signing key in two backups of the same state', async (t) => {
+  it('does not cause two backups of the same state to differ', async (t) => {
     const server = await runEtcd(t);
     await setUpAuth(server);
     assert.ok(backupAt(server.member.door).equals(backupAt(server.member.door)));
   });
 
-  it('is invalidated by `quorate auth rotate-key`, after which a client with a password resumes its watch', async (t) => {
+  it('is invalidated by `quorate auth rotate-key`', async (t) => {
     const server = await runEtcd(t);
     const rotate = (...more: readonly string[]) => quorate(['auth', 'rotate-key', '-e', server.address, ...more]);
     assert.match((await rotate()).err, /authentication is disabled/u);

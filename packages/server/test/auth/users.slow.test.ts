@@ -145,7 +145,7 @@ describe('a token', () => {
     assert.equal(here.userOf({ ...auth, tokenKey: Uint8Array.of(8) }, here.issue(auth, 'anna')), undefined);
   });
 
-  it('with an empty user name grants no privileges, nor does a certificate without a name', () => {
+  it('grants no privileges if its user name is empty', () => {
     const store = storeWithAnna();
     const secret = Buffer.from('a shared secret that is long enough');
     const jwt = { method: 'HS256', publicKey: undefined, privateKey: secret, ttlMs: 60_000 };
@@ -168,7 +168,7 @@ describe('a JSON Web Token', () => {
   } as const;
 
   for (const [method, pair] of Object.entries(pairs)) {
-    it(`signed with ${method} is accepted by a member that has only the public key`, () => {
+    it(`is accepted by a member that has only the public key (${method})`, () => {
       const publicKey = Buffer.from(pair.publicKey.export({ type: 'spki', format: 'pem' }));
       const privateKey = Buffer.from(pair.privateKey.export({ type: 'pkcs8', format: 'pem' }));
       const issuer = new Jwt({ method, publicKey, privateKey, ttlMs: 60_000 });
@@ -202,7 +202,7 @@ describe('a JSON Web Token', () => {
     }
   });
 
-  it('from another issuer is accepted with a longer RSA-PSS salt', () => {
+  it('is accepted if its issuer used the maximum RSA-PSS salt length', () => {
     const { publicKey, privateKey: key } = pairs.PS384;
     const publicPem = Buffer.from(publicKey.export({ type: 'spki', format: 'pem' }));
     const jwt = new Jwt({ method: 'PS384', publicKey: publicPem, privateKey: undefined, ttlMs: 1 });
@@ -251,7 +251,7 @@ test('failed logins trigger a backoff only for the same user and address', () =>
 });
 
 describe('the audit log', () => {
-  it('continues on a new line after a failure, and counts the lost lines', async (t) => {
+  it('starts a new line and reports the number of lost lines after a failed write', async (t) => {
     const dir = mkdtempSync(path.join(tmpdir(), 'quorate-audit-'));
     t.after(() => rmSync(dir, { recursive: true }));
     const file = path.join(dir, 'audit.jsonl');
@@ -285,7 +285,7 @@ describe('the audit log', () => {
     assert.throws(() => new AuditLog(path.join(dir, 'missing', 'audit.jsonl'), () => {}), /ENOENT/u);
   });
 
-  it('records the single write in a transaction with many reads', async (t) => {
+  it('records only the write when a transaction has many reads and one write', async (t) => {
     const server = await runEtcd(t, { isAudited: true });
     const key = Buffer.from([0xff, 0xfe]);
     const reads = Array.from({ length: 110 }, () => ({ requestRange: { key } }));
@@ -298,7 +298,7 @@ describe('the audit log', () => {
   });
 });
 
-test('`auth enable` explains how a passwordless root logs in and how members join', async (t) => {
+test('`auth enable` prints advice on client certificates and join tokens when root has no password', async (t) => {
   const { address } = await runEtcd(t);
   await quorate(['user', 'add', 'root', '--no-password', '-e', address]);
   assert.match((await quorate(['auth', 'enable', '-e', address])).out, /_CLIENT_CERT_AUTH.*\n.*QUORATE_JOIN_TOKEN/u);

@@ -136,7 +136,7 @@ async function start(t: TestContext, hasUsers: boolean, envOf: (ca: TestCa) => R
   };
 }
 
-test('every API responds and audits as expected when authentication is disabled', async (t) => {
+test('every API produces the expected response and audit entries when authentication is disabled', async (t) => {
   const { check } = await start(t, false);
   await check('users-off', {
     'no credentials': {},
@@ -145,7 +145,7 @@ test('every API responds and audits as expected when authentication is disabled'
   });
 });
 
-test('every API responds and audits as expected when authentication is enabled', async (t) => {
+test('every API produces the expected response and audit entries when authentication is enabled', async (t) => {
   const { check, tokenOf } = await start(t, true);
   await check('users-on', {
     'no credentials': {},
@@ -160,7 +160,7 @@ test('every API responds and audits as expected when authentication is enabled',
   });
 });
 
-test('every API responds and audits as expected for outdated tokens', async (t) => {
+test('every API produces the expected response and audit entries when the token is outdated', async (t) => {
   const secret = 'the secret that signs the tokens';
   const { check, store } = await start(t, true, (ca) => ({
     QUORATE_AUTH_TOKEN: `jwt,sign-method=HS256,priv-key=${ca.write('secret', secret)}`,
@@ -176,7 +176,7 @@ test('every API responds and audits as expected for outdated tokens', async (t) 
   });
 });
 
-test('every API responds and audits as expected above the per-user rate limit', async (t) => {
+test('every API produces the expected response and audit entries when a user exceeds the rate limit', async (t) => {
   const { check, exhaust } = await start(t, true, () => ({ QUORATE_USER_REQUESTS_PER_SECOND: '1' }));
   await exhaust({ certified: 'anna' });
   await check('user-limit', {
@@ -185,7 +185,7 @@ test('every API responds and audits as expected above the per-user rate limit', 
   });
 });
 
-test('every API responds and audits as expected above the per-address rate limit', async (t) => {
+test('every API produces the expected response and audit entries when an address exceeds the rate limit', async (t) => {
   const { check, exhaust } = await start(t, true, () => ({ QUORATE_ADDRESS_REQUESTS_PER_SECOND: '1' }));
   await exhaust({});
   await check('address-limit', { 'no credentials': {}, root: { certified: 'root' } });

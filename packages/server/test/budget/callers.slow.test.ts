@@ -45,7 +45,7 @@ async function fill(stream: WatchCall): Promise<{ count: number; reason: string 
   return assert.fail('no watch was refused');
 }
 
-test('a Basic auth stream can fill the memory budget, but loses individual watches to another user', async (t) => {
+test('some watches of a user who fills the memory budget are cancelled to make room for another user', async (t) => {
   const { server, tokens } = await scene(t, {});
   const first = new WatchCall(server, { authorization: basic(PASSWORD) });
   first.create({ key: bytes('shared') });
@@ -65,7 +65,7 @@ test('a Basic auth stream can fill the memory budget, but loses individual watch
   await until(() => server.budget.memory.used === 0);
 });
 
-test('a request with a wrong password is charged to the unauthenticated budget', async (t) => {
+test('a request with a wrong password counts against the memory budget for unauthenticated callers', async (t) => {
   const { server, tokens } = await scene(t, {});
   const own = new WatchCall(server, { token: tokens.reader });
   own.create({ key: bytes('shared'.padEnd(150 * KIB, 'k')) });
@@ -91,7 +91,7 @@ test('the memory budget cannot be used to bypass login throttling', async (t) =>
   assert.deepEqual([isStranger(PASSWORD), isStranger(PASSWORD, '127.0.0.2')], [true, false]);
 });
 
-test('a single client can fill the memory budget with watches and still read larger ranges', async (t) => {
+test('a client can still read large ranges after filling the memory budget with watches', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 4096 * KIB } });
   for (let count = 0; count < 10; count += 1) await server.member.kv.put(`pods/${count}`, Buffer.alloc(500 * KIB));
   const stream = new WatchCall(server);
@@ -149,7 +149,7 @@ test('an incomplete HTTP/2 header block counts against the memory budget', async
   connection.socket.destroy();
 });
 
-test('unread watch events count against the budget and arrive later without delaying other clients', async (t) => {
+test('a watcher that pauses reading uses bounded memory and receives every event when it resumes', async (t) => {
   const { server, tokens } = await scene(t, { unreadBytesMax: 100 * KIB });
   const slow = new WatchCall(server, { token: tokens.reader });
   slow.create({ key: bytes('shared') });
@@ -207,7 +207,7 @@ function rawCall(t: TestContext, address: string, path: string, message: Uint8Ar
   return [stream.on('error', () => {}), framed];
 }
 
-test('incomplete HTTP headers on a reused connection count against the budget, but trailers do not', async (t) => {
+test('partially received HTTP headers on a keep-alive connection count against the memory budget', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 80 * KIB } });
   const { memory } = server.budget;
   const connection = await RawConnection.open(server.address);
@@ -251,7 +251,7 @@ test("large unread responses do not block the same caller's small reads or watch
   watching.stream.cancel();
 });
 
-test('a steady upload can exceed the receive timeout, but a very slow one times out', async (t) => {
+test('an upload may take longer than the receive timeout as long as data keeps arriving fast enough', async (t) => {
   const server = await runEtcd(t, { budget: { receiveTimeoutMs: 1_000 } });
   const message = PutRequest.encode({ key: bytes('a'), value: Buffer.alloc(1000 * KIB) });
   const [steady, framed] = rawCall(t, server.address, KV.Put.path, message);
@@ -271,7 +271,7 @@ test('a steady upload can exceed the receive timeout, but a very slow one times 
   assert.equal((await responses[1])[0]['grpc-message'], undefined);
 });
 
-test('IDs of compacted watches count against the memory budget and are freed when it is full', async (t) => {
+test('the IDs of watches cancelled by compaction count against the memory budget', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 32 * KIB } });
   const { memory } = server.budget;
   for (const value of ['1', '2', '3']) await server.member.kv.put('a', value);
@@ -304,7 +304,7 @@ async function withHeldWrites(t: TestContext) {
   return { server, held };
 }
 
-test('a pipelined watch ends if its client disconnects before it starts', async (t) => {
+test('a pipelined watch request is cleaned up if the client disconnects before the watch starts', async (t) => {
   const { server, held } = await withHeldWrites(t);
   const connection = await RawConnection.open(server.address);
   t.after(() => connection.socket.destroy());
@@ -317,7 +317,7 @@ test('a pipelined watch ends if its client disconnects before it starts', async 
   await until(() => connection.socket.destroyed && server.budget.memory.used === 0);
 });
 
-test('a write counts against the budget until it completes, even if its client disconnects', async (t) => {
+test('a write counts against the memory budget until it completes, even if the client disconnects', async (t) => {
   const { server, held } = await withHeldWrites(t);
   const { memory, connections } = server.budget;
   const value = Buffer.alloc(100 * KIB);
@@ -335,7 +335,7 @@ test('a write counts against the budget until it completes, even if its client d
   await until(() => memory.used === 0);
 });
 
-test("a caller's watches leave memory for its other requests", async (t) => {
+test("a caller's watches cannot use up the memory needed for its other requests", async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB } });
   const stream = new WatchCall(server);
   for (let count = 0; count < 1100; count += 1) stream.create({ key: bytes('a') });
@@ -356,7 +356,7 @@ test("a caller's watches leave memory for its other requests", async (t) => {
   for (const one of [stream, ...others]) one.stream.cancel();
 });
 
-test('a large /key response is built only for an authorized caller with budget available', async (t) => {
+test('a large /key response is built only after the caller is authorized and memory is available', async (t) => {
   const { server, tokens } = await scene(t, { bytesMax: 16_384 * KIB, unreadBytesMax: 100 * KIB });
   const value = Buffer.alloc(900 * KIB, 1);
   for (const key of ['shared', 'secret']) {

@@ -44,7 +44,7 @@ function scene(headroom = 0) {
   return { pool, evicted, take, fill };
 }
 
-test('[G1] releasing a moved allocation twice frees its capacity only once', () => {
+test('[G1] an allocation is freed only once when it is released twice after changing owners', () => {
   const { pool, take } = scene();
   const hold = take('a', 30) as Allocation;
   take('b', 10);
@@ -55,7 +55,7 @@ test('[G1] releasing a moved allocation twice frees its capacity only once', () 
   assert.equal(pool.used, 10);
 });
 
-test('[G2] a single caller can fill the pool, and a second caller evicts the newest half', () => {
+test('[G2] a caller that fills the pool loses the newest half of its allocations to a second caller', () => {
   const { evicted, fill, take } = scene();
   const annas = fill('anna');
   assert.equal(annas.length, 10);
@@ -64,14 +64,14 @@ test('[G2] a single caller can fill the pool, and a second caller evicts the new
   assert.deepEqual(evicted, annas.slice(5).toReversed());
 });
 
-test('[G2] a caller with low usage can use the headroom even if nothing can be evicted', () => {
+test('[G2] a caller with low usage may slightly exceed the pool limit when nothing can be evicted', () => {
   const { evicted, fill } = scene(1 / 4);
   fill('anna', 'working');
   assert.equal(fill('bert').length, 2);
   assert.deepEqual(evicted, []);
 });
 
-test('stalled requests are evicted before the headroom is used, even for the same caller', () => {
+test('a full pool evicts stalled requests rather than exceeding its limit', () => {
   const { evicted, fill, take, pool } = scene(1 / 4);
   const [first, second] = fill('anna', 'waiting') as [Allocation, Allocation];
   for (const hold of [first, second]) hold.sinceMs -= STALLED_MS;
@@ -80,7 +80,7 @@ test('stalled requests are evicted before the headroom is used, even for the sam
   assert.deepEqual([evicted, pool.used], [[first, second], 100]);
 });
 
-test('unauthenticated callers share a small quota that evicts the oldest allocation first', () => {
+test('the oldest unauthenticated allocation is evicted when the quota for unauthenticated callers is full', () => {
   const { evicted, take, pool } = scene();
   const [first] = [take('?a', 10), take('?a', 10)];
   assert.equal(take('?b', 21), 'allows 20');
@@ -88,7 +88,7 @@ test('unauthenticated callers share a small quota that evicts the oldest allocat
   assert.deepEqual([evicted, pool.used], [[first], 20]);
 });
 
-test('an allocation is moved to its user instead of evicted once the password is verified', () => {
+test("an allocation moves from the unauthenticated quota to the user's account after a successful login", () => {
   const { evicted, take } = scene();
   let name = '?a';
   const stream = take('?a', 20, 'standing', () => name) as Allocation;
@@ -97,7 +97,7 @@ test('an allocation is moved to its user instead of evicted once the password is
   assert.deepEqual([evicted, stream.account?.identity.name], [[], 'anna']);
 });
 
-test("a caller's few watches are not evicted by bursts of requests", () => {
+test('a burst of requests does not evict the watches of a caller with low usage', () => {
   for (const first of ['anna', 'carl']) {
     const { evicted, fill, take } = scene(1 / 4);
     take('anna watches', 5);
@@ -109,7 +109,7 @@ test("a caller's few watches are not evicted by bursts of requests", () => {
   }
 });
 
-test('[G3] watches that fill the pool are evicted only by other watches and leave room for requests', () => {
+test('[G3] a pool that is full of watches admits requests without evicting any watch', () => {
   const { evicted, fill } = scene(1 / 4);
   fill('anna watches');
   assert.equal(fill('bert watches').length, 5);
@@ -141,14 +141,14 @@ test('the memory budget scales with the heap limit', () => {
   );
 });
 
-test('a small unauthenticated request is admitted during a flood that cannot be evicted', () => {
+test('a small unauthenticated request is admitted even when running requests fill the unauthenticated quota', () => {
   const { fill, take } = scene(1 / 4);
   fill('?flood', 'working');
   assert.notEqual(typeof take('?login', 5, 'working'), 'string');
   assert.equal(take('?another', 1), 'allows 20');
 });
 
-test("[G4] a disconnected client's request counts against the budget until its handler finishes", () => {
+test("[G4] a disconnected client's request counts against the memory budget until the handler finishes", () => {
   const pool = new Pool(100, { headroom: 0, unauthenticatedMax: () => 0, refusal: () => 'full' });
   const ledgers = { requests: pool, unread: new UnreadResponses(100), scheduleTimeoutCheck: () => {} };
   const claim = Reservation.empty(

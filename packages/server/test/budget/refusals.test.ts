@@ -13,7 +13,7 @@ function clientOf(t: TestContext, servers: readonly RunningEtcd[], options: Part
   return client;
 }
 
-test('the client retries writes, renewals and watches while the budget is full, without duplicates', async (t) => {
+test("the client retries requests without duplicating them while the server's memory budget is full", async (t) => {
   const server = await runEtcd(t);
   const { memory } = server.budget;
   const { limit } = memory;
@@ -31,21 +31,21 @@ test('the client retries writes, renewals and watches while the budget is full, 
   assert.equal((await client.kv.get('a'))?.version, 1);
 });
 
-test('a write fails as unavailable if the budget stays full until its deadline', async (t) => {
+test("a write fails as unavailable if the memory budget is still full at the write's deadline", async (t) => {
   const server = await runEtcd(t);
   server.budget.memory.limit = 0;
   const { kv } = clientOf(t, [server], { backoffMs: 60_000, backoffMaxMs: 60_000 });
   await assert.rejects(kv.put('a', '1'), { kind: 'unavailable', code: 'busy', message: /^too many requests and/ });
 });
 
-test('a client fails over from a member that is at its connection limit', async (t) => {
+test('a client fails over when a member has reached its connection limit', async (t) => {
   const [full, free] = [await runEtcd(t), await runEtcd(t)];
   full.budget.connections.limit = 0;
   await clientOf(t, [full, free]).kv.put('a', '1');
   assert.equal((await free.member.kv.get('a'))?.version, 1);
 });
 
-test('a stream whose only watch is evicted ends with UNAVAILABLE so that clients can resume', async (t) => {
+test('a stream ends with UNAVAILABLE when its only watch is evicted', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 100_000 } });
   const { reader, writer } = await setUpAuth(server);
   const watch = async (token: string, keyBytes: number) => {
@@ -79,7 +79,7 @@ test('a 256 MiB heap supports 3,000 connections and 10,000 watches for one user'
   assert.ok(connections.limit >= 3_000);
 });
 
-test('the JSON gateway sets the quorate-refusal header at every stage of a request', async (t) => {
+test('the JSON gateway sets the quorate-refusal header on both validation errors and overload errors', async (t) => {
   const server = await runEtcd(t);
   const codeFor = async (request: object): Promise<string | null> => {
     const response = await fetch(`http://${server.address}/v3/kv/put`, {

@@ -215,7 +215,7 @@ for (const [name, request] of Object.entries({
   });
 }
 
-test('small unread responses count against the budget and stop when it is full', async (t) => {
+test('many small unread responses cannot grow far beyond the memory budget', async (t) => {
   const { server, send } = await scene(t, { budget: { unreadBytesMax: 4096 * KIB } });
   const { unread } = server.budget;
   t.mock.method(unread, 'dropStalled', () => {});
@@ -231,7 +231,7 @@ async function withHeldWrites(t: TestContext, bytesMax: number) {
   return { ...(await scene(t, { door, budget: { bytesMax } })), held };
 }
 
-test('in-flight lease renewals count against the budget, even after their stream fails', async (t) => {
+test('in-flight lease renewals count against the memory budget even after their stream fails', async (t) => {
   const { server, send, held } = await withHeldWrites(t, 1024 * KIB);
   const { memory } = server.budget;
   const requests = times(1100, () => message(0x08, 7));
@@ -271,7 +271,7 @@ test("another caller's high memory usage does not slow a lease renewal stream", 
   for (const done of held) done({ ok: true, value: { kind: 'error', code: 'permission-denied' } });
 });
 
-test('[G4] a stream that loses its permission counts against the budget until its handler finishes', () => {
+test('[G4] a stream whose permission is revoked counts against the memory budget until its handler finishes', () => {
   let pins = 0;
   const pin = (): (() => void) => {
     pins += 1;
@@ -286,7 +286,7 @@ test('[G4] a stream that loses its permission counts against the budget until it
   assert.equal(pins, 0);
 });
 
-test('a gateway stream stops reading requests while their responses stay unread', async (t) => {
+test('a JSON gateway stream stops reading requests while the client is not reading the responses', async (t) => {
   const { server, send } = await scene(t);
   const request = '{"create_request":{"start_revision":-1}}';
   const count = 100_000;
@@ -301,14 +301,14 @@ test('a gateway stream stops reading requests while their responses stay unread'
   await until(() => (calls?.streamedIn ?? 0) > stoppedAt + 2000);
 });
 
-test('the budget accounts for a body of one-byte chunks that is pipelined behind a stream', async (t) => {
+test('a pipelined request body sent in one-byte chunks counts fully against the memory budget', async (t) => {
   const { server, send } = await scene(t);
   const watch = 'POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: 21\r\n\r\n{"create_request":{}}';
   const put = `PUT /key/x HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n${'1\r\nx\r\n'.repeat(2000)}`;
   await assertCovered(server, () => send(Buffer.from(watch + put), 'HTTP/1.1 '));
 });
 
-test('the budget accounts for an unread HTTP/2 body of one-byte frames', async (t) => {
+test('an unread HTTP/2 request body sent in one-byte frames counts fully against the memory budget', async (t) => {
   const { server, send } = await scene(t, { door: (real) => doorWith(real, { read: () => {} }) }, true);
   const get = join(Buffer.of(0x82, 0x87), field(':path', '/key/x'), field(':authority', 'localhost'));
   const body = times(2000, () => frame(DATA, 0, 1, Buffer.of(32)));
@@ -336,7 +336,7 @@ test('an idle watch does not retain an outdated copy of the users and roles', as
   watching.stream.cancel();
 });
 
-test('keep-alive streams share one renewal log, and each is charged for its per-caller state', async (t) => {
+test('lease keep-alive streams of different users share a single record of recent renewals', async (t) => {
   const server = await runEtcd(t);
   const tokens = await setUpAuth(server);
   const { mock } = t.mock.method(LoggedRenewals.prototype, 'ttlWithinSlack');

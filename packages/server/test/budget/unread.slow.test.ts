@@ -21,7 +21,7 @@ for (const [kibibytes, callers] of [
   [50, 10],
   [100, 10],
 ] as const) {
-  test(`memory for unread ${kibibytes} KiB write responses to ${callers} callers is bounded`, async () => {
+  test(`memory stays bounded when ${callers} callers do not read their ${kibibytes} KiB write responses`, async () => {
     const unread = new UnreadResponses(1024 * KIB);
     for (let count = 0; count < 2000; count += 1) respond(unread, `user ${count % callers}`, kibibytes * KIB);
     await nextTurn();
@@ -29,7 +29,7 @@ for (const [kibibytes, callers] of [
   });
 }
 
-test('[G5] a large unread response evicts neither small responses nor those of other callers', async () => {
+test("[G5] a large unread response does not evict small responses or other callers' responses", async () => {
   const unread = new UnreadResponses(1024 * KIB);
   respond(unread, 'lister', 8192 * KIB);
   for (let count = 0; count < 20; count += 1) respond(unread, 'lister', 50 * KIB);

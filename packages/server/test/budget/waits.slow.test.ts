@@ -81,7 +81,7 @@ function requestOf({ service, name }: Method<unknown, unknown>): object {
 }
 
 for (const hasUsers of [false, true]) {
-  test(`every method counts against the budget until its handler settles, ${hasUsers ? 'with' : 'without'} authentication`, async (t) => {
+  test(`every call counts against the memory budget until its handler finishes (${hasUsers ? 'with' : 'without'} authentication)`, async (t) => {
     const { server, hold, go } = await withOutage(t);
     if (hasUsers) await setUpAuth(server);
     const { memory, connections } = server.budget;
@@ -118,7 +118,7 @@ for (const hasUsers of [false, true]) {
   });
 }
 
-test('a malformed stream request ends its handler and releases its memory', async (t) => {
+test("a malformed request on a stream ends the handler and releases the stream's memory", async (t) => {
   const server = await runEtcd(t);
   for (const [path, method] of METHODS_BY_HTTP_PATH) {
     if (method.kind === 'unary') continue;
@@ -136,7 +136,7 @@ for (const [method, request, kibibytes] of [
   [Campaign, { name: bytes('a'), value: LONG }, 400],
   [Observe, { name: LONG }, 500],
 ] as const) {
-  test(`a waiting ${method.name} call counts the copies of its request against the budget until it ends`, async (t) => {
+  test(`the request of a blocked ${method.name} call counts against the memory budget until the call ends`, async (t) => {
     const server = await runEtcd(t);
     const { memory } = server.budget;
     await call(server, Lock, { name: request.name });
@@ -148,7 +148,7 @@ for (const [method, request, kibibytes] of [
   });
 }
 
-test('only as many lock waiters are evicted as are needed to admit a request', async (t) => {
+test('the server evicts no more lock waiters than necessary to admit a new request', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB } });
   const tokens = await setUpAuth(server);
   const { memory } = server.budget;
@@ -164,7 +164,7 @@ test('only as many lock waiters are evicted as are needed to admit a request', a
   assert.equal(memory.evictions, 2);
 });
 
-test('a read waiting for sort memory counts against the budget after its client disconnects', async (t) => {
+test('a queued range read still counts against the memory budget after its client disconnects', async (t) => {
   const server = await runEtcd(t);
   const { memory } = server.budget;
   const held: (() => void)[] = [];
@@ -185,7 +185,7 @@ test('a read waiting for sort memory counts against the budget after its client 
   await until(() => memory.used === 0);
 });
 
-test('election observers are throttled by the response budget, but all receive the leader', async (t) => {
+test('all election observers receive a large leader value even when memory for responses is limited', async (t) => {
   const server = await runEtcd(t, { budget: { unreadBytesMax: 100 * KIB } });
   const { unread } = server.budget;
   t.mock.method(unread, 'dropStalled', () => {});
@@ -222,7 +222,7 @@ async function withoutRoom(t: TestContext) {
   };
 }
 
-test('a /key read that loses its permission while waiting for memory is denied and audited', async (t) => {
+test("a /key read is denied if the user's permission is revoked while the read is waiting for memory", async (t) => {
   const { server, tokens, get, waiting, free } = await withoutRoom(t);
   const response = get('/key/shared');
   await waiting(1);
@@ -246,7 +246,7 @@ test('reads waiting for memory are rejected if the member is quarantined in the 
   await range;
 });
 
-test('a large /cluster response waits for memory, but a small one does not', async (t) => {
+test('only large /cluster responses have to wait for memory to become available', async (t) => {
   const { server, get, waiting, free } = await withoutRoom(t);
   assert.equal((await get('/cluster/status')).status, 200);
   const status = { ...server.member.cluster.status(), name: LONG.toString() };
@@ -257,7 +257,7 @@ test('a large /cluster response waits for memory, but a small one does not', asy
   assert.equal(((await (await response).json()) as typeof status).name, status.name);
 });
 
-test('the oldest readiness probe fails when too many are waiting for the leader', async (t) => {
+test('the oldest readiness probe fails when too many probes are waiting for the leader', async (t) => {
   const { member } = await runEtcd(t);
   let answer: ((value: undefined) => void) | undefined;
   const read = new Promise<undefined>((resolve) => (answer = resolve));
@@ -270,7 +270,7 @@ test('the oldest readiness probe fails when too many are waiting for the leader'
   assert.equal((await probes[1])?.status, 200);
 });
 
-test('a web page request counts against the budget until it settles, even after a disconnect', async (t) => {
+test('a web UI request counts against the memory budget until it finishes, even if the client disconnects', async (t) => {
   const budget = new Budget({ requestsMax: 10, connectionsMax: 10, receiveTimeoutMs: 10_000 });
   const claims = new HttpReservations(budget);
   let settle: (() => void) | undefined;
@@ -295,7 +295,7 @@ test('a web page request counts against the budget until it settles, even after 
   await until(() => budget.memory.used === 0);
 });
 
-test('a large /key value is JSON-escaped in chunks without changing the result', async (t) => {
+test('JSON-escaping a large /key value in chunks gives the same result as escaping it all at once', async (t) => {
   const server = await runEtcd(t);
   const value = `€${'\u0001'.repeat(32 * KIB - 2)}😀${'"'.repeat(70 * KIB)}`;
   const expected = `{ "long" : ${JSON.stringify(value)} }`;

@@ -35,7 +35,7 @@ function problemsOf(env: Readonly<Record<string, string>>): string {
   return result.ok ? `warned: ${result.warnings.join()}` : result.errors.join();
 }
 
-test('backup settings map to the backup option of open(), and their secrets are not printed', () => {
+test('backup settings are converted to the `backup` option of open()', () => {
   const result = parse({
     ...S3,
     QUORATE_BACKUP_S3_ACCESS_KEY_ID: 'id',
@@ -67,7 +67,7 @@ test('QUORATE_HISTORY_KEEP accepts a duration in days', () => {
   assert.equal(result.ok && result.config.historyRetentionMs, 7.5 * 86_400_000);
 });
 
-test('invalid backup settings are rejected, and ineffective ones cause a warning', () => {
+test('invalid backup settings are rejected, and settings that have no effect cause a warning', () => {
   assert.match(problemsOf({ QUORATE_BACKUP_URL: 's3://bucket' }), /^a backup to S3 requires QUORATE_BACKUP_KEY_FILE/);
   assert.match(problemsOf({ QUORATE_BACKUP_URL: '/backups' }), /^QUORATE_BACKUP_URL.*file:\/\/\/directory/);
   assert.match(problemsOf({ ...S3, QUORATE_BACKUP_S3_ACCESS_KEY_ID: 'id' }), /^set both/);
@@ -106,7 +106,7 @@ const FAILING: BackupStatus = {
   gaps: 0,
 };
 
-test("the backup status reports the leader's failure once and lists members without backup settings", () => {
+test('a backup failure is listed only once when several members report it', () => {
   const views = [
     { name: 'a', role: 'follower', backup: { ...FAILING, pendingMs: 1 } },
     { name: 'b', role: 'leader', backup: FAILING },
@@ -123,7 +123,7 @@ test("the backup status reports the leader's failure once and lists members with
   assert.deepEqual([backupProblems(views.slice(2)), backupSummary(views.slice(2))], [[], undefined]);
 });
 
-test('the backup status does not claim that all writes are uploaded while it is starting', () => {
+test('the backup summary does not say "all writes are uploaded" while the backup is still starting', () => {
   const { problem: _problem, ...rest } = FAILING;
   assert.equal(
     backupSummary([{ name: 'a', role: 'leader', backup: { ...rest, state: 'starting', pendingMs: 0 } }]),

@@ -59,7 +59,7 @@ test('quotes and # in QUORATE_ROOT_PASSWORD are part of the password', () => {
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '"pass" #word\n' } }).rootPassword, '"pass" #word');
 });
 
-test('an empty or comment-like root password never leaves the cluster unprotected', () => {
+test('a root password that is empty or starts with # is never silently ignored', () => {
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '#first-character' } }).rootPassword, '#first-character');
   for (const given of [
     { file: `${SEED_FILE}QUORATE_ROOT_PASSWORD=#first-character` },
@@ -97,7 +97,7 @@ test('unexpanded placeholders and empty values in security settings are reported
   }
 });
 
-test('a secret in angle brackets works, with a warning that does not show it', () => {
+test('a secret in angle brackets is accepted with a warning that does not reveal the secret', () => {
   const result = parseWith({ QUORATE_ROOT_PASSWORD: '<your-password>' });
   assert.ok(result.ok && result.config.unexpanded === undefined);
   assert.match(result.warnings.join(), /^QUORATE_ROOT_PASSWORD [^<]*placeholder[^<]*$/);
@@ -136,7 +136,7 @@ test('an empty join token is treated as unset, with a warning', () => {
   }
 });
 
-test('settings that would lock out root are rejected with the reason', () => {
+test('settings that would lock out the root user are rejected with an explanation', () => {
   const fromFile = { QUORATE_ROOT_PASSWORD_FILE: 'root' };
   for (const [env, files, error] of [
     [fromFile, {}, /^QUORATE_ROOT_PASSWORD_FILE \(environment\): no such file$/],
@@ -168,7 +168,7 @@ function refused(given: Given): readonly string[] {
   return result.errors;
 }
 
-test('the example env file parses to its values, with defaults for the rest', () => {
+test('the example env file is parsed correctly, and omitted settings get their defaults', () => {
   const config = accepted();
   assert.equal(config.serverAddress, 'localhost:8889');
   assert.equal(config.shutdownTimeoutMs, 5000);
@@ -235,7 +235,7 @@ test('all missing required settings are reported together with their flags', () 
   assert.match(errors[0] ?? '', /^QUORATE_LISTEN is required: set it, or pass --listen; allowed: host:port/);
 });
 
-test('SERVICE_DEBUG requires no Raft settings', () => {
+test('Raft settings are optional when SERVICE_DEBUG is set', () => {
   assert.equal(accepted({ file: 'SERVER_ADDRESS=localhost:8888\nSERVICE_DEBUG=true\n' }).raftNodeId, undefined);
 });
 
@@ -326,7 +326,7 @@ test('unknown variables in an env file cause a warning with a suggestion', () =>
   ]);
 });
 
-test('a misspelt security variable prevents startup unless the correct one is also set', () => {
+test('a misspelt security variable prevents startup unless the correctly spelt variable is also set', () => {
   for (const [typo, name] of [
     ['QUORATE_ROOT_PASWORD', 'QUORATE_ROOT_PASSWORD'],
     ['QOURATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_PASSWORD_FILE'],
@@ -375,7 +375,7 @@ test('unknown environment variables cause a warning only if they are clearly mea
   ]);
 });
 
-test('a malformed env file line is reported by number and suppresses missing-setting errors', () => {
+test('a malformed line in an env file is reported with its line number', () => {
   const allowed = 'allowed: NAME=value, NAME="value", a # comment, or a blank line';
   const unclosed = (quote: string): string =>
     `.env line 2: the value of SERVER_ADDRESS begins with ${quote} but does not end with a matching quote; ${allowed}`;
@@ -502,7 +502,7 @@ test('durations round-trip through formatting and parsing', () => {
   );
 });
 
-test('a name is suggested only if it is a close match', () => {
+test('a correction for a misspelt name is suggested only if there is a close match', () => {
   assert.equal(editDistance('kitten', 'sitting'), 3);
   assert.equal(nearest('SERVICE_VAL_MAX', ['SERVICE_VAL_MAX_LEN', 'SERVER_ADDRESS']), 'SERVICE_VAL_MAX_LEN');
   assert.equal(nearest('QUORATE_A', ['SERVICE_RAFT_JOIN_ADDR']), undefined);
@@ -536,7 +536,7 @@ test('quotes, comments and line endings are stripped from environment values', (
   assert.equal(refused({ flags: { raftStoreDir: '"/data"' } }).length, 1, 'a shell has taken its quotes off');
 });
 
-test('an ambiguous data directory or member name resolves to the one that exists on disk', () => {
+test('a data directory or member name containing quotes or # is interpreted to match the data on disk', () => {
   const env = { SERVICE_RAFT_STORE_DIR: '"/data"', SERVICE_RAFT_NODE_ID: "'n1'" };
   const config = accepted({ env, members: { '"/data"': "'n1'" } });
   assert.deepEqual([config.raftStoreDir, config.raftNodeId], ['"/data"', "'n1'"]);
@@ -594,7 +594,7 @@ test('the log format defaults to text in a terminal', () => {
   assert.equal(logFormatIn({ QUORATE_LOG_FORMAT: 'json' }, true), 'json');
 });
 
-test("a value that contains another setting's assignment is rejected", () => {
+test('a value is rejected if it contains NAME=value for another setting', () => {
   const joined = 'data QUORATE_ROOT_PASSWORD=hush-hush';
   for (const given of [
     { file: `${SEED_FILE}SERVICE_RAFT_STORE_DIR=${joined}` },
@@ -610,7 +610,7 @@ test("a value that contains another setting's assignment is rejected", () => {
   assert.deepEqual([ok, warnings], [true, []]);
 });
 
-test('a misplaced secret is rejected without being echoed', () => {
+test('a secret placed in the wrong setting is rejected without appearing in the error message', () => {
   for (const line of [
     'QUORATE_ROOT_PASSWORD_FILE=hush',
     'QUORATE_AUTH_TOKEN=hush',

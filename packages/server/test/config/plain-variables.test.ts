@@ -39,7 +39,7 @@ function accepted(given: Given) {
   return result;
 }
 
-test('old and new variable names produce the same configuration without warnings', () => {
+test('legacy and current variable names produce the same configuration without warnings', () => {
   for (const source of ['env', 'file']) {
     const older = accepted({ [source]: OLDER });
     for (const variables of [PLAIN, { ...PLAIN, ...OLDER }]) {
@@ -50,7 +50,7 @@ test('old and new variable names produce the same configuration without warnings
   }
 });
 
-test('the old variable name overrides the new one in the same source, with a warning', () => {
+test('a legacy variable overrides its newer equivalent, with a warning, when both are set in the same place', () => {
   for (const source of ['env', 'file']) {
     const { config, warnings } = accepted({ [source]: { ...OLDER, QUORATE_NAME: 'production' } });
     assert.equal(config.raftNodeId, 'a');
@@ -58,7 +58,7 @@ test('the old variable name overrides the new one in the same source, with a war
   }
 });
 
-test('an old variable name in the env file overrides a new one in the environment, but not in the settings file', () => {
+test('a legacy variable in the env file overrides its newer equivalent in the environment', () => {
   const { config, warnings } = accepted({ file: OLDER, env: { QUORATE_QUOTA: '6MB' } });
   assert.equal(config.quotaBytes, 5e6);
   assert.deepEqual(warnings, ['QUORATE_QUOTA_BYTES (.env line 10) overrides QUORATE_QUOTA (environment)']);
@@ -69,18 +69,18 @@ test('an old variable name in the env file overrides a new one in the environmen
   assert.equal(forEtcd.ok && forEtcd.config.quotaBytes, 8e6);
 });
 
-test('stray environment variables do not move or rename a member configured in an env file', () => {
+test('QUORATE_NAME and QUORATE_DATA_DIR in the environment do not override legacy variables in the env file', () => {
   const env = { QUORATE_NAME: 'production', QUORATE_DATA_DIR: '/srv', QUORATE_JOIN: 'yes' };
   const { config, warnings } = accepted({ env, file: OLDER, memberIn: (dir) => (dir === 'dir' ? 'a' : undefined) });
   assert.deepEqual([config, warnings.length], [accepted({ file: OLDER }).config, 3]);
 });
 
-test('a stray QUORATE_DATA_DIR that points to another store does not override the env file', () => {
+test('QUORATE_DATA_DIR does not override a legacy env file even when both directories contain a store', () => {
   const given = { env: { QUORATE_DATA_DIR: 'other' }, file: OLDER, memberIn: () => 'a' };
   assert.equal(accepted(given).config.raftStoreDir, 'dir');
 });
 
-test('a stray QUORATE_BOOTSTRAP is ignored with a warning', () => {
+test('QUORATE_BOOTSTRAP is ignored with a warning when flags or legacy variables configure the cluster', () => {
   const flags = { ...ALONE, raftAddress: 'a:2', raftJoinAddresses: 'b:1,c:1' };
   for (const given of [
     { flags },
@@ -97,7 +97,7 @@ test('a stray QUORATE_BOOTSTRAP is ignored with a warning', () => {
   assert.equal(accepted({ env }).config.raftLeader, true);
 });
 
-test("a stray QUORATE_DATA_DIR is rejected if the member's data is in the Docker image's default directory", () => {
+test("QUORATE_DATA_DIR is rejected if it would abandon existing data in the Docker image's default directory", () => {
   const env = { ...IMAGE, QUORATE_DATA_DIR: '/data', SERVICE_RAFT_NODE_ID: 'a' };
   const memberIn = (dir: string) => (dir === '/data/member' ? env.SERVICE_RAFT_NODE_ID : undefined);
   const result = parseConfig(sourcesOf({ env, memberIn }));
@@ -112,12 +112,12 @@ test("a stray QUORATE_DATA_DIR is rejected if the member's data is in the Docker
   }
 });
 
-test('--print-config shows the old variable name unless the new one supplied the value', () => {
+test("--print-config shows a setting's legacy name unless the value was set under the newer name", () => {
   assert.match(configTable(accepted({ flags: ALONE }).entries), /^SERVICE_RAFT_STORE_DIR +dir /m);
   assert.match(configTable(accepted({ env: PLAIN }).entries), /^QUORATE_DATA_DIR +dir /m);
 });
 
-test('a member list in an unknown variable prevents a standalone start, unless it describes another etcd', () => {
+test('a member refuses to start standalone when an unrecognized variable appears to list its peers', () => {
   for (const [serverAddress, env, ok] of [
     ['x:1', { ETCD_INITIAL_CLUSTER: 'e1=http://x:2380,e2=http://y:2380' }, true],
     ['x:1', { ETCD_INITIAL_CLUSTER: 'b=http://y:2380,a=http://x:2380' }, false],
@@ -132,7 +132,7 @@ test('a member list in an unknown variable prevents a standalone start, unless i
   }
 });
 
-test("old variable names override the Docker image's defaults from the environment, but not from an env file", () => {
+test("legacy variables override the Docker image's defaults only when they are set in the environment", () => {
   const { config, warnings } = accepted({ env: { ...IMAGE, ...OLDER } });
   assert.deepEqual([config, warnings], [accepted({ env: OLDER }).config, []]);
   const inFile = { file: OLDER, memberIn: (dir: string) => (dir === 'dir' ? 'a' : undefined) };

@@ -72,7 +72,7 @@ test('active alarms are listed by member', async () => {
   assert.match(text, /^etcd_debugging_server_alarms{server_id="1f",alarm_type="NOSPACE"} 1$/m);
 });
 
-test('every etcd metric is exported with the same type', async () => {
+test('every etcd metric is exported with the same metric type as in etcd', async () => {
   const metrics = new Metrics(() => new FakeMember());
   metrics.addHealth(new HealthChecks());
   metrics.addCalls(
@@ -105,7 +105,7 @@ test('member metrics have no samples while the server is starting', async () => 
   assert.match(await metrics.render(), /^etcd_server_has_leader 1$/m);
 });
 
-test('requests are counted by route, method and status, without new labels for unknown paths', async () => {
+test('HTTP requests are counted by route, method and status code', async () => {
   const metrics = new Metrics(() => undefined, { process: false });
   metrics.requests.observe('GET', '/key/a', 200, 0.0002);
   metrics.requests.observe('GET', '/key/b?consistency=serializable', 404, 0.02);

@@ -31,7 +31,7 @@ function basic(user: string, password: string = PASSWORD): string {
   return `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`;
 }
 
-test('a queue without workers exports job counts by state, with its name escaped', async (t) => {
+test('job counts by state are exported for a queue that has no workers', async (t) => {
   const { store, address } = await runPage(t);
   const queue = store.queue('a"} 1\nb\\é');
   await queue.addMany([
@@ -57,7 +57,7 @@ test('a queue without workers exports job counts by state, with its name escaped
   );
 });
 
-test('unattended jobs are counted even when many groups are delayed', async (t) => {
+test('jobs in a queue without workers are counted even when many job groups are delayed', async (t) => {
   const { store, address } = await runPage(t);
   const queue = store.queue('mail');
   await queue.addMany(Array.from({ length: 1_000 }, (_, value) => ({ value, group: `g${value}`, delayMs: 3_600_000 })));
@@ -65,7 +65,7 @@ test('unattended jobs are counted even when many groups are delayed', async (t) 
   await awaitLines(address, 'quorate_queue_unattended_jobs{queue="mail"} 200');
 });
 
-test('queue names in metrics require the monitor permission, and other callers see only totals', async (t) => {
+test('callers without the monitor permission see only totals instead of per-queue metrics', async (t) => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-audit-'));
   const log = path.join(folder, 'audit.log');
   const users = { prometheus: {}, anna: { secret: 'readwrite' } } as const;
@@ -84,7 +84,7 @@ test('queue names in metrics require the monitor permission, and other callers s
   await waitUntil(() => /GET \/metrics.*HTTP 401/.test(readFileSync(log, 'utf8')), 'the wrong password is audited');
 });
 
-test('queues that exceed the metrics limits are counted as omitted without affecting the rest', async (t) => {
+test('queues that exceed the metrics limits are omitted without affecting the metrics of other queues', async (t) => {
   const { store, address } = await runPage(t);
   await store.queue('a'.repeat(257)).add(0);
   await store.kv.put(Buffer.from('quorate/queues/b\xff/', 'latin1'), '');

@@ -26,7 +26,7 @@ function configOf(result: ConfigResult): Config {
 }
 
 describe('the settings file', () => {
-  it('overrides the environment but not the flags, and an empty value restores the default', () => {
+  it('overrides environment variables but not command-line flags', () => {
     const quotas = [
       read(''),
       read('QUORATE_QUOTA_BYTES=6MB'),
@@ -39,7 +39,7 @@ describe('the settings file', () => {
     );
   });
 
-  it('must exist and cannot clear the root password', () => {
+  it('causes an error if it is missing or sets an empty root password', () => {
     assert.deepEqual(read(undefined), {
       ok: false,
       errors: ['QUORATE_SETTINGS_FILE live.env: no such file'],
@@ -55,7 +55,7 @@ describe('the settings file', () => {
   });
 });
 
-test('a settings reload is atomic and reports changes that need a restart only once', () => {
+test('a reload applies no changes if any setting is invalid', () => {
   const lines: string[] = [];
   const log = createLog({ level: 'info', format: 'text', write: (line) => void lines.push(line.slice(13).trim()) });
   let text = '';
@@ -90,7 +90,7 @@ test('a settings reload is atomic and reports changes that need a restart only o
   assert.deepEqual([applied, log.level, live.hasFailed, live.restartNeeded], [[6e6, 5e6], 'silent', false, []]);
 });
 
-test('a watchdog thread logs when the disk blocks the main thread, and runs only while writes are frequent', async (t) => {
+test('a watchdog thread writes a log line when a disk write blocks the main thread', async (t) => {
   const line = `${JSON.stringify({ time: new Date(0), milliseconds: DURATION_PLACEHOLDER })}\n`;
   const program = `
     const { logBlockedThread } = await import(${JSON.stringify(new URL('../../src/reload/blocked-thread.js', import.meta.url))});

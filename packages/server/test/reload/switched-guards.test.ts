@@ -5,7 +5,7 @@ import { setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { bytes, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
 import type { AuditEntry } from '../../src/auth/audit.js';
 
-test('a denial is audited on a stream that was opened before auditing was enabled', async (t) => {
+test('a denied request is audited even if its stream was opened before auditing was enabled', async (t) => {
   const entries: AuditEntry[] = [];
   const auditLog = { isOff: true, record: (entry: AuditEntry) => void entries.push(entry) };
   const server = await runEtcd(t, { auditLog });

@@ -13,7 +13,7 @@ function looks(flags: readonly string[], ...usedBytes: readonly number[]): reado
   return set;
 }
 
-test("a small heap grows by a fixed amount, and a large heap uses V8's default", () => {
+test("V8's heap growth rate is overridden only while the heap is small", () => {
   assert.deepEqual(looks([], GROWTH_BYTES / 5, GROWTH_BYTES / 2 - 1, GROWTH_BYTES, GROWTH_BYTES + 1, GROWTH_BYTES), [
     '--heap-growing-percent=500',
     '--heap-growing-percent=200',

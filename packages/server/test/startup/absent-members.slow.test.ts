@@ -46,23 +46,23 @@ class Scene {
   }
 }
 
-test('a member is removed only after being unresponsive for the whole absence timeout', async () => {
+test('a member is removed only after it has been unresponsive for the full configured timeout', async () => {
   const scene = new Scene(5);
   assert.deepEqual(await scene.pass(50, 2, 3, 4), [1, 2, 3, 4, 5]);
   assert.deepEqual(await scene.pass(30, 2, 3), [1, 2, 3, 4]);
   assert.deepEqual(await scene.pass(60, 2, 3), [1, 2, 3]);
 });
 
-test('absent members are not removed below the expected cluster size', async () => {
+test('an absent member is not removed if the cluster would shrink below its expected size', async () => {
   const scene = new Scene(3);
   assert.deepEqual(await scene.pass(600, 2), [1, 2, 3]);
 });
 
-test('a cluster that has grown from one or two members keeps three voters', async () => {
+test('automatic removal keeps three voters even if the cluster was bootstrapped with fewer', async () => {
   for (const expected of [1, 2]) assert.deepEqual(await new Scene(4, expected).pass(200, 2), [1, 2, 4]);
 });
 
-test('a learner does not count towards the minimum voters and is removed when absent', async () => {
+test('a learner does not count towards the minimum number of voters that automatic removal keeps', async () => {
   const scene = new Scene(4);
   scene.member.members = scene.member.members.map((member) => ({ ...member, voter: member.id !== 4 }));
   assert.deepEqual(await scene.pass(600, 2, 4), [1, 2, 3, 4]);
@@ -76,7 +76,7 @@ test('a member removed for being absent is allowed to rejoin', async () => {
   assert.deepEqual(remove.mock.calls[0]?.arguments, [4, { mayRejoin: true }]);
 });
 
-test('the absence timeout excludes time when this member was paused or not the leader', async () => {
+test("time during which this member is paused or not the leader does not count towards a peer's absence", async () => {
   const scene = new Scene(4);
   await scene.pass(50, 2, 3);
   scene.standStill(600);

@@ -45,7 +45,7 @@ test('etcd security advisories', async (t) => {
   });
 
   await t.test(
-    'GHSA-x35m-3gp4-4fh5: a put in a transaction needs the permissions for prev_kv and its lease',
+    'GHSA-x35m-3gp4-4fh5: a put in a transaction cannot bypass the permission checks for prev_kv and leases',
     async () => {
       const { ID: lease } = await call(server, LEASES.LeaseGrant, { TTL: 1000 }, root);
       await call(server, KV.Put, { key: bytes('other'), lease }, root);
@@ -86,7 +86,7 @@ test('etcd security advisories', async (t) => {
     },
   );
 
-  await t.test('GHSA-4993-m7g5-r9hh: a new password needs eight characters by default', async () => {
+  await t.test('GHSA-4993-m7g5-r9hh: a new password must have at least eight characters by default', async () => {
     assert.equal(authSettings.passwordBytesMin.default, 8);
     const tooShort = { details: 'etcdserver: the password is too short: it must be at least 8 bytes' };
     for (const password of ['', '1234567']) {

@@ -62,7 +62,7 @@ test('a regular file named "member" is not mistaken for etcd data', async (t) =>
   assert.ok((await fill(dir)) > 0);
 });
 
-test('moving data aside handles a trailing slash and leaves unrelated files in place', async (t) => {
+test('setAside() accepts a path with a trailing slash and leaves unrelated files in place', async (t) => {
   const dir = newDirectory(t);
   const id = await fill(dir);
   writeFileSync(path.join(dir, 'server.pem'), '');
@@ -71,7 +71,7 @@ test('moving data aside handles a trailing slash and leaves unrelated files in p
   await expectSetAside(dir, id);
 });
 
-test('a symlinked data directory keeps its target after the data is moved aside', async (t) => {
+test('setAside() preserves the symlink when the data directory is a symbolic link', async (t) => {
   const dir = newDirectory(t);
   const link = `${dir}-link`;
   symlinkSync(dir, link);
@@ -93,7 +93,7 @@ test('startup finishes moving data aside if a crash interrupted the move', async
 });
 
 for (const parent of ['rw', 'ro']) {
-  test(`data is moved aside within a mount point whose parent is mounted ${parent}`, async (t) => {
+  test(`old data is moved aside when the data directory is a mount point (parent mounted ${parent})`, async (t) => {
     const dir = newDirectory(t);
     const id = await fill(dir);
     const root = `${dir}-root`;

@@ -10,7 +10,7 @@ import { freePorts } from '@quorate/testkit';
 import { openWith } from '../../src/startup/defaults.js';
 import { createLog } from '../../src/startup/log.js';
 
-test('a peer address without a host listens on all interfaces', async (t) => {
+test('a member listens on all interfaces when its peer address has no host', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-open-'));
   const [port = 0] = await freePorts(1);
   const member = await openWith(open)({

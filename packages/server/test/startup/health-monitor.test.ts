@@ -80,7 +80,7 @@ test('a slow disk is logged once, and its recovery is logged after a minute of f
   assert.deepEqual(scene.said(), ['info: the disk is fast again']);
 });
 
-test('a full store is logged once, and so is its recovery', () => {
+test('one line is logged when the store becomes full and another when it has free space again', () => {
   const scene = new Scene();
   scene.pass(9, 2, 3);
   scene.member.quotaBytes = 1001;
@@ -120,7 +120,7 @@ async function adviceWithout(scene: Scene, ...hears: readonly number[]): Promise
   return `${String(scene.lines[0]?.['msg'])}: ${String(scene.lines[0]?.['advice'])}`;
 }
 
-test('a missing leader is reported with the reason and advice', async () => {
+test('a member without a leader logs the likely cause and a remedy', async () => {
   const lost = new Scene();
   lost.pass(9, 2, 3);
   assert.match(
@@ -141,7 +141,7 @@ test('a missing leader is reported with the reason and advice', async () => {
   assert.match(await adviceWithout(puzzled, 2), /the members can reach each other but cannot elect a leader/);
 });
 
-test('a member logs why it has no leader when the other members have one', async () => {
+test('a member logs why it has no leader when the rest of the cluster does have a leader', async () => {
   const cases = [
     ['a:1', /^the other members have a leader and do not reach this member: check that this address is correct/],
     [

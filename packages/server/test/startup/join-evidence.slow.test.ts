@@ -74,19 +74,19 @@ async function outcome(
   }
 }
 
-test('[M9] a member that responded once still blocks bootstrap while it restarts', async (t) => {
+test('[M9] a member does not bootstrap while a peer that responded earlier is temporarily down', async (t) => {
   assert.equal(await outcome(t, memberThatStops()), 'waits');
   assert.equal(await outcome(t, memberThatStops(), { found: true }), 'waits');
 });
 
-test('[M9] a plain-text rejection blocks bootstrap because a cluster may exist behind it', async (t) => {
+test('[M9] a member does not bootstrap when a join address responds with a plain-text HTTP 4xx error', async (t) => {
   for (const status of [401, 403, 429]) {
     assert.equal(await outcome(t, createServer(responding(status, 'no'))), 'waits', String(status));
   }
   assert.equal(await outcome(t, createServer(responding(400, HTTPS_ONLY_TEXT))), 'waits');
 });
 
-test('[M9] a live member blocks bootstrap even if the join request to it fails', async (t) => {
+test('[M9] a member does not bootstrap when a peer is running, even if the join request fails', async (t) => {
   const failures: readonly RequestListener[] = [responding(504, 'timed out'), ({ socket }) => socket.destroy()];
   for (const fail of failures) {
     const live = createServer((request, response) =>
@@ -96,7 +96,7 @@ test('[M9] a live member blocks bootstrap even if the join request to it fails',
   }
 });
 
-test('a bootstrapping member gets the initial member list from a leaderless member', async (t) => {
+test('a bootstrapping member gets the initial member list from a peer that has no leader yet', async (t) => {
   const founders = [SELF, NO_CLUSTER].map(({ name, peerAddress, instance }) => ({ name, peerAddress, instance }));
   const leaderless = createServer((request, response) => {
     const isJoin = request.url === '/register-follower';
@@ -112,7 +112,7 @@ function keeping(warnings: string[]): typeof log {
   return Object.assign(Object.create(log) as typeof log, { warn: (_: unknown, text: string) => warnings.push(text) });
 }
 
-test('a member that bootstraps without the others warns, unless the whole cluster is on localhost', async () => {
+test('a member logs a warning when it bootstraps without reaching its peers, except on localhost', async () => {
   const addresses = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const warningsAt = async (peerAddress: string): Promise<string> => {
     const warnings: string[] = [];
@@ -125,7 +125,7 @@ test('a member that bootstraps without the others warns, unless the whole cluste
   assert.match(await warningsAt('node1.invalid:21001'), /most of the other members could not be reached/);
 });
 
-test('a member with SERVICE_RAFT_LEADER does not restore while another member is down', async (t) => {
+test('a member with SERVICE_RAFT_LEADER set does not restore a backup while another member is down', async (t) => {
   const warnings: string[] = [];
   const withBucket = (kind: 'present' | 'again' | 'empty', more: Partial<JoinOptions> = {}): Promise<string> => {
     const readBackup = () => Promise.resolve({ kind });
@@ -142,7 +142,7 @@ test('a member with SERVICE_RAFT_LEADER does not restore while another member is
   assert.equal(await outcome(t, empty, { found: true, readBackup: findsBackup }), 'bootstraps');
 });
 
-test('a member configured to restore logs recovery advice when the others have no leader', async (t) => {
+test('recovery advice is logged when a backup is available but the existing cluster has no leader', async (t) => {
   const warnings: string[] = [];
   const options = { expect: 3, readBackup: findsBackup, waitForOthersMs: 0, log: keeping(warnings) };
   assert.equal(await outcome(t, createServer(responding(503, NO_LEADER)), options), 'waits');
@@ -150,7 +150,7 @@ test('a member configured to restore logs recovery advice when the others have n
   assert.match(warnings.join(), /move their data directories aside/);
 });
 
-test('a load balancer without backends does not block bootstrap', async (t) => {
+test('a member can bootstrap when a join address is a load balancer without backends', async (t) => {
   for (const status of [404, 502, 503]) {
     assert.equal(await outcome(t, createServer(responding(status, 'no server'))), 'bootstraps', String(status));
   }
@@ -158,7 +158,7 @@ test('a load balancer without backends does not block bootstrap', async (t) => {
   assert.equal(await outcome(t, closing), 'bootstraps');
 });
 
-test('[M9] a TLS failure blocks bootstrap unless the server simply closes the connection', async (t) => {
+test('[M9] a member does not bootstrap when a peer has an untrusted certificate or does not use TLS', async (t) => {
   const ca = new TestCa(t);
   const security = secureCalls(() => ({ ca: ca.pair.cert, checkServerIdentity: () => undefined }));
   const beside = (last: Server): Promise<string> => outcome(t, last, { expect: 2, security }, serverOf(ca));
@@ -167,7 +167,7 @@ test('[M9] a TLS failure blocks bootstrap unless the server simply closes the co
   assert.equal(await beside(createServer(responding(503, NO_LEADER))), 'waits');
 });
 
-test('with QUORATE_RESTORE, the join timeout is extended while another member may be restoring', async (t) => {
+test('the join timeout is extended while another member may be restoring a backup', async (t) => {
   const joined = { clusterId: 7, memberId: 8, members: [] };
   const joinAfter = async (refusal: object, restores: boolean): Promise<unknown> => {
     const readBackup = restores ? findsBackup : undefined;
@@ -193,7 +193,7 @@ test('with QUORATE_RESTORE, the join timeout is extended while another member ma
 const candidate = (name: string): Server =>
   createServer(responding(503, JSON.stringify({ ...NO_CLUSTER, name, instance: 'i3', isCandidate: true })));
 
-test('[M9] competing bootstrap candidates wait, and the one whose name sorts last withdraws', async (t) => {
+test('[M9] when two members both try to bootstrap, the member whose name sorts last withdraws', async (t) => {
   for (const [name, withdraws] of [
     ['a', true],
     ['one', false],
@@ -206,7 +206,7 @@ test('[M9] competing bootstrap candidates wait, and the one whose name sorts las
   assert.equal(await outcome(t, candidate('z'), { expect: 2 }), 'waits');
 });
 
-test('a failure to join a leaderless cluster explains how to recover or start over', async (t) => {
+test('the error for joining a leaderless cluster explains how to recover or start over', async (t) => {
   const addresses = [await listen(t, createServer(responding(503, NO_LEADER)))];
   const joining = joinCluster(SELF, { addresses, found: false, timeoutMs: 500, log });
   await assert.rejects(joining, /lost-majority\.md.*empty every data directory/);

@@ -103,7 +103,7 @@ for (const format of ['json', 'text']) {
   });
 }
 
-test('a log reader that resumes gets complete lines and a count of the dropped ones', {
+test('a stalled log reader receives whole lines and the number of dropped lines when it resumes', {
   skip: POSIX,
 }, async (t) => {
   const { reader, writer } = pipe(t, true);

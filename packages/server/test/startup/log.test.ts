@@ -63,7 +63,7 @@ test('trace events are logged at debug level unless they matter to operators', (
   assert.match(written[1] ?? '', /WARN {2}log-torn-tail/);
 });
 
-test('the from and to log fields are hexadecimal for member IDs and numeric for versions', () => {
+test('the "from" and "to" log fields show member IDs in hexadecimal and versions in decimal', () => {
   const { log, written } = lines('json');
   const trace = traceToLog(log);
   trace.event('snapshot-installed', { from: 0xabc });

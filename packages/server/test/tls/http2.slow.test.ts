@@ -66,7 +66,7 @@ function watch(session: ClientHttp2Session): ClientHttp2Stream {
   return stream;
 }
 
-test('one connection serves gRPC, the key API and JSON, with bodies beyond the flow-control windows', async (t) => {
+test('a single HTTP/2 connection serves gRPC, the key API and the JSON gateway', async (t) => {
   const { session } = await scene(t);
   const value = base64('v'.repeat(1_000_000));
   const [status] = await responseOf(post(session, '/v3/kv/put').end(JSON.stringify({ key: base64('k'), value })));
@@ -112,7 +112,7 @@ test('HTTP/2 rejects disallowed origins and oversized or malformed requests just
   assert.equal(await statusOf(expecting.end(JSON.stringify({ key: base64('k') }))), 200);
 });
 
-test('HTTP/2 requests count against the budget until they are reset or disconnected', async (t) => {
+test('HTTP/2 requests count against the memory budget until the client resets them or disconnects', async (t) => {
   const { server, session } = await scene(t);
   const watchers = (count: number): Promise<unknown> => until(() => server.member.metrics().watchers === count);
   const [first] = Array.from({ length: 100 }, () => watch(session));
@@ -134,7 +134,7 @@ test('HTTP/2 requests count against the budget until they are reset or disconnec
   await until(() => server.budget.memory.used === 0);
 });
 
-test('an unread watch neither blocks other requests nor loses events', async (t) => {
+test('a watch whose client stops reading neither blocks other requests nor loses events', async (t) => {
   const { server, session } = await scene(t);
   const stream = watch(session);
   await until(() => server.member.metrics().watchers === 1);
@@ -148,7 +148,7 @@ test('an unread watch neither blocks other requests nor loses events', async (t)
   assert.equal(events, 8);
 });
 
-test('a member that stops serving gRPC closes its streams and prefers HTTP/1.1 for new connections', async (t) => {
+test('new TLS connections negotiate HTTP/1.1 after the member stops serving gRPC', async (t) => {
   const { server, session, dial } = await scene(t);
   const response = responseOf(watch(session));
   await until(() => server.member.metrics().watchers === 1);

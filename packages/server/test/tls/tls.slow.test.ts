@@ -96,7 +96,7 @@ test('both HTTP parsers expose the common name of the client certificate', async
   );
 });
 
-test('a client with no certificate or one from another CA is rejected', async (t) => {
+test('a client is rejected if its certificate is missing or signed by an untrusted CA', async (t) => {
   const [ca, other] = [new TestCa(t), new TestCa(t, 'other CA')];
   const { address, requests, refusals } = await secured(t, { ...ca.issue('n1', 'server'), caFile: ca.caFile });
   await assert.rejects(get(address, '/key/a', { ca: ca.pair.cert }));
@@ -132,7 +132,7 @@ for (const [rule, refusal] of RULES) {
   });
 }
 
-test('a plaintext request to a TLS port gets an error that points to HTTPS', async (t) => {
+test('a plaintext request to a TLS port gets an error saying that the server uses HTTPS', async (t) => {
   const ca = new TestCa(t);
   const { address, requests } = await secured(t, ca.issue('n1', 'server'), {
     servesPlainly: (path) => path === '/livez',
@@ -159,7 +159,7 @@ test('members authenticate on the client port with their peer certificates', asy
   );
 });
 
-test('a client certificate does not authenticate a member, even with a shared CA', async (t) => {
+test('a client certificate cannot be used to act as a member, even if clients and members share a CA', async (t) => {
   const ca = new TestCa(t);
   const files = { ...ca.issue('n1', 'server'), caFile: ca.caFile };
   const members = await TlsCredentials.load(files);
@@ -188,7 +188,7 @@ test('idle clients and stalled TLS handshakes do not block other clients', async
   assert.equal(await get(address, '/a', { ca: ca.pair.cert }), 200);
 });
 
-test('a port that serves no gRPC prefers HTTP/1.1', async (t) => {
+test('a TLS port that does not serve gRPC negotiates HTTP/1.1', async (t) => {
   const ca = new TestCa(t);
   const { address } = await secured(t, ca.issue('n1', 'server'));
   const protocols = [];

@@ -11,7 +11,7 @@ import { createLog } from '../../src/startup/log.js';
 import { startServer } from '../../src/startup/serve.js';
 import { MEASUREMENTS_MAX } from '../../src/traffic/measurements.js';
 
-test('a member that may have missed `auth enable` serves its status but hides key and user names', async (t) => {
+test('a restarted member hides key and user names while it cannot tell whether authentication is enabled', async (t) => {
   const store = openStandalone();
   const noLeader = failure('no-leader', 'rejected', 'no leader');
   const door = doorWith(directDoor(store.door), {
