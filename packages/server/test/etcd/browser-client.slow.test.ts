@@ -53,7 +53,7 @@ function refusal(reason: string): Response {
   return new Response(`${JSON.stringify({ result })}\n`);
 }
 
-test('a watch resumes after a broken connection and an expired token', async (t) => {
+test('a watch resumes after its connection breaks and its token expires', async (t) => {
   const { network, watch, put } = await setUp(t, { user: 'a', password: 'b' });
   const read = await watch('a');
   const answers = [refusal('etcdserver: invalid auth token')];
@@ -62,7 +62,7 @@ test('a watch resumes after a broken connection and an expired token', async (t)
   assert.deepEqual([await put('a'), await put('a')], await read(2));
 });
 
-test('a denied watch fails', async (t) => {
+test('a watch fails when the server denies permission', async (t) => {
   const { network, watch } = await setUp(t);
   const message = 'etcdserver: permission denied';
   const answers = [
@@ -85,7 +85,7 @@ test('a failed write is not retried, and the next write goes to another member',
   assert.equal((await store.kv.range({ prefix: '' })).count, 1);
 });
 
-test('watches share one request, and see each event once while others join', async (t) => {
+test('watches share one HTTP request without losing or repeating events when more are added', async (t) => {
   const { network, watch, put } = await setUp(t);
   const written = [await put('a')];
   const readers = [];
@@ -99,7 +99,7 @@ test('watches share one request, and see each event once while others join', asy
   assert.equal(network.watches.size, 1);
 });
 
-test('an idle watch survives compaction as others join, and only a compacted watch fails', async (t) => {
+test('starting a watch at a compacted revision does not break the other watches', async (t) => {
   const { store, watch, put } = await setUp(t);
   const idle = await watch('idle');
   await put('a');
@@ -111,7 +111,7 @@ test('an idle watch survives compaction as others join, and only a compacted wat
   assert.deepEqual([await put('idle')], await idle());
 });
 
-test('a slow reader delays no other watch and misses nothing', async (t) => {
+test('a slow watch consumer receives every event without delaying other watches', async (t) => {
   const { watch, put } = await setUp(t);
   const [slow, quick] = await Promise.all([watch('a'), watch('a')]);
   const written = [];
@@ -122,7 +122,7 @@ test('a slow reader delays no other watch and misses nothing', async (t) => {
   assert.deepEqual(await slow(6), written);
 });
 
-test('idle watches survive many compactions, and a failed compaction check', async (t) => {
+test('idle watches still receive events after repeated compactions', async (t) => {
   const { network, store, watch, put } = await setUp(t);
   const readers = [];
   for (let count = 0; count < 4; count += 1) {

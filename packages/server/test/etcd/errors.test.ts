@@ -58,7 +58,7 @@ for (const [code, [grpcCode, text]] of Object.entries(EXPECTED)) {
   });
 }
 
-test("the client does not mistake an applied write's oversized response for a busy server", () => {
+test('the client reports an oversized write response as "answer-too-large" rather than as overload', () => {
   const { code, message } = errorFailure(
     new QuorateError('answer-too-large', 'unknown', 'applied, but its answer has 9'),
   );

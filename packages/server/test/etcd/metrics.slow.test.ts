@@ -169,7 +169,7 @@ test('health checks are counted like other calls', async (t) => {
   assert.match(text, /grpc_service="grpc.health.v1.Health",grpc_method="Watch",grpc_code="OK"} 0/);
 });
 
-test('call duration uses a single clock, even if a test tool replaces `performance`', async (t) => {
+test('call durations stay correct when a test tool replaces the global `performance` object', async (t) => {
   const server = await runEtcd(t);
   const metrics = new Metrics(() => server.member, { process: false });
   metrics.addCalls(server.etcd);

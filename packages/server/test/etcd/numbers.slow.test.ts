@@ -35,7 +35,7 @@ const encoding = (door: MemberDoor): MemberDoor =>
     execute: (command, done) => door.execute(decodeCommand(nodePlatform, encodeCommand(nodePlatform, command)), done),
   });
 
-test('a range accepts huge limits and revision bounds, including in a write transaction', async (t) => {
+test('a range request accepts huge limits and revision filters, even inside a write transaction', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   await call(server, KV.Put, { key: A });
   const cases: [MessageInit<RangeRequest>, number][] = HUGE.flatMap((number): [MessageInit<RangeRequest>, number][] => [
@@ -85,7 +85,7 @@ test('comparisons with huge numbers return the correct result', async (t) => {
   }
 });
 
-test('compacting at an extreme revision fails as a future or compacted revision', async (t) => {
+test('compacting at an extreme revision fails with a "future revision" or "compacted" error', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   for (const revision of HUGE) {
     await assertEtcdError(call(server, KV.Compact, { revision }), revision > 0 ? 'FutureRevision' : 'Compacted');
@@ -111,7 +111,7 @@ test('a watch from a far-future revision is created, but receives no events', as
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('leases and elections keep 64-bit ids exact, and reject huge TTLs and revisions', async (t) => {
+test('lease and election calls preserve 64-bit ids and reject huge TTLs and revisions', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   const ID = 2n ** 63n - 1n;
   await assertEtcdError(call(server, Lease.LeaseGrant, { ID, TTL: 2 ** 60 }), 'LeaseTtlTooLarge');

@@ -170,7 +170,7 @@ test('RangeStream: the merged chunks equal the Range response', async (t) => {
   await assertEtcdError(collect(server, KV.RangeStream, { key: A, revision: 99 }), 'FutureRevision');
 });
 
-test('RangeStream: many small keys are chunked, and other calls are served between chunks', async (t) => {
+test('RangeStream: other calls are served between the chunks of a response with many keys', async (t) => {
   const server = await runEtcd(t);
   await Promise.all(Array.from({ length: 2_500 }, (_, index) => server.member.kv.put(`k${index}`, 'v')));
   const parts = await collect(server, KV.RangeStream, { key: bytes('k'), rangeEnd: bytes('l') });
@@ -217,7 +217,7 @@ test("Lease: every error has etcd's message and code", async (t) => {
   await assertEtcdError(call(server, LEASE.LeaseRevoke, { ID: 8n }), 'LeaseNotFound');
 });
 
-test('Lease: keep-alive responds in order, with TTL 0 for unknown leases, until the client closes', async (t) => {
+test('Lease: keep-alive responses arrive in order, with a TTL of 0 for an unknown lease', async (t) => {
   const server = await runEtcd(t);
   await call(server, LEASE.LeaseGrant, { ID: 7n, TTL: 10 });
   const renewals = new DuplexCall(server, LEASE.LeaseKeepAlive);
@@ -391,7 +391,7 @@ test('Maintenance: status, hash, alarm, defragment and downgrade calls return th
   assert.equal((await call(server, MAINTENANCE.Downgrade, { version: '3.6.0' })).version, '3.7.0');
 });
 
-test('the list of alarms is linearizable', async (t) => {
+test('listing alarms is a linearizable read', async (t) => {
   const raise = { kind: 'alarm', action: 'activate', alarm: 'no-space', member: 5 } as const;
   const server = await runEtcd(t, {
     door: (door) =>
@@ -407,7 +407,7 @@ test('the list of alarms is linearizable', async (t) => {
   assert.deepEqual(alarms, [{ memberID: 5n, alarm: 'NOSPACE' }]);
 });
 
-test('Maintenance: the NOSPACE alarm refuses puts until it is cleared', async (t) => {
+test('Maintenance: puts are rejected until the NOSPACE alarm is cleared', async (t) => {
   const server = await runEtcd(t);
   const alarm = { memberID: 1n, alarm: 'NOSPACE' } as const;
   const raised = await call(server, MAINTENANCE.Alarm, { action: 'ACTIVATE', ...alarm });
@@ -470,7 +470,7 @@ test('Auth: a new server behaves like etcd with authentication disabled and no u
   }
 });
 
-test('a learner serves stale reads, its status and snapshots, and nothing else', async (t) => {
+test('a learner serves only serializable reads, status requests and snapshots', async (t) => {
   const server = await runEtcd(t, { door: (door) => doorWith(door, { isLearner: () => true }) });
   await call(server, KV.Range, { key: A, serializable: true });
   await call(server, MAINTENANCE.Status, {});
@@ -481,13 +481,13 @@ test('a learner serves stale reads, its status and snapshots, and nothing else',
   await assertEtcdError(call(server, CLUSTER.MemberList, {}), 'NotSupportedForLearner');
 });
 
-test('a removed member reports its removal with a status that makes clients fail over', async (t) => {
+test('a removed member responds with UNAVAILABLE so that clients fail over', async (t) => {
   const removed = { isLearner: () => true, isRemoved: () => true };
   const server = await runEtcd(t, { door: (door) => doorWith(door, removed) });
   await assert.rejects(call(server, KV.Put, { key: A }), /UNAVAILABLE: this member was removed from the cluster/);
 });
 
-test('a call that requires a leader is rejected when there is none', async (t) => {
+test('a call that requires a leader is rejected when the cluster has no leader', async (t) => {
   const server = await runEtcd(t, { door: (door) => doorWith(door, { hasLeader: () => false }) });
   await assertEtcdError(call(server, KV.Range, { key: A }, { hasleader: 'true' }), 'NoLeader');
   await call(server, KV.Range, { key: A });

@@ -49,7 +49,7 @@ describe('docs/reference/etcd-compatibility.md', () => {
     }
   });
 
-  it("states each method's support level, and cites the tests for it", () => {
+  it("states each method's support level and cites the corresponding tests", () => {
     assert.ok(tests.size > 0);
     for (const file of tests.values()) assert.ok(existsSync(path.join(ROOT, file)), `${file} does not exist`);
     for (const [, state = '', shownBy = ''] of rowsOf('Methods')) {

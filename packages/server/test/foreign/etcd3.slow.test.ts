@@ -30,7 +30,7 @@ describe('the npm package etcd3', () => {
     await system.stop();
   });
 
-  it('builds ranges, puts and deletes', async () => {
+  it('gets, puts and deletes keys with its query builders', async () => {
     await client.put('b/1').value('one');
     await client.put('b/2').value(2);
     await client.put('b/3').value(Buffer.from([0, 255]));
@@ -120,7 +120,7 @@ describe('the npm package etcd3', () => {
     assert.equal(await client.get('lease/kept').string(), null);
   });
 
-  it('sees unrenewed leases expire, and gets their watch events', async () => {
+  it("receives a delete event when a key's lease expires", async () => {
     const lease = client.lease(TTL_SECONDS_MIN, { autoKeepAlive: false });
     const watcher = await client.watch().key('lease/ends').create();
     const deleted = new Promise<IKeyValue>((resolve) => {
@@ -204,7 +204,7 @@ describe('the npm package etcd3', () => {
     for (const watcher of [prefix, puts, past]) await watcher.cancel();
   });
 
-  it('resumes a watch on another member when its member is killed', async () => {
+  it('resumes a watch on another member when the connected member is killed', async () => {
     const watcher = await client.watch().prefix('kill/').create();
     const seen: string[] = [];
     let disconnects = 0;

@@ -108,7 +108,7 @@ describe('etcdctl', () => {
     await same(...lines.map(words));
   }
 
-  it('puts, gets and deletes', async (t) => {
+  it('puts, gets and deletes keys', async (t) => {
     if (!tools(t)) return;
     await sameLines([
       'put k1 one',
@@ -144,7 +144,7 @@ describe('etcdctl', () => {
     ]);
   });
 
-  it('gets and watches many megabytes at once', async (t) => {
+  it('receives get and watch responses that are many megabytes in size', async (t) => {
     if (!tools(t)) return;
     const value = 'x'.repeat(1_000_000);
     const from = revisionOf(await same(words('put large/0 first -w json')));
@@ -377,7 +377,7 @@ describe('etcdctl', () => {
     assert.deepEqual(outputs[1], outputs[0]);
   });
 
-  it('lists and disarms alarms, and defragments', async (t) => {
+  it('runs the alarm list, alarm disarm and defrag commands', async (t) => {
     if (!tools(t)) return;
     await same(words('alarm list'), words('alarm disarm'), words('defrag'));
   });
@@ -426,7 +426,7 @@ describe('etcdctl', () => {
     );
   });
 
-  it('moves the leader', async (t) => {
+  it('transfers leadership with move-leader', async (t) => {
     if (!tools(t)) return;
     const outputs = await Promise.all(
       systems.map(async (system) => {

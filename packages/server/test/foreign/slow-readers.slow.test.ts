@@ -32,11 +32,11 @@ describe('three members with slow readers', () => {
     expectUndisturbed(await watchSlowly(leader, sizes));
   });
 
-  it('many reads timing out at once do not disrupt their connection', async () => {
+  it('a connection stays usable when many of its reads time out at once', async () => {
     expectUndisturbed(await timeOutTogether(system, { reads: 1000, timeoutMs: 2000 }));
   });
 
-  it('concurrent large lists all complete', async () => {
+  it('all concurrent large range requests complete', async () => {
     expectUndisturbed(await listAtOnce(leader, { lists: 15, keys: 10_000 }));
   });
 });

@@ -23,7 +23,7 @@ function etcdctl(address: string, line: string): string {
   return execFileSync('etcdctl', args, { env: { ...process.env, ETCDCTL_API: '3' }, stdio: 'pipe' }).toString();
 }
 
-describe('with passwords', () => {
+describe('third-party clients with password authentication', () => {
   let servers: EtcdServers;
   let address = '';
 
@@ -33,7 +33,7 @@ describe('with passwords', () => {
   });
   after(() => servers?.stop());
 
-  it('etcdctl manages users, and authenticates as one', async (t) => {
+  it('etcdctl can manage users and log in with a password', async (t) => {
     if (!optionalTool(t, 'etcdctl')) return;
     for (const line of ['user add root:r', 'user add anna:a', 'role add worker', 'user grant-role anna worker']) {
       etcdctl(address, line);

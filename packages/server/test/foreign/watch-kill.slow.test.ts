@@ -69,7 +69,7 @@ function lineOf({ type, kv }: Event): string {
   return `${type} ${Buffer.from(kv?.key ?? []).toString()} at ${kv?.modRevision}`;
 }
 
-describe('a watch across kill -9', () => {
+describe('a watch whose member is killed with SIGKILL', () => {
   let system: ForeignSystem;
 
   before(async () => {

@@ -74,7 +74,7 @@ describe('watchers on one member', () => {
     }
   });
 
-  it('a stalled watcher uses bounded memory, delays no others, and misses no events', async () => {
+  it('a stalled watcher uses bounded memory and neither misses events nor delays other watchers', async () => {
     const WATCHES = 100;
     const WRITES = 400;
     const VALUE_BYTES = 8192;

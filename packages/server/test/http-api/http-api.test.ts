@@ -105,7 +105,7 @@ test('the key API returns exactly the documented responses', async () => {
   }
 });
 
-test('the store accepts keys up to its key limit, and no more', async () => {
+test('creating a key fails once the store has reached its key limit', async () => {
   const { api } = setUp();
   for (const key of ['a', 'b', 'c']) assert.equal((await call(api, 'POST', '/key', entry(key))).status, 201);
   const full = await call(api, 'POST', '/key', entry('d'));
@@ -181,7 +181,7 @@ test('size limits are measured in UTF-8 bytes', async () => {
   assert.equal((await call(api, 'GET', `/key/${encodeURIComponent('äöü')}`)).body, '{ "äöü" : "😀" }');
 });
 
-test('any key and value come back as valid JSON, whatever they contain', async () => {
+test('responses are valid JSON regardless of the characters in the key and value', async () => {
   const property = fc.asyncProperty(
     fc.string({ unit: 'grapheme', minLength: 1, maxLength: 20 }),
     fc.string({ unit: 'binary', maxLength: 30 }),
@@ -239,7 +239,7 @@ test('an unsupported HTTP method returns 405 with the allowed methods', async ()
   }
 });
 
-test('each path allows the methods in the route table, including on the fast path', async () => {
+test('each path allows only the methods listed in the route table, even on the fast path', async () => {
   const { api } = setUp();
   for (const [, pattern] of ROUTES.filter(([, path]) => path !== '/metrics')) {
     const listed = ROUTES.filter(([, path]) => path === pattern).map(([method]) => method);
@@ -251,14 +251,14 @@ test('each path allows the methods in the route table, including on the fast pat
   }
 });
 
-test('reads are linearizable unless the caller says otherwise', async () => {
+test('reads are linearizable unless the caller requests serializable consistency', async () => {
   const { api, member } = setUp();
   await call(api, 'GET', '/key/a');
   await call(api, 'GET', '/key/a?consistency=serializable');
   assert.deepEqual(member.lastReads, ['linearizable', 'serializable']);
 });
 
-test('member failures map to 503 or 504, each with a single response body', async () => {
+test('each kind of member failure maps to a fixed 5xx status and message', async () => {
   const rows: readonly (readonly [FailureMode, string, string, number, string])[] = [
     ['no-leader', 'POST', '/key', 503, 'no leader\n'],
     ['no-leader', 'DELETE', '/key/a', 503, 'no leader\n'],
@@ -291,7 +291,7 @@ test('a serializable read needs no leader', async () => {
   assert.equal((await call(api, 'GET', '/key/a?consistency=serializable')).status, 200);
 });
 
-test('registering a follower is idempotent, and returns its identity if it accepts JSON', async () => {
+test('registering a follower is idempotent, and the JSON response contains the new member id', async () => {
   const { api, member } = setUp();
   const body =
     '{"follower_id":"node2","follower_addr":"localhost:21002","client_addr":"localhost:8889","instance":"i"}';
@@ -337,7 +337,7 @@ test('members are listed, added, promoted and removed, by id or name', async () 
   assert.deepEqual(JSON.parse(status.body), JSON.parse(JSON.stringify(member.cluster.status())));
 });
 
-test('a member is added by its URLs alone, as a voter or a learner', async () => {
+test('a voter or learner can be added by specifying only its peer URLs', async () => {
   const { api, member } = setUp();
   const voter = await call(api, 'POST', '/cluster/members', '{"peerUrls":["http://a:1"]}');
   assert.equal(voter.status, 200);
@@ -354,7 +354,7 @@ test('a member is added by its URLs alone, as a voter or a learner', async () =>
   assert.equal((await call(api, 'POST', '/cluster/members', '{"peerUrls":["http://c:1"]}')).status, 503);
 });
 
-test('cluster calls reject an invalid body and give the reason', async () => {
+test('cluster endpoints explain why a request body is invalid', async () => {
   const { api } = setUp();
   const bodies = [
     '',
@@ -416,7 +416,7 @@ test("health probes respond like etcd's", async () => {
   assert.match((await call(api, 'GET', '/readyz')).body, /non_learner failed: this member is learner/);
 });
 
-test('any alarm that is not excluded fails the health check, but only corruption fails readiness', async () => {
+test('/health fails on both NOSPACE and CORRUPT alarms, but /readyz fails only on CORRUPT', async () => {
   const { api, member } = setUp();
   const raise = (alarm: 'no-space' | 'corrupt'): void => {
     const operation = { kind: 'alarm', action: 'activate', alarm, member: 1 } as const;
@@ -437,7 +437,7 @@ test('any alarm that is not excluded fails the health check, but only corruption
   assert.deepEqual([ready.status, ready.body], [503, '[-]data_corruption failed: alarm activated: CORRUPT\n']);
 });
 
-test('the revision can be raised above a given number, and invalid values are rejected', async () => {
+test('/cluster/raise-revision raises the revision above a given non-negative integer', async () => {
   const { api, member } = setUp();
   Object.assign(member.kv, {
     execute: ({ operation }: { readonly operation: { readonly kind: string; readonly revision: number } }) => {
@@ -453,7 +453,7 @@ test('the revision can be raised above a given number, and invalid values are re
   }
 });
 
-test('/health reports an alarm that another member saw first', async () => {
+test('/health reports an alarm raised by another member even if this member is lagging', async () => {
   const { api, member } = setUp();
   // Simulate a member that lags behind the cluster: it learns of the no-space alarm only when a read makes it catch up.
   const kv = { ...member.kv };
@@ -467,7 +467,7 @@ test('/health reports an alarm that another member saw first', async () => {
   assert.match((await call(api, 'GET', '/health')).body, /ALARM NOSPACE/);
 });
 
-test('a server whose member has not started is live but not ready, and reports why', async () => {
+test('a starting server passes the liveness probe but fails the readiness probe', async () => {
   const api = new HttpApi(undefined, { limits: LIMITS, version: {} });
   assert.equal((await call(api, 'GET', '/hello')).status, 200);
   for (const [method, path] of [

@@ -21,7 +21,7 @@ test('a body with invalid UTF-8 is rejected, but a literal replacement character
   assert.equal((await member.kv.get('city'))?.value.toString(), 'Zürich \ufffd');
 });
 
-test('a response declares its charset unless it is ASCII', async (t) => {
+test('a response declares a charset only if its body contains non-ASCII characters', async (t) => {
   const { address, member } = await runEtcd(t);
   const typeOf = async (key: string, value: string, query = ''): Promise<string | null> => {
     await member.kv.put(key, value);

@@ -27,7 +27,7 @@ async function put(address: string, host: string, origin?: string): Promise<numb
   return Number(status);
 }
 
-test("a browser can write only from the same origin, under one of the server's own host names", async (t) => {
+test('a write from a browser is accepted only if it is same-origin and uses a known host name', async (t) => {
   const { address, member } = await run(t);
   member.members = member.members.map((one) => ({ ...one, clientAddress: 'kv.example.org:8888' }));
   const port = address.split(':').at(-1);
@@ -51,7 +51,7 @@ test("a browser can write only from the same origin, under one of the server's o
   }
 });
 
-test('pages from allowed origins can write, and can read the responses', async (t) => {
+test('web pages from allowed origins can send writes and read the responses', async (t) => {
   const { address } = await run(t, { origins: ['https://app.example.org'] });
   assert.equal(await put(address, 'localhost', 'https://app.example.org'), 201);
   assert.equal(await put(address, 'localhost', 'https://other.example.org'), 403);
@@ -121,7 +121,7 @@ test('if allowed hosts are configured, every client must use one of them', async
   assert.deepEqual(statuses, ['404', '421', '404']);
 });
 
-test('comparing an origin with the host ignores only an exact default port', () => {
+test('the same-origin check does not mistake ports 8080 and 4430 for the default ports 80 and 443', () => {
   const early = new EarlyResponses([], new OwnHosts(['*'], () => []));
   const refusalOf = (origin: string, host: string): number | undefined =>
     early.find({ headers: { origin, host }, socket: {} } as IncomingMessage, {} as ServerResponse)?.status;

@@ -101,7 +101,7 @@ test('a client that half-closes after its request still gets the response', asyn
   }
 });
 
-test('an oversized Content-Length is rejected before the body is sent, closing the connection', async (t) => {
+test('a request with an oversized Content-Length is rejected before its body is sent', async (t) => {
   const { address } = await run(t);
   const connection = await RawConnection.open(address);
   connection.write('POST /key HTTP/1.1\r\nHost: x\r\nContent-Length: 2049\r\n\r\n');
@@ -180,7 +180,7 @@ test('a 504 timeout reports an unknown outcome for a write, but not for a read',
   assert.match(await read.until(/world!/), /HTTP\/1\.1 200 OK/);
 });
 
-test('a consistency check is exempt from the request timeout', async (t) => {
+test('the /cluster/check endpoint is exempt from the request timeout', async (t) => {
   const pass = stopClock(t);
   const { address, member } = await run(t, { requestTimeoutMs: 20, writeTimeoutMs: 20 });
   const finishes: (() => void)[] = [];
@@ -194,7 +194,7 @@ test('a consistency check is exempt from the request timeout', async (t) => {
   assert.match(await connection.until(/\r\n\r\n./), /^HTTP\/1\.1 200 /);
 });
 
-test('the server stops waiting for a request body at the deadline', async (t) => {
+test('the server stops waiting for a request body when the request times out', async (t) => {
   const pass = stopClock(t);
   const { address, slowPathRequests: ordinary } = await run(t, { requestTimeoutMs: 20 });
   const connection = await RawConnection.open(address);
@@ -256,7 +256,7 @@ test('shutdown does not wait for incomplete request headers', async (t) => {
   await Promise.all([half.ended, silent.ended, other.ended]);
 });
 
-test('a connection reset frees the slot of its pending request', async (t) => {
+test('a pending request stops counting towards the concurrency limit when its connection is reset', async (t) => {
   const { address, member, observed } = await run(t, { requestsMax: 1 });
   member.failureMode = 'slow';
   const gone = await RawConnection.open(address);
@@ -288,7 +288,7 @@ test('an absolute request URL from a proxy is routed by its path', async (t) => 
   await connection.until(/world!/);
 });
 
-test('after an early response, the rest of the request body is still subject to a timeout', async (t) => {
+test('an incomplete request body times out even if the response has already been sent', async (t) => {
   const pass = stopClock(t);
   const { address } = await run(t, { requestTimeoutMs: 30 });
   const connection = await RawConnection.open(address);
@@ -298,7 +298,7 @@ test('after an early response, the rest of the request body is still subject to 
   await connection.ended;
 });
 
-test('a request that would fail regardless of its body is rejected before the body is sent', async (t) => {
+test('a request with an unknown path or unsupported method is rejected before its body is sent', async (t) => {
   const { address } = await run(t);
   for (const [line, status] of [
     ['PUT /nothing', 404],
@@ -341,7 +341,7 @@ test('TCP keep-alive is enabled on client connections', async (t) => {
   assert.deepEqual(setKeepAlive.mock.calls[0]?.arguments, [true, 30_000]);
 });
 
-test('the connection limit is shared by all addresses, and leaves room for health probes', async (t) => {
+test('all listen addresses share one connection limit, with extra capacity for health probes', async (t) => {
   const { address, server } = await run(t, { connectionsMax: 2 });
   const further = formatAddress(await server.listen('localhost:0'));
   const probes = formatAddress(await server.listen('localhost:0', (path) => path === '/livez'));

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { coalesceChunks } from '../../src/http/input-throttle.js';
 
-test('a paused stream merges chunks, signals a full buffer, and delivers every byte before ending', async () => {
+test('coalesceChunks() merges small chunks while a stream is paused, without losing data', async () => {
   const stream = new Readable({ highWaterMark: 100, read: () => {} });
   coalesceChunks(stream);
   const pieces: Buffer[] = [];

@@ -12,7 +12,7 @@ const get = (more = ''): string => `GET /hello HTTP/1.1\r\nHost: x\r\n${more}\r\
 const statusesOf = (text: string): readonly string[] => text.match(/(?<=HTTP\/1\.1 )\d+/g) ?? [];
 const TOO_MANY = get().repeat(PIPELINED_MAX + 1);
 
-test('a reset after a dropped upgrade request closes only that connection', async (t) => {
+test('the server survives a connection reset after it discards a pipelined upgrade request', async (t) => {
   const { address, member, observed } = await run(t);
   member.failureMode = 'slow';
   const connection = await RawConnection.open(address);
@@ -24,7 +24,7 @@ test('a reset after a dropped upgrade request closes only that connection', asyn
   assert.equal((await fetch(`http://${address}/hello`)).status, 200);
 });
 
-test('a client that overfills the pipeline before reading still gets every response up to the 503', async (t) => {
+test('a client that exceeds the pipelining limit receives all earlier responses and then a 503', async (t) => {
   const { address, member } = await run(t);
   member.failureMode = 'slow';
   const { hostname, port } = new URL(`http://${address}`);
@@ -39,7 +39,7 @@ test('a client that overfills the pipeline before reading still gets every respo
   assert.deepEqual([statuses.length, statuses.at(-1)], [PIPELINED_MAX + 2, '503']);
 });
 
-test('a write pipelined after a connection-closing response is not executed', async (t) => {
+test('a pipelined write is not executed if an earlier response closes the connection', async (t) => {
   const { address, member, slowPathRequests: ordinary } = await run(t);
   const connection = await RawConnection.open(address);
   connection.write(`PUT /key/a HTTP/1.1\r\nHost: x\r\nContent-Length: 2049\r\n\r\n${'x'.repeat(2049)}${post('b')}`);

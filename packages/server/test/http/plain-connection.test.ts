@@ -172,7 +172,7 @@ describe('the HTTP fast path', () => {
     assert.deepEqual(ordinary, []);
   });
 
-  it('sends a complete response even if the server shuts down meanwhile', async (t) => {
+  it('finishes sending a response when the server shuts down', async (t) => {
     const { address, member, server } = await run(t);
     const connection = await askedWithoutReading(address, member);
     const drained = server.drain();
@@ -182,7 +182,7 @@ describe('the HTTP fast path', () => {
     await drained;
   });
 
-  it('times out an idle connection, but not one that is waiting for a response', async (t) => {
+  it('times out idle connections, but not connections that are waiting for a response', async (t) => {
     const { address, member } = await run(t, { keepAliveMs: 40 });
     member.failureMode = 'slow';
     const busy = await RawConnection.open(address);
@@ -239,7 +239,7 @@ describe('the fast request parser', () => {
     }
   });
 
-  it("reuses the previous request's headers only if they are identical", () => {
+  it('reuses the previously parsed headers only if the next request has identical headers', () => {
     const first = parse(text(create('a', 'bb')));
     const again = parsePlainRequest(Buffer.from(text(create('c', 'dd'))), first?.fields);
     assert.equal(again?.fields, first?.fields);
@@ -248,7 +248,7 @@ describe('the fast request parser', () => {
     assert.equal(longer?.body?.toString(), '{"key":"c","value":"ddd"}');
   });
 
-  it('leaves any unusual request to node:http', () => {
+  it('falls back to node:http for requests that it does not support', () => {
     const unusual = {
       'another path': request('GET /hello HTTP/1.1', 'Host: x'),
       'another method': request('HEAD /key/a HTTP/1.1', 'Host: x'),

@@ -82,7 +82,7 @@ function column({ members }: Overview, name: keyof MemberView): string {
   return members.map((member) => JSON.stringify(member[name])?.replaceAll('"', '')).join(' ');
 }
 
-test('ten open pages cause no more polling than one, write no log entries, and stop polling on close', async (t) => {
+test('ten open browser tabs share a single loop that polls the members', async (t) => {
   const [leader, second, third] = await startThree(t);
   await waitUntil(
     () =>
@@ -147,7 +147,7 @@ test('the overview reflects leader loss and quorum loss', async (t) => {
   assert.ok(texts.includes('node3 lost its connection to node2'), texts.join('\n'));
 });
 
-test('a member on an older protocol version is not polled, and counts as reachable', async (t) => {
+test('a member with an older protocol version is shown as reachable without being polled', async (t) => {
   const [leader, , old] = await startThree(t, { clusterVersionMax: 4 });
   const received = t.mock.method(reportsOf(old), 'receive').mock;
   const overview = await openPage(t, leader).shows(
@@ -156,7 +156,7 @@ test('a member on an older protocol version is not polled, and counts as reachab
   assert.deepEqual([overview.health.reachable, overview.members[2]?.protocolVersion, received.callCount()], [3, 4, 0]);
 });
 
-test('a hung member delays only one polling round, and is marked unresponsive after a few', async (t) => {
+test('a hung member is marked unresponsive after several polls without delaying every poll', async (t) => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-rounds-'));
   const member = await open({ dir: root });
   await member.ready();

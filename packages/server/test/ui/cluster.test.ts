@@ -17,7 +17,7 @@ async function firstWithWatchers(page: PageClient): Promise<StreamMessage> {
   }
 }
 
-test("other users' watches and the key count are hidden from users without the required permission", async (t) => {
+test('the watcher list and the key count are hidden from users without the monitor permission', async (t) => {
   const { page, store, address } = await runPage(t, { users: { ann: { 'ann/': 'read' }, bob: { 'secret/': 'read' } } });
   await store.kv.put('secret/a', 'b');
   const bob = await connect({ endpoints: [address], auth: { user: 'bob', password: PASSWORD } });
@@ -40,7 +40,7 @@ test("other users' watches and the key count are hidden from users without the r
   assert.equal(await page.outcome('stream'), '401 login-needed');
 });
 
-test('membership changes require an administrator and an existing member', async (t) => {
+test('a membership change is rejected if the caller is not an administrator or the member is unknown', async (t) => {
   const { page } = await runPage(t, { users: { ann: { 'ann/': 'readwrite' } } });
   const [root, ann] = [await page.logIn('root'), await page.logIn('ann')];
   for (const name of ['members/transfer-leadership', 'members/promote', 'members/remove']) {

@@ -12,7 +12,7 @@ async function assertAll(page: PageClient, names: readonly string[], outcome: st
   for (const name of names) assert.equal(await page.outcome(name, given), outcome, name);
 }
 
-test('web page calls have unique names, and only session calls work without a login', () => {
+test('only the session endpoints of the web UI are declared as not requiring a login', () => {
   assert.equal(TABLES.flatMap(Object.keys).length, CALLS.size);
   assert.deepEqual(
     NAMES.filter((name) => CALLS.get(name)?.needs === 'nobody'),
@@ -20,7 +20,7 @@ test('web page calls have unique names, and only session calls work without a lo
   );
 });
 
-test('every call except the session calls requires a valid login', async (t) => {
+test('all web UI endpoints except the session endpoints require a valid login', async (t) => {
   const { page, store } = await runPage(t, { users: { former: { '': 'readwrite' }, anna: {} } });
   const former = await page.logIn('former');
   await store.auth.deleteUser('former');
@@ -38,7 +38,7 @@ test('every call except the session calls requires a valid login', async (t) => 
   await assertAll(await page.logIn('anna'), forRoot, '403 permission-denied');
 });
 
-test('every call rejects other origins, even those allowed to use the other APIs', async (t) => {
+test('every web UI endpoint rejects cross-origin requests, even from origins that other APIs allow', async (t) => {
   const { page, address } = await runPage(t, { env: { QUORATE_HTTP_ORIGINS: '*' } });
   const own = page.with({ origin: `http://${address}` });
   assert.equal(await own.outcome('session'), '200');
@@ -58,21 +58,21 @@ test('every call rejects other origins, even those allowed to use the other APIs
   assert.equal((await page.fetch('GET', 'api/1/session')).status, 405);
 });
 
-test('the page works behind a TLS-terminating proxy, and under an allowed host name', async (t) => {
+test('the web UI works behind a TLS-terminating proxy or under a configured host name', async (t) => {
   const { page } = await runPage(t, { env: { QUORATE_HTTP_HOSTS: 'store.example' } });
   const proxied = page.with({ origin: 'https://public.example', 'sec-fetch-site': 'same-origin' });
   assert.equal(await proxied.outcome('session'), '200');
   assert.equal(await page.with({ host: 'store.example', origin: 'http://store.example' }).outcome('session'), '200');
 });
 
-test('a read-only page rejects every write, even from root', async (t) => {
+test('a read-only web UI rejects every write, even from root', async (t) => {
   const { page } = await runPage(t, { env: { QUORATE_UI: 'read-only' }, users: {} });
   const root = await page.logIn('root');
   assert.equal((await root.call('session')).isReadOnly, true);
   await assertAll(root, WRITES, '403 read-only');
 });
 
-test('every call rejects unknown arguments and non-object bodies', async (t) => {
+test('every web UI endpoint rejects unknown arguments and bodies that are not JSON objects', async (t) => {
   const { page } = await runPage(t);
   await assertAll(page, NAMES, '400 invalid-argument', { noSuchArgument: 1 });
   await assertAll(page, NAMES, '400 invalid-argument', 7);

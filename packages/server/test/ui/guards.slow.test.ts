@@ -36,7 +36,7 @@ const CALLS: AnyCallTable = {
   }),
 };
 
-test('a call that is not declared as a write changes nothing', async (t) => {
+test('a call cannot modify the store unless it is declared as a write', async (t) => {
   const attempts: Record<string, (context: PageCallContext) => Promise<unknown>> = {
     put: ({ store }) => store.kv.put('a', 'b'),
     txn: ({ store }) => store.txn().do(op.delete('a')).commit(),
@@ -74,7 +74,7 @@ test("a call runs with the caller's permissions for keys, watches and leases", a
   assert.equal(await anna.outcome('test/lease-keys'), '403 permission-denied');
 });
 
-test('a stream ends before its next message when the permission, the user or the login is gone', async (t) => {
+test('a stream ends when its user loses permission, is deleted or logs out', async (t) => {
   const { page, store } = await serveCalls(t, CALLS);
   const grants = { k: 'read' } as const;
   await addUsers(store, { revoked: grants, deleted: grants, left: grants, stays: grants });
@@ -94,7 +94,7 @@ test('a stream ends before its next message when the permission, the user or the
   assert.equal(await streams[0]?.next(), undefined);
 });
 
-test('an open stream does not keep its token alive, and ends when the token expires', async (t) => {
+test('an open stream does not prevent its token from expiring', async (t) => {
   let nowMs = Date.now();
   // The tokens take the function Date.now when they are created, so the rest of the process can have the real one back.
   const { now } = Date;
@@ -144,7 +144,7 @@ test('a stream ends and removes its listener when the member is quarantined', as
   await waitUntil(() => listeners.size === 0, 'the call has ended');
 });
 
-test('a member that has not caught up serves no keys, not even to a status call', async (t) => {
+test('a member does not serve keys until it has caught up with the cluster', async (t) => {
   const peek = read({}, (_, { door }: PageCallContext) => door.store().keyCount, { purpose: 'status' });
   let behind: ServedDoor['behind'];
   let isOpen = false;
@@ -217,7 +217,7 @@ test('the audit log records every change, login and denial, but no secrets', asy
   );
 });
 
-test('streams are limited per caller, and closing a tab frees its slot', async (t) => {
+test('each caller can have only a limited number of streams open at once', async (t) => {
   const { page, store } = await serveCalls(t, CALLS);
   await addUsers(store, { anna: {} });
   const anna = await page.logIn('anna');
@@ -242,7 +242,7 @@ test('pipelined calls end when their connection closes', async (t) => {
   await waitUntil(() => signals.every(({ aborted }) => aborted), 'the end of all streams');
 });
 
-test('slow calls run one at a time, and other calls do not wait for them', async (t) => {
+test('expensive calls run one at a time without blocking other calls', async (t) => {
   const releases: (() => void)[] = [];
   const slow = read({}, () => new Promise<void>((resolve) => releases.push(resolve)), { isSlow: true });
   const { page } = await serveCalls(t, { 'test/slow': slow });
@@ -280,7 +280,7 @@ test('a stream pauses while its client is not reading', async (t) => {
 
 const value = (bytes: number): object => ({ value: { base64: Buffer.alloc(bytes).toString('base64') } });
 
-test('request bodies are limited, more strictly before login, but a 1.5 MiB value fits', async (t) => {
+test('the request body limit allows a 1.5 MiB value, but is much lower for login requests', async (t) => {
   const size = write({ value: bytesArgument }, ({ value }: { readonly value: Buffer }) => value.length);
   const { page } = await serveCalls(t, { 'test/size': size });
   assert.equal(await page.call('test/size', value(1.5 * 2 ** 20)), 1.5 * 2 ** 20);
@@ -290,7 +290,7 @@ test('request bodies are limited, more strictly before login, but a 1.5 MiB valu
   assert.equal(await chunked.outcome('login', { name: 'x'.repeat(9000), password: '' }), '413 request-too-large');
 });
 
-test('a hung call times out, and the details of an internal error appear only in the log', async (t) => {
+test('a hung call times out, and internal error details are logged but not returned', async (t) => {
   const bug = new Error('secret detail');
   const faults: unknown[] = [];
   const failing = await serveCalls(t, { 'test/bug': read({}, () => Promise.reject(bug)) }, { faults });

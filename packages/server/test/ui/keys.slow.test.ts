@@ -26,7 +26,7 @@ async function textOf(page: PageClient, key: string): Promise<string | undefined
   return (await page.call('keys/get', { key })).found?.value.text;
 }
 
-test('a user sees only the keys that the roles permit, in lists, counts, cursors and history', async (t) => {
+test('key listings, counts, cursors and history include only keys that the user can read', async (t) => {
   const { page, store } = await runPage(t, {
     users: { anna: { 'app/a/': 'readwrite', 'app/c/x': 'read', 'app/d/': 'write' } },
   });
@@ -80,7 +80,7 @@ test('a user sees only the keys that the roles permit, in lists, counts, cursors
   assert.equal(store.door.header.revision, revision + 1);
 });
 
-test('the history shows who made a change and when, and can look up a revision by time', async (t) => {
+test('the history records the author and time of each change, and supports lookup by time', async (t) => {
   const { page, store } = await runPage(t, { users: { anna: { 'a/': 'readwrite' } } });
   const anna = await page.logIn('anna');
   const begunMs = Date.now();
@@ -100,7 +100,7 @@ test('the history shows who made a change and when, and can look up a revision b
   assert.equal(await anna.outcome('keys/moment', { dateMs: begunMs - 5000 }), '404 not-found');
 });
 
-test('a write fails if its keys changed after they were read, and an edit preserves the TTL', async (t) => {
+test('a write fails with a conflict if its keys have changed since they were read', async (t) => {
   const { page, store } = await runPage(t);
   const key = { base64: '/wA=' };
   await store.kv.put(Buffer.of(255, 0), 'one', { ttlMs: 600_000 });
@@ -162,7 +162,7 @@ test('a restore creates, updates and deletes keys in one revision, and skips lea
   );
 });
 
-test('a restore never deletes held locks or `once` records, regardless of its options', async (t) => {
+test('restoring all keys does not delete held locks or internal keys under quorate/', async (t) => {
   const { page, store } = await runPage(t);
   const revision = await fill(store, ['plain'], 'old');
   await fill(store, ['plain', 'quorate/limits/a'], 'new');
@@ -204,7 +204,7 @@ test('a prefix that is too large for one transaction is restored in batches', as
   );
 });
 
-test('an invalid argument is rejected with the reason', async (t) => {
+test('the error for an invalid argument explains what is wrong', async (t) => {
   const { page } = await runPage(t);
   const wrong: [string, object, RegExp][] = [
     ['keys/children', { prefix: '', separators: [''] }, /separators.* is empty/],
@@ -223,7 +223,7 @@ test('an invalid argument is rejected with the reason', async (t) => {
   }
 });
 
-test('browsing keys yields to writes, and releases its read view when the caller disconnects', async (t) => {
+test('a long key scan does not block writes, and stops when the caller disconnects', async (t) => {
   const { store } = await runPage(t);
   const door = privilegedDoor(store.door);
   const ending = new AbortController();
@@ -242,7 +242,7 @@ test('browsing keys yields to writes, and releases its read view when the caller
   assert.equal(views(), 0);
 });
 
-test('long keys reduce the page size to keep the response small', async (t) => {
+test('key listings return fewer entries per page when the keys are long', async (t) => {
   const { page, store } = await runPage(t);
   const keys = Array.from({ length: 10 }, (_, at) => String(at).repeat(150_000));
   for (const key of keys) await fill(store, [key]);

@@ -17,7 +17,7 @@ function summaryOf({ name, kind, count, length }: Lock): string {
   return `${name.text}: ${kind} for ${count}, ${length} in line`;
 }
 
-test("all kinds of locks are listed, including etcd's, with their holders and waiters in order", async (t) => {
+test('the lock list shows the holders and waiters of every kind of lock, including etcd locks', async (t) => {
   const { store, page } = await runPage(t);
   const stopping = new AbortController();
   const options = { ttlMs, signal: stopping.signal };
@@ -83,7 +83,7 @@ test('locks and leases are paginated', async (t) => {
   );
 });
 
-test('a lease is revoked only if its key count still matches what the caller saw', async (t) => {
+test('revoking a lease fails if its key count has changed since the caller read it', async (t) => {
   const { store, page } = await runPage(t);
   await leaseWith(store, -5n, 'a', 'b');
   const { lease } = await page.call('lease', { id: '-5' });
@@ -96,7 +96,7 @@ test('a lease is revoked only if its key count still matches what the caller saw
   assert.equal(await store.kv.get('a'), undefined);
 });
 
-test('a user sees only locks and leases whose keys the user may read', async (t) => {
+test('users see only the locks and leases whose keys they can read', async (t) => {
   const { store, page } = await runPage(t, { users: { anna: { 'a/': 'readwrite', 'r/': 'read', 'half/7': 'read' } } });
   await leaseWith(store, 1n, 'a/lock/1');
   await leaseWith(store, 2n, 'b/lock/2');
@@ -120,7 +120,7 @@ test('a user sees only locks and leases whose keys the user may read', async (t)
   assert.equal((await (await page.logIn('root')).call('leases')).total, 5);
 });
 
-test('long keys reduce the page size for leases and locks', async (t) => {
+test('lease and lock listings return fewer entries per page when the keys are long', async (t) => {
   const { page, store } = await runPage(t);
   for (let at = 0; at < 8; at += 1) {
     const { id } = await store.leases.grant(600);

@@ -5,7 +5,7 @@ import { runPage } from '@quorate/testkit/servers/page-calls';
 import { jsonKey } from '../../src/ui/common/bytes.js';
 import { encodeResult } from '../../src/ui/http/result.js';
 
-test('a result is encoded like JSON.stringify(), up to a size limit', () => {
+test('encodeResult() behaves like JSON.stringify() but enforces a size limit', () => {
   const long = `\u0001${'😀'.repeat(40_000)}"`;
   const result = { long, no: undefined, list: [undefined, null, Number.NaN, {}, []], key: jsonKey('k'.repeat(2000)) };
   assert.deepEqual(JSON.parse(encodeResult(result).toString()), JSON.parse(JSON.stringify(result)));
@@ -13,7 +13,7 @@ test('a result is encoded like JSON.stringify(), up to a size limit', () => {
   assert.throws(() => encodeResult([long, unreached], 100_000), { code: 'answer-too-large' });
 });
 
-test('long keys count towards the page size limit in folder listings and within one revision', async (t) => {
+test('folder listings and history entries include fewer keys when the keys are very long', async (t) => {
   const { page, store } = await runPage(t);
   const keys = [0, 1, 2, 3, 4].map((at) => `a/${at}/${'k'.repeat(600_000)}`);
   for (const key of keys) await store.kv.put(key, 'v');

@@ -38,7 +38,7 @@ const pageAt = (address: string): PageClient => new PageClient(`http://${address
 const WRITE = ['queue/change', { name: 'mail', change: 'pause' }] as const;
 
 for (const [name, start] of Object.entries(APPS)) {
-  test(`${name}: the page is served under a path to users that the application authorizes`, async (t) => {
+  test(`${name}: the mounted web UI is available to users that the application authorizes`, async (t) => {
     const store = storeFor(t);
     await addUsers(store);
     const roles: Record<string, unknown> = { admin: true, support: 'read-only', truthy: 'yes' };
@@ -65,7 +65,7 @@ for (const [name, start] of Object.entries(APPS)) {
   });
 }
 
-test('without `authorize` or users, only a local browser in development mode has read access', async (t) => {
+test('without access control, the web UI is read-only and limited to local browsers in development', async (t) => {
   const store = storeFor(t);
   const page = pageAt(await inExpress()(t, store, { hosts: ['*'] }));
   assert.equal(await page.outcome('session'), '200');
@@ -99,7 +99,7 @@ test('`readOnly` overrides `authorize`, and an error in `authorize` denies acces
   assert.deepEqual(errors, [bug]);
 });
 
-test('an open page does not keep the application from closing its server', async (t) => {
+test('an open browser tab does not prevent the application from closing its server', async (t) => {
   const store = storeFor(t);
   const server = createServer(
     express().use('/acme/store', expressPage(store, { authorize: ({ method }: express.Request) => method === 'POST' })),
@@ -114,7 +114,7 @@ test('an open page does not keep the application from closing its server', async
   await Promise.all([once(server.close(), 'close'), app.close()]);
 });
 
-test('mounting the page throws immediately for a remote store or an invalid option', (t) => {
+test('mounting the web UI throws immediately if the store is remote or an option is invalid', (t) => {
   const remote = new ClientStore(new Client({ endpoints: ['127.0.0.1:1'] }));
   t.after(() => remote.close());
   const store = storeFor(t);

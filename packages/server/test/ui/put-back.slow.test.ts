@@ -55,7 +55,7 @@ async function restore(page: PageClient, request: object): Promise<number[]> {
   return restored;
 }
 
-test('a restore refuses writes that could compact the values it still has to restore', async (t) => {
+test('a restore is rejected if its own writes could trigger compaction of the target revision', async (t) => {
   const { page, store } = await started(t, { historyBytesMax: 4.5 * LARGE });
   const revision = await fill(store, 3, 'g');
   const seenRevision = await fill(store, 3, 'b');
@@ -82,7 +82,7 @@ test('deleted keys are restored in batches even if the history is nearly full', 
   assert.deepEqual(await restore(page, { prefix: 'a/', revision, seenRevision }), [1, 1, 1]);
 });
 
-test('a restore accounts for its own writes when history retention is revision-based', async (t) => {
+test('a restore is rejected if it would write more revisions than the history retains', async (t) => {
   const { page, store } = await started(t, { historyMode: 'revision', historyRetentionRevisions: 2 });
   const revision = await fill(store, 3, 'g');
   const { revision: seenRevision } = await store.kv.deleteRange({ prefix: 'a/' });
@@ -90,7 +90,7 @@ test('a restore accounts for its own writes when history retention is revision-b
   assert.deepEqual(await restore(page, { keys: ['a/0', 'a/1'], revision, seenRevision }), [1, 1]);
 });
 
-test('a preview compares each key once and stops at a work limit, but the restore covers all keys', async (t) => {
+test('a restore covers all keys even if its preview was truncated', async (t) => {
   const { page, store } = await runPage(t);
   const revision = await fill(store, 6, 'g');
   const seenRevision = await fill(store, 6, 'b');
@@ -109,7 +109,7 @@ test('a preview compares each key once and stops at a work limit, but the restor
   assert.deepEqual(await restore(page, request), [1, 1, 1, 1, 1, 1]);
 });
 
-test('a restore preview stops at its time limit, so that it does not block other slow calls', async (t) => {
+test('a restore preview stops when it reaches its time limit', async (t) => {
   const { page, store } = await runPage(t);
   const revision = await fill(store, 3, 'g', 1);
   await fill(store, 3, 'b', 1);
@@ -144,7 +144,7 @@ test("a deleted queue's jobs are restored with their remaining delays", async (t
   }
 });
 
-test("a deleted queue's groups are restored in order, regardless of the producers' clocks", async (t) => {
+test('restoring a deleted queue preserves the job order in each group despite clock skew', async (t) => {
   const { page, store } = await started(t, {});
   const queue = store.queue('q');
   const ids = Array.from({ length: 400 }, (_, at) => String(999 - at));

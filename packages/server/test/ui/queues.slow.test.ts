@@ -33,7 +33,7 @@ async function putAll(store: Store, prefix: string, ids: readonly string[], valu
   }
 }
 
-test('a queue shows its counts, its oldest ready job, and its jobs in execution order', async (t) => {
+test('the queue view shows job counts, the oldest ready job, and the jobs in execution order', async (t) => {
   const { store, page } = await runPage(t);
   const queue = store.queue('q');
   await queue.add(0, { id: 'a delayed', delayMs: 3_600_000 });
@@ -102,7 +102,7 @@ test('a waiting job is listed after earlier jobs in its group, regardless of id 
   assert.deepEqual(await waiting('id'), ['other', 'early', 'late', 'c', 'b', 'a', 'urgent']);
 });
 
-test('job lists truncate stored results, and workers show their rate limit', async (t) => {
+test('a large job result is truncated in the job list but shown in full in the job details', async (t) => {
   const { store, page } = await runPage(t);
   const settings = { rateLimit: { count: 10, perMs: 1_000 }, keepDoneMs: 3_600_000 };
   const [queue, result] = [store.queue('q', settings), 'x'.repeat(1_000_000)];
@@ -124,7 +124,7 @@ test('job lists truncate stored results, and workers show their rate limit', asy
   assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'done' }, 'id'), idsTo(5));
 });
 
-test('a long queue is listed by job id, even if few of its jobs are waiting', async (t) => {
+test('the waiting jobs of a very long queue are listed in id order', async (t) => {
   const { store, page } = await runPage(t);
   const ids = idsTo(2_100);
   const waiting = [...ids.slice(0, 70), '02050', '02099'];
@@ -141,7 +141,7 @@ test('a long queue is listed by job id, even if few of its jobs are waiting', as
   assert.deepEqual([ready, oldest.isExact], [waiting.length, false]);
 });
 
-test('a user who can read a queue sees its groups, largest first, each with its first job', async (t) => {
+test("a queue's job groups are listed largest first, each with its first job", async (t) => {
   const { store, page } = await runPage(t, { users: { anna: { 'q/': 'read' }, bob: { 'r/': 'read' } } });
   for (let size = 1; size <= 12; size++) {
     await store.queue('q').addMany(idsTo(size).map((id) => ({ value: 0, id: `${size}-${id}`, group: `é/%2F${size}` })));
@@ -153,7 +153,7 @@ test('a user who can read a queue sees its groups, largest first, each with its 
   assert.equal(await (await page.logIn('bob')).outcome('queue/groups', { name: 'q' }), '403 permission-denied');
 });
 
-test('a job list truncates large values, and returns a shorter page', async (t) => {
+test('a job list truncates large values and returns fewer jobs per page', async (t) => {
   const { store, page } = await runPage(t);
   const value = 'x'.repeat(2 ** 20);
   for (const id of idsTo(5)) await store.queue('q').add(value, { id });
@@ -179,7 +179,7 @@ test('malformed job keys and values do not break listing or removing jobs', asyn
   assert.deepEqual([after, await store.kv.get('q/failed/deep')], [undefined, undefined]);
 });
 
-test('all failed jobs are retried once, in several calls', async (t) => {
+test('a bulk retry works in batches and requeues each failed job exactly once', async (t) => {
   const { store, page } = await runPage(t);
   await putAll(store, 'q/failed/', idsTo(600), { value: 0, failures: 5, error: 'no' });
   await store.kv.put('q/failed/00000 is no job', 'text');
@@ -200,7 +200,7 @@ test('all failed jobs are retried once, in several calls', async (t) => {
   assert.deepEqual([steps.reduce((sum, count) => sum + count), (await store.queue('q').counts()).waiting], [600, 600]);
 });
 
-test('removing all failed jobs spares those that failed after they were counted', async (t) => {
+test('a bulk removal of failed jobs keeps jobs that failed after the user loaded the list', async (t) => {
   const { store, page } = await runPage(t);
   const job = { value: 0, failures: 5, error: 'no' };
   await putAll(store, 'q/failed/', ['again', 'seen'], job);
@@ -235,7 +235,7 @@ const writes = (name: string): Record<string, object> => ({
   'schedule/change': { name, change: 'trigger' },
 });
 
-test('a user can view and change only the queues and schedules that they have permission for', async (t) => {
+test('users can view and change only the queues and schedules that their permissions cover', async (t) => {
   const users = {
     anna: { 'a/': 'readwrite', 'é/': 'read', 'b/q/jobs/': 'read' },
     lister: { 'quorate/': 'read' },
@@ -270,7 +270,7 @@ test('a user can view and change only the queues and schedules that they have pe
 
 const affected = (...names: string[]): object => ({ count: names.length, names, isMore: false });
 
-test('the problem list covers all failed jobs and missed runs that the user can read, across pages', async (t) => {
+test('the problem list includes all failed jobs and missed scheduled runs that the user can read', async (t) => {
   const users = { anna: { 'a/': 'read' }, lister: { 'quorate/queues/': 'read' } } as const;
   const { store, page } = await runPage(t, { users });
   const queues = [...idsTo(300), 'a/q', 'b/q'].map((name) => `${name}/`);
@@ -309,7 +309,7 @@ test('the problem list covers all failed jobs and missed runs that the user can 
   assert.deepEqual((await seenBy('anna')).schedules, affected());
 });
 
-test('jobs without a worker and a failed last run are listed as problems until resolved', async (t) => {
+test('queues without a worker and failing schedules are listed as problems until they recover', async (t) => {
   const { store, page } = await runPage(t, { users: { lister: { 'quorate/queues/': 'read' } } });
   const [root, lister] = [await page.logIn('root'), await page.logIn('lister')];
   const stopping = new AbortController();
@@ -336,7 +336,7 @@ test('jobs without a worker and a failed last run are listed as problems until r
   await waitUntil(async () => (await problems()) === '', 'no problem is left', { evidence: problems });
 });
 
-test("one group's jobs are listed, retried oldest first, and removed", async (t) => {
+test('jobs can be listed, retried and removed by group', async (t) => {
   const { store, page } = await runPage(t);
   const ids = idsTo(60).toReversed();
   const job = { value: 0, failuresInGroup: 5, error: 'no' };

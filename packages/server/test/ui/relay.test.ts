@@ -49,13 +49,13 @@ test('a relay without credentials requires the user to log in', async (t) => {
   assert.equal((await (await page.logIn('anna')).call('session')).loginBy, 'password');
 });
 
-test('--read-only refuses writes before they leave the machine', async (t) => {
+test('a relay started with --read-only rejects writes without forwarding them', async (t) => {
   const page = await relayTo(t, [(await serveCalls(t, PUT)).address], { isReadOnly: true });
   assert.equal((await page.call('session')).isReadOnly, true);
   assert.equal(await page.outcome('test/put'), '403 read-only');
 });
 
-test('a relayed write skips members that are down, starting or have the web page disabled', async (t) => {
+test('a relayed write skips members that are down, are starting, or have the web UI disabled', async (t) => {
   const down = `127.0.0.1:${(await freePorts(1))[0]}`;
   const starting = await serveCalls(t, PUT, { member: () => undefined });
   const off = await runPage(t, { env: { QUORATE_UI: 'off' } });
@@ -74,7 +74,7 @@ test('a read is retried after a lost response, but a write is not', async (t) =>
   assert.equal(store.door.header.revision, 1);
 });
 
-test('a read fails over from a member that accepts connections but never responds', async (t) => {
+test('a read fails over to another member if the first member never responds', async (t) => {
   const paused = await listen(t, ({ url, socket }) => url === '/version' && socket.destroy());
   const { address } = await serveCalls(t, {});
   assert.equal((await (await relayTo(t, [paused, address])).call('session')).endpoint, `http://${address}`);
@@ -93,7 +93,7 @@ test('the relay forwards a stream, including its final error', async (t) => {
   assert.equal((await passed.next()).error.code, 'stopped');
 });
 
-test("the playground's session and calls work without a running member", async (t) => {
+test('the relay serves playground calls even when no member is running', async (t) => {
   const calls = { 'test/own': read({}, (_, { signal }: BaseCallContext) => ({ isOver: signal.aborted })) };
   const page = await relayTo(t, [], { calls, isPlayground: true });
   assert.equal((await page.call('session')).isPlayground, true);

@@ -5,7 +5,7 @@ import { waitUntil } from '@quorate/testkit';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 import { startSample } from '../../src/ui/work/sample.js';
 
-test('the sample data populates every page, and its workers complete a retried job', async (t) => {
+test('the sample data includes queues, schedules, locks and running workers', async (t) => {
   const { store, page } = await runPage(t);
   const stopping = new AbortController();
   t.after(() => stopping.abort());
@@ -27,7 +27,7 @@ test('the sample data populates every page, and its workers complete a retried j
   stopping.abort();
 });
 
-test('no sample data is written if its prefix is in use', async (t) => {
+test('sample data is not added if keys already exist under its prefix', async (t) => {
   const { store } = await runPage(t);
   const { revision } = await store.kv.put('shop/mine', '');
   await assert.rejects(

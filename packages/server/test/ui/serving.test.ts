@@ -19,7 +19,7 @@ function configOf(env: Record<string, string>): ReturnType<typeof parseConfig> {
   });
 }
 
-test('a browser is redirected from / to the page, while other clients get 404', async (t) => {
+test('a request for / redirects browsers to the web UI and returns 404 to other clients', async (t) => {
   const { page } = await runPage(t);
   const browser = await page.with(HTML).fetch('GET', '/');
   assert.deepEqual([browser.status, browser.headers.location], [302, '/ui/']);
@@ -27,7 +27,7 @@ test('a browser is redirected from / to the page, while other clients get 404', 
   for (const path of ['/', '/uix']) assert.equal((await page.with({ accept: '*/*' }).fetch('GET', path)).status, 404);
 });
 
-test('static files are compressed if the client supports it, and only hashed files are cached', async (t) => {
+test('static files support compression, and are cacheable only if their names contain a hash', async (t) => {
   const { page } = await runPage(t);
   const { headers, body } = await page.fetch('GET', './?any');
   assert.match(
@@ -54,13 +54,13 @@ test('static files are compressed if the client supports it, and only hashed fil
   assert.equal((await page.fetch('POST', './')).status, 405);
 });
 
-test('QUORATE_UI=off disables the page completely', async (t) => {
+test('QUORATE_UI=off disables the web UI completely', async (t) => {
   const { page } = await runPage(t, { env: { QUORATE_UI: 'off' } });
   for (const path of ['/', '/ui/']) assert.equal((await page.with(HTML).fetch('GET', path)).status, 404);
   assert.equal((await page.send('session')).status, 404);
 });
 
-test('the list of sites allowed to frame the page accepts only origins', async (t) => {
+test('sites that may embed the web UI in a frame must be specified as origins', async (t) => {
   const { page } = await runPage(t, {
     env: { QUORATE_UI_FRAME_ANCESTORS: 'https://a.example/, https://*.b.example:8443' },
   });
@@ -74,7 +74,7 @@ test('the list of sites allowed to frame the page accepts only origins', async (
   }
 });
 
-test('by default, a server that listens beyond loopback is read-only until authentication is enabled', async (t) => {
+test('the web UI is read-only by default if other machines can reach it without authentication', async (t) => {
   const store = storeFor(t);
   const isReadOnly = async (env: Record<string, string>, ...addresses: string[]): Promise<boolean> => {
     const parsed = configOf(env);
@@ -98,7 +98,7 @@ test('by default, a server that listens beyond loopback is read-only until authe
   assert.equal(await isReadOnly({}, ':1'), false);
 });
 
-test("the page shares the server's rate limit", async (t) => {
+test("web UI requests count towards the server's rate limit", async (t) => {
   const { page } = await runPage(t, { env: { QUORATE_ADDRESS_REQUESTS_PER_SECOND: '1' } });
   let response = await page.send('session');
   while (response.status === 200) response = await page.send('session');

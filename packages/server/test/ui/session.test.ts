@@ -5,7 +5,7 @@ import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 import { QUORATE_VERSION } from '../../src/index.js';
 
-test('without users, the session has every permission and names the environment', async (t) => {
+test('a session has root permissions when authentication is disabled', async (t) => {
   const { page } = await runPage(t, { env: { QUORATE_UI_NAME: 'production', QUORATE_UI_COLOR: 'red' } });
   assert.deepEqual(await page.call('session'), {
     version: QUORATE_VERSION,
@@ -21,7 +21,7 @@ test('without users, the session has every permission and names the environment'
   assert.equal(await page.outcome('login', { name: 'root', password: 'any' }), '400 invalid-argument');
 });
 
-test('logging out invalidates the token, including its alternative encodings', async (t) => {
+test('logging out invalidates the token, even if it is sent again with extra base64 padding', async (t) => {
   const { page } = await runPage(t, { users: { zoë: {} } });
   const anonymous = await page.call('session');
   assert.deepEqual([anonymous.isLoginNeeded, anonymous.isRoot, anonymous.member], [true, false, undefined]);

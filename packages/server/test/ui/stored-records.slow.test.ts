@@ -100,7 +100,7 @@ test('invalid queue names are skipped, and malformed workers and jobs are flagge
   assert.equal(String((await store.kv.get('q/jobs/large'))?.value), `{"value":${HEAVY},"failures":0}`);
 });
 
-test('listing jobs fails when the stored records exceed the read limit', async (t) => {
+test('listing jobs fails when the stored records are too large to show', async (t) => {
   const { store, page } = await runPage(t);
   await store.queue('q').add(0);
   for (let id = 0; id < 5; id += 1) await store.kv.put(`q/claims/${id}`, HEAVY);
@@ -109,20 +109,20 @@ test('listing jobs fails when the stored records exceed the read limit', async (
   assert.equal((await page.call('queues')).rows[0].running, 5);
 });
 
-test('a queue with overly long job ids is listed with a problem', async (t) => {
+test('the queue list flags a queue whose job ids are too long', async (t) => {
   const { store, page } = await runPage(t);
   await store.queue('q').add(0);
   await store.kv.put(Buffer.concat([Buffer.from('q/jobs/'), Buffer.alloc(200_000, 0xff)]), '1');
   assert.match((await page.call('queues')).rows[0].problem, /averaging 1024 bytes/);
 });
 
-test('the search for the next run of a schedule that never fires stops after a few years', (t) => {
+test('computing the next run time does bounded work for a cron pattern that never matches', (t) => {
   const dates = t.mock.method(Date, 'UTC');
   assert.deepEqual(storedTimesAfter('0 0 0 1 * +5L', 'UTC', [0]), [undefined]);
   assert.ok(dates.mock.callCount() < 100_000, String(dates.mock.callCount()));
 });
 
-test('calls that read records run one at a time, and overly complex JSON is not parsed', async (t) => {
+test('the web UI limits memory use by running reads one at a time and rejecting overly complex JSON', async (t) => {
   const { store, page } = await runPage(t);
   await store.kv.put('a', '1');
   const views = { most: 0 };

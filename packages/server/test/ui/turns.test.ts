@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FairQueue } from '../../src/ui/guards/slots.js';
 
-test('slow calls are scheduled fairly between callers, and an abandoned call does not run', async () => {
+test('expensive calls are scheduled fairly between callers, and cancelled calls are skipped', async () => {
   const queue = new FairQueue();
   const ran: string[] = [];
   const left = new AbortController();

@@ -18,7 +18,7 @@ const namesOf = async (client: PageClient, call: string): Promise<string> => {
   return [total, ...rows.map(({ name }: Role) => name.text)].join(' ');
 };
 
-test("a user's permissions are merged, and an access check names the roles that grant access", async (t) => {
+test("a permission check combines all of a user's roles and reports which roles grant access", async (t) => {
   const { store, page } = await runPage(t, { users: { zoë: { 'a/': 'readwrite', 'log/': 'write' } } });
   const grants = [
     ['low', 'read', { from: 'm', to: 'n5' }],

@@ -138,7 +138,7 @@ test('a waiting Lock call fails if its lock key was deleted and recreated', asyn
   await until(() => watchers(server) === 0);
 });
 
-test("cancelling the second of two waiting calls with one lease does not release the first one's lock", async (t) => {
+test('cancelling a Lock call does not release a lock that another call acquired with the same lease', async (t) => {
   const pause = pausable();
   const server = await start(t, pause.door);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
@@ -170,7 +170,7 @@ test('a lock key shared by two waiting calls is deleted once both are cancelled'
   assert.deepEqual(await keys(server), ['name/1']);
 });
 
-test("deleting a cancelled waiter's lock key is retried if there is no leader", async (t) => {
+test("the server retries deleting a cancelled call's lock key until a leader is available", async (t) => {
   let isLeaderless = false;
   const server = await start(t, (door) =>
     doorWith(door, {

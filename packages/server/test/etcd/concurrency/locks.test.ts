@@ -34,7 +34,7 @@ async function keys(server: RunningEtcd): Promise<readonly string[]> {
 
 const watchers = (server: RunningEtcd): number => server.member.metrics().watchers;
 
-test("a lock's key consists of its name and lease, and waiters acquire it in order", async (t) => {
+test('waiters acquire a lock in order, each with a key made of the lock name and the lease id', async (t) => {
   const server = await runEtcd(t);
   for (const id of [0xaan, 1n, 2n]) await lease(server, id);
   const first = await call(server, Lock, { name: NAME, lease: 0xaan });
@@ -61,7 +61,7 @@ test('a lock is reentrant for the same lease, and independent of locks with othe
   assert.equal(text((await call(server, Lock, { name: bytes('nam'), lease: 1n })).key), 'nam/1');
 });
 
-test('a waiter that leaves the middle of the queue does not reorder the others', async (t) => {
+test('the remaining waiters keep their order when a waiter leaves the middle of the queue', async (t) => {
   const server = await runEtcd(t);
   for (const id of [1n, 2n, 3n]) await lease(server, id);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
@@ -139,7 +139,7 @@ test('an elected leader can proclaim and resign, and the next candidate takes ov
   assert.equal(text((await call(server, Leader, { name: NAME })).kv?.value), 'two');
 });
 
-test('campaigning again with a different value proclaims that value', async (t) => {
+test('a leader that campaigns again with a different value updates its proclaimed value', async (t) => {
   const server = await runEtcd(t);
   await lease(server, 1n);
   const first = await call(server, Campaign, { name: NAME, lease: 1n, value: bytes('one') });
@@ -148,7 +148,7 @@ test('campaigning again with a different value proclaims that value', async (t) 
   assert.equal(text((await call(server, Leader, { name: NAME })).kv?.value), 'two');
 });
 
-test('a candidate whose lease ends while it waits is not elected', async (t) => {
+test('a candidate is not elected if its lease ends while it is waiting', async (t) => {
   const server = await runEtcd(t);
   for (const id of [1n, 2n]) await lease(server, id);
   const { leader } = await call(server, Campaign, { name: NAME, lease: 1n });
@@ -159,7 +159,7 @@ test('a candidate whose lease ends while it waits is not elected', async (t) => 
   await second;
 });
 
-test('observers get the leader, the values that it proclaims, and the next leader', async (t) => {
+test('observers are notified of each new leader and each proclaimed value', async (t) => {
   const server = await runEtcd(t);
   for (const id of [1n, 2n]) await lease(server, id);
   const told: LeaderResponse[] = [];

@@ -116,7 +116,7 @@ describe('stream authorization', () => {
     watching.stream.cancel();
   });
 
-  it('a stream loses no requests while its password is being verified', async (t) => {
+  it("a stream loses no requests while the caller's password is being verified", async (t) => {
     const [server] = await start(t);
     const renewals = new DuplexCall(server, KEEP_ALIVE, { authorization: `Basic ${btoa(`writer:${PASSWORD}`)}` });
     for (const ID of [LEASE, LOCK_LEASE]) renewals.send({ ID });

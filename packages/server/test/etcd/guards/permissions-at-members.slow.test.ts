@@ -202,7 +202,7 @@ describe('the permission table', () => {
     await waitUntil(() => isVoter(third), 'the third member votes');
   });
 
-  it("is enforced on a member that missed an administrator's deletion, except for stale reads", async (t) => {
+  it("is enforced on a partitioned member that has not learned of an administrator's deletion", async (t) => {
     const { auth } = clientOf(t, first, 'root');
     const operation = { kind: 'auth', change: 'add-user', user: 'former', passwordHash: CHEAP_HASH } as const;
     await new Promise((resolve) =>
@@ -225,7 +225,7 @@ describe('the permission table', () => {
     );
   });
 
-  it("is enforced on a restored member, which rejects the original cluster's tokens", async (t) => {
+  it('is enforced on a member restored from a backup', async (t) => {
     const snapshot = first.member.door.snapshot();
     const source: Uint8Array[] = [];
     for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) source.push(piece.slice());

@@ -16,7 +16,7 @@ import { wrongAnswers } from './verdicts.js';
 const AUTH = SERVICES['etcdserverpb.Auth'];
 const KV = SERVICES['etcdserverpb.KV'];
 
-test('GHSA-q8m4-xhhv-38mg: every method must have a row in the permission table to be served', async (t) => {
+test('GHSA-q8m4-xhhv-38mg: a method that is missing from the permission table is not served', async (t) => {
   const { etcd } = await runEtcd(t);
   for (const { method } of etcd.services) assert.ok(methodPolicyOf(method.path));
   assert.throws(() => methodPolicyOf('/etcdserverpb.KV/Steal'), /no row in the permission table/u);
@@ -36,7 +36,7 @@ describe('permissions for every call over every protocol', () => {
     assert.deepEqual(await wrongAnswers(clientsOf(t, server.address, await setUpAuth(server))), []);
   });
 
-  it("are enforced for JWTs and certificates, never using the server's identity (GHSA-h6xx-pmxh-3wgp)", async (t) => {
+  it('are enforced for callers that use JWTs or client certificates (GHSA-h6xx-pmxh-3wgp)', async (t) => {
     const { callers } = await startWithCertificates(t, QUORATE_ETCD);
     assert.deepEqual(await wrongAnswers(callers), []);
   });
@@ -66,7 +66,7 @@ describe('streams', () => {
     }
   });
 
-  it('a watch ends when its permission is revoked', async (t) => {
+  it("a watch ends when the user's permission is revoked", async (t) => {
     const server = await runEtcd(t);
     const tokens = await setUpAuth(server);
     const watching = new WatchCall(server, { token: tokens.reader });
@@ -132,7 +132,7 @@ describe('a token', () => {
   });
 });
 
-test("changing the password invalidates the administrator's JSON Web Tokens", async (t) => {
+test("changing the root password invalidates root's existing JSON Web Tokens", async (t) => {
   const server = await runEtcd(t);
   const tokens = await setUpAuth(server);
   const door = directDoor(server.member.door) as ServedDoor;

@@ -101,7 +101,7 @@ test('a large range is returned in full over gRPC and JSON, without blocking oth
   assert.equal((directDoor(server.member.door).store() as Store).viewCount, 0);
 });
 
-test('one-pass and two-pass list encoding both preserve keys of any content and length', async (t) => {
+test('binary keys of any length are preserved in both small and large range responses', async (t) => {
   const server = await runEtcd(t);
   // The server handles short keys with a loop and longer keys with a native call, so test both kinds of key. The last
   // key is longer than a response chunk.
@@ -118,7 +118,7 @@ test('one-pass and two-pass list encoding both preserve keys of any content and 
   }
 });
 
-test('a range response is complete at every size near the limit for one-pass encoding', async (t) => {
+test('range responses are complete at sizes just below and above 256 KiB', async (t) => {
   const server = await runEtcd(t);
   const { kv } = server.member;
   const first = Buffer.alloc(256 * 1024 - 1_000, 'a');

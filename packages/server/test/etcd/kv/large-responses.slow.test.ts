@@ -25,7 +25,7 @@ import { JsonSender } from '../../../src/etcd/transport/json-sender.js';
 const KV = SERVICES['etcdserverpb.KV'];
 const FOO = base64('foo');
 
-test('a JSON response can be larger than the limit on unread bytes', async (t) => {
+test('a JSON response is delivered in full even if it exceeds the limit on buffered output', async (t) => {
   const server = await runEtcd(t, { budget: { unreadBytesMax: 100_000 } });
   const value = Buffer.alloc(1_000_001, 'v');
   const key = { key: FOO };
@@ -90,7 +90,7 @@ test('JSON clients that stop reading time out without delaying other clients', a
   watch.destroy();
 });
 
-test('a timeout in the middle of a JSON list closes the connection', async (t) => {
+test('the connection is closed when a partly sent JSON range response times out', async (t) => {
   const server = await runEtcd(t);
   for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));
   const store = server.member.door.store() as Store;
@@ -117,7 +117,7 @@ test('a JSON stream does not time out if its client has read everything', async 
   leaders.request.destroy();
 });
 
-test('when unread JSON exceeds the limit, other clients wait until the stalled one is dropped', async (t) => {
+test('a stalled client is disconnected when its buffered JSON response blocks other clients', async (t) => {
   const server = await runEtcd(t, { ...UNSLICED_WRITE_RESPONSES, budget: { unreadBytesMax: 1_000_000 } });
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);

@@ -103,7 +103,7 @@ test('the error for an incomplete response says whether the write was applied', 
   assert.deepEqual(failureOf({ isAborted: true }, false), [GRPC_CODES.UNAVAILABLE, false]);
 });
 
-test('large values in a response with a long range are sent without copying', async (t) => {
+test('large values are not copied when a transaction response is sent in chunks', async (t) => {
   const server = await filled(t);
   const store = server.member.door.store() as Store;
   const answer = store.longQuery({

@@ -83,7 +83,7 @@ const sized = (sizes: readonly number[]): fc.Arbitrary<Uint8Array> =>
 const key = sized([0, 1, 127, 128, 300, 16_383, 16_384]);
 const value = sized([0, 1, 127, 128, 16_383, 16_384, 70_000, 2 ** 21 - 1, 2 ** 21]);
 
-test("our client's puts of any size take the fast path and build the same command as the ordinary path", () => {
+test('the fast path builds the same command as the ordinary path for puts of any size', () => {
   fc.assert(
     fc.property(key, value, added, (aKey, aValue, fields) => {
       const isShort = check(PutRequest.encode({ key: aKey, value: aValue, ...fields }));
@@ -130,7 +130,7 @@ test('the fast path never accepts a malformed put that the ordinary path rejects
   );
 });
 
-test('a put with a non-minimal length varint takes the ordinary path', () => {
+test('a put whose length is encoded as an overlong varint does not take the fast path', () => {
   const padded = [
     [0x0a, 0x81, 0x00, 0x61, 0x12, 0x01, 0x62],
     [0x0a, 0x01, 0x61, 0x12, 0x81, 0x00, 0x62],
@@ -167,7 +167,7 @@ test('the fast path encodes a put response exactly like the ordinary encoder', (
   );
 });
 
-test('a plain put gets the same response on the fast and ordinary paths for every outcome', async (t) => {
+test('a plain put gets the same result or error on the fast path as on the ordinary path', async (t) => {
   let end: Result<Response> | number = 0;
   const answering = (door: MemberDoor): MemberDoor =>
     doorWith(door, {
@@ -199,7 +199,7 @@ test('a plain put gets the same response on the fast and ordinary paths for ever
   }
 });
 
-test('the put fast path still checks the size limit, the learner role and the leader requirement', async (t) => {
+test('the fast path for puts enforces the same size, learner and leader checks as the ordinary path', async (t) => {
   const request = { key: Buffer.from('a'), value: Buffer.alloc(100) };
   const small = await runEtcd(t, { requestBytesMax: 50 });
   await assertEtcdError(call(small, Put, request), 'RequestTooLarge');

@@ -15,7 +15,7 @@ async function slicesDone(): Promise<void> {
   while (!slicedWork.isIdle) await nextTurn();
 }
 
-test('large sorted lists queue for memory in order, without delaying other requests', async () => {
+test('large sorted range requests wait in line for memory without delaying other requests', async () => {
   const lists = new SortMemoryLimiter(2 ** 32);
   const begun: string[] = [];
   const ends: (() => void)[] = [];
@@ -55,7 +55,7 @@ test('a transaction whose sorted ranges would not fit into the heap is refused',
   assert.deepEqual([isAccepted(2, 0), begun], [true, 1]);
 });
 
-test('a sorted list can exceed its memory reservation while memory is available', async () => {
+test('a sorted range request can grow its memory reservation if enough memory is free', async () => {
   const lists = new SortMemoryLimiter(64 * MILLION);
   const [first, second] = [lists.reserve(MILLION), lists.reserve(0)];
   assert.deepEqual([first.tryGrow(MILLION), first.tryGrow(MILLION + 1)], [true, false]);

@@ -69,7 +69,7 @@ class Member {
   }
 }
 
-test('a lease renewal soon after a logged one skips the log, and needs a read only on a follower', () => {
+test('only a fraction of frequent lease renewals are written to the Raft log', () => {
   const member = new Member();
   for (let ms = 0; ms < 9_000; ms += 90) assert.equal(member.renew(ms), '9 s');
   assert.deepEqual([member.logged, member.reads], [10, 0]);
@@ -78,7 +78,7 @@ test('a lease renewal soon after a logged one skips the log, and needs a read on
   assert.deepEqual([member.logged, member.reads, member.counted], [20, 90, 180]);
 });
 
-test('a renewal goes through the log if the lease was granted again or the caller lost permission', () => {
+test('a renewal goes through Raft if the lease was recreated or the caller lost permission', () => {
   for (const ttlSeconds of [9, 2, 20]) {
     const member = new Member();
     member.renew(0);
@@ -94,7 +94,7 @@ test('a renewal goes through the log if the lease was granted again or the calle
   assert.deepEqual([member.logged, member.counted], [2, 0]);
 });
 
-test('a renewal goes through the log if the lease is gone, a clock jumped, or members may be too old', () => {
+test('a renewal goes through Raft if the lease is missing, the clock jumped, or the cluster version is old', () => {
   const member = new Member();
   member.renew(0);
   member.renew(10, 5_000);

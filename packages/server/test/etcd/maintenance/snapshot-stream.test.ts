@@ -9,7 +9,7 @@ function next(): never {
   throw new QuorateError('busy', 'rejected', 'the snapshot was read too slowly');
 }
 
-test('an aborted backup fails as unavailable and omits the final checksum', (t) => {
+test('an aborted snapshot stream fails with UNAVAILABLE and omits the final checksum', (t) => {
   const blobs = { isFull: false, send: t.mock.fn(), end: t.mock.fn(), onDrain: () => {} };
   const call = { isCancelled: false, onCancel: () => {} };
   streamSnapshot({ revision: 1, bytesEstimate: 1, next, release: () => {} }, blobs as never, call as never, '3.7.0');

@@ -43,7 +43,7 @@ test('unary responses use proto names, base64 bytes and string int64s, and omit 
   assert.equal(range.body.count, '1');
 });
 
-test('requests can use camelCase, numeric integers and enums, and unknown fields', async (t) => {
+test('requests can contain camelCase names, unquoted integers, numeric enums and unknown fields', async (t) => {
   const server = await runEtcd(t);
   for (const key of ['a', 'b']) await postJson(server, '/v3/kv/put', { key: base64(key) });
   const range = { key: base64('a'), rangeEnd: base64('z'), sortOrder: 2, limit: 1, keysOnly: true, else: { a: [1] } };
@@ -82,7 +82,7 @@ test("the gateway supports Quorate's put extensions: computed values and TTLs", 
   assert.deepEqual([found.grantedTTL, found.keys], ['60', [FOO]]);
 });
 
-test('only the first JSON value in a body is used, and an empty body is an empty message', async (t) => {
+test('the gateway reads only the first JSON value in a body, and accepts an empty body', async (t) => {
   const server = await runEtcd(t);
   await postJson(server, '/v3/kv/put', { key: FOO });
   const { status, body } = await postJson(server, '/v3/kv/range', `{"key":"${FOO}"} {"key":"}" and more`);
@@ -97,7 +97,7 @@ test('the legacy /v3beta prefix behaves like /v3', async (t) => {
   assert.equal((await postJson(server, '/v3beta/kv/range?x=1', { key: FOO })).body.count, '1');
 });
 
-test('an error response has the gRPC code, and the text in both `error` and `message`', async (t) => {
+test('an error response contains the gRPC code and repeats its text in `error` and `message`', async (t) => {
   const server = await runEtcd(t);
   const refused = async (path: string, body: unknown): Promise<unknown> => {
     const answer = await postJson(server, path, body);
@@ -131,7 +131,7 @@ test('HTTP methods other than POST are rejected, as in newer etcd gateways', asy
   }
 });
 
-test('oversized requests are rejected based on their message size, as over gRPC', async (t) => {
+test('the request size limit applies to the protobuf message rather than to its JSON form', async (t) => {
   const server = await runEtcd(t, { requestBytesMax: 10_000 });
   const put = (length: number) => postJson(server, '/v3/kv/put', { key: FOO, value: base64('x'.repeat(length)) });
   assert.equal((await put(9_900)).status, 200);
@@ -169,7 +169,7 @@ test('a request with `Expect: 100-continue` gets `100 Continue`', async (t) => {
   await connection.until(/200 OK[^]*"revision":"2"/);
 });
 
-test('calls fail as unavailable until the member has started', async (t) => {
+test('calls fail with UNAVAILABLE until the member has started', async (t) => {
   const options = {
     messageBytesMax: 1000,
     requestBytesMax: 1000,
@@ -228,7 +228,7 @@ function rawCall(path: string, message: unknown): string {
   return `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 }
 
-test('a half-closed client still gets its response, unless the call could block indefinitely', async (t) => {
+test('half-closing the connection cancels a waiting lock or watch, but not a put', async (t) => {
   const server = await runEtcd(t);
   const answered = await RawConnection.open(server.address);
   answered.socket.end(rawCall('/v3/kv/put', { key: FOO }));
@@ -248,7 +248,7 @@ test('a half-closed client still gets its response, unless the call could block 
   }
 });
 
-test('headers with the metadata prefix are passed as metadata, and a timeout ends the call', async (t) => {
+test('the gateway honors the Grpc-Metadata-* and Grpc-Timeout headers', async (t) => {
   const server = await runEtcd(t, { door: (door) => doorWith(door, { hasLeader: () => false }) });
   const answer = await postJson(server, '/v3/kv/range', { key: FOO }, { 'Grpc-Metadata-hasleader': 'true' });
   assert.deepEqual([answer.status, answer.body.message], [503, 'etcdserver: no leader']);
@@ -283,7 +283,7 @@ test('watch: results stream as JSON lines, and continue after the request body e
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('watch: create, progress and cancel requests work wherever the body is split', async (t) => {
+test('watch: requests are parsed correctly no matter how the body is split into chunks', async (t) => {
   const server = await runEtcd(t);
   const watch = new JsonStream(server, '/v3/watch');
   const create = JSON.stringify({ create_request: { key: FOO, watch_id: '7' } });
@@ -298,7 +298,7 @@ test('watch: create, progress and cancel requests work wherever the body is spli
   await watch.ended();
 });
 
-test('a malformed first message fails a stream, and a later one only ends its input', async (t) => {
+test('a malformed message fails a stream only if it is the first message', async (t) => {
   const server = await runEtcd(t);
   for (const first of ['junk', '[]', '{"create_request":7}', '{"create_request"}', '{"create_request":']) {
     const watch = new JsonStream(server, '/v3/watch');
@@ -318,7 +318,7 @@ test('a malformed first message fails a stream, and a later one only ends its in
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('lease keep-alive: responds to each request in order, and ends with the request body', async (t) => {
+test('lease keep-alive: the stream responds to each request in order until the request body ends', async (t) => {
   const server = await runEtcd(t);
   await postJson(server, '/v3/lease/grant', { ID: '5', TTL: 60 });
   const renewals = new JsonStream(server, '/v3/lease/keepalive');
@@ -352,7 +352,7 @@ test('the gateway streams Snapshot and Observe responses', async (t) => {
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('a stalled client has a bounded queue, and receives everything when it resumes', async (t) => {
+test('output buffered for a stalled client is bounded, and no data is lost', async (t) => {
   const server = await runEtcd(t);
   const watch = new JsonStream(server, '/v3/watch');
   watch.request.end(`{"create_request":{"key":"${FOO}"}}`);
@@ -378,7 +378,7 @@ test('a stalled client has a bounded queue, and receives everything when it resu
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('shutdown ends streams with a reason, and lets unary calls finish', async (t) => {
+test('shutdown ends open streams and waiting Lock calls with a 503 error', async (t) => {
   const server = await runEtcd(t);
   const watch = new JsonStream(server, '/v3/watch');
   watch.send({ create_request: { key: FOO } });

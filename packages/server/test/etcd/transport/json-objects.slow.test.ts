@@ -16,7 +16,7 @@ const cut = (chunks: readonly Uint8Array[], bytesMax = 1e6): { objects: unknown[
   return { objects, results };
 };
 
-test('all JSON objects are extracted wherever the stream is split', () => {
+test('all JSON objects are extracted no matter how the stream is split into chunks', () => {
   const space = fc.constantFrom('', ' ', '\n', '\r\n\t');
   const object = fc.dictionary(fc.string({ unit: 'binary' }), fc.jsonValue());
   const stream = fc.array(fc.tuple(object, space, fc.boolean()), { maxLength: 8 });
@@ -45,14 +45,14 @@ test('a run of backslashes can be split across chunks at any point', () => {
   }
 });
 
-test('input that is not an object is reported after the preceding objects', () => {
+test('the parser returns the preceding objects before it reports input that is not an object', () => {
   for (const junk of ['x', '[', '"', '1', '}', 'null']) {
     const { objects, results } = cut([Buffer.from(`{"a":"}{"} ${junk}`)]);
     assert.deepEqual([objects, results], [[{ a: '}{' }], ['not-an-object']]);
   }
 });
 
-test('an oversized object is reported before it is complete, wherever the stream is split', () => {
+test('an oversized object is rejected before all of it has arrived', () => {
   const object = Buffer.from(JSON.stringify({ a: 'x'.repeat(100) }));
   assert.deepEqual(cut([object], object.length).results, ['ok']);
   assert.deepEqual(cut([object], object.length - 1).results, ['too-large']);

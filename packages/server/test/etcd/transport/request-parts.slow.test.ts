@@ -30,7 +30,7 @@ function statusOf({ client }: RunningEtcd, path: string, message: Buffer): Promi
   });
 }
 
-test('every method rejects a request with too many fields, even unknown ones', async (t) => {
+test('every method rejects a request with too many fields, counting unknown fields', async (t) => {
   const server = await runEtcd(t);
   const unknownField = Buffer.from([0xf8, 0x03, 0]);
   for (const { method } of server.etcd.services) {
@@ -52,7 +52,7 @@ test('every method rejects a request with too many fields, even unknown ones', a
   assert.equal(await statusOf(server, Watch.path, Buffer.from(filters)), PARTS_TEXT);
 });
 
-test("a transaction's total operations are limited, with etcd's error where etcd also rejects it", async (t) => {
+test('a transaction is rejected if it has too many operations in total, including nested operations', async (t) => {
   const server = await runEtcd(t);
   const cases: readonly (readonly [MessageInit<TxnRequest>, string])[] = [
     [nested(26, 26, 26), TOTAL_TEXT],
@@ -70,7 +70,7 @@ test("a transaction's total operations are limited, with etcd's error where etcd
   assert.equal((await call(server, KV.Txn, nested(64, 64))).responses.length, 64);
 });
 
-test('full compare, success and failure lists are accepted at the highest --max-txn-ops', async (t) => {
+test('a transaction can use the full operation limit when --max-txn-ops is set to its maximum', async (t) => {
   const server = await runEtcd(t, { txnOperationsMax: 16_384 });
   const full = {
     compare: times(16_384, { key: bytes('a') }),
@@ -90,7 +90,7 @@ test('decoded operations count towards the memory budget', async (t) => {
   assert.equal((await call(server, KV.Txn, nested(128))).responses.length, 128);
 });
 
-test('a response whose size depends on the store is not built until there is buffer space', async (t) => {
+test('a potentially large response is not built until buffer space is available', async (t) => {
   const { etcd } = await runEtcd(t);
   const context = { metadata: () => undefined, requestBytes: 0, onCancel: () => {} } as unknown as CallContext;
   const names = 'LeaseTimeToLive LeaseLeases UserList UserGet RoleList RoleGet MemberList Alarm Leader'.split(' ');
@@ -114,7 +114,7 @@ test('a response whose size depends on the store is not built until there is buf
 const compare = (count: number) =>
   times(count, { key: bytes('a/'), rangeEnd: bytes('a0'), result: 'GREATER' as const });
 
-test('the ranges of a transaction cover a bounded number of keys', async (t) => {
+test('a transaction is rejected if its ranges cover too many keys', async (t) => {
   const server = await runEtcd(t);
   for (let batch = 0; batch < 80; batch++) {
     const success = Array.from({ length: 100 }, (_, at) => ({ requestPut: { key: bytes(`a/${batch}/${at}`) } }));
@@ -136,7 +136,7 @@ test('the ranges of a transaction cover a bounded number of keys', async (t) => 
   await refuses({ success: times(50, inner) });
 });
 
-test("overlapping rate-limit prefixes count towards a transaction's key scan limit", async (t) => {
+test('a transaction is rejected if its TAKE_SLOT operations would scan too many keys', async (t) => {
   const server = await runEtcd(t);
   const prefix = `a/${'1'.repeat(100)}`;
   for (let batch = 0; batch < 30; batch++) {

@@ -76,7 +76,7 @@ class FullQueue implements Duplex<WatchRequest, WatchResponse> {
   end(): void {}
 }
 
-test('each watch is confirmed first, with a client-chosen id or a sequential one from 0', async (t) => {
+test('watches get sequential ids starting at 0 unless the client chooses an id', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
@@ -93,7 +93,7 @@ test('each watch is confirmed first, with a client-chosen id or a sequential one
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test("an invalid watch is created and cancelled in one response, with etcd's reason", async (t) => {
+test('an invalid watch request gets one response with both `created` and `canceled` set, as in etcd', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), watchId: 7 });
@@ -122,7 +122,7 @@ test('creating a watch fails when the watcher limit is reached', async (t) => {
   watching.stream.cancel();
 });
 
-test("a compacted watch's id stays reserved until the client cancels it, as in etcd", async (t) => {
+test('the id of a compacted watch stays reserved until the client cancels the watch, as in etcd', async (t) => {
   const server = await runEtcd(t);
   for (const value of ['1', '2', '3']) await put(server, 'a', value);
   await call(server, Compact, { revision: 3 });
@@ -141,7 +141,7 @@ test("a compacted watch's id stays reserved until the client cancels it, as in e
   watching.stream.cancel();
 });
 
-test('an empty key watches from the first key, and a zero-byte range end is unbounded', async (t) => {
+test('a watch treats an empty key as no lower bound, and a NUL range end as no upper bound', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ rangeEnd: bytes('\0') });
@@ -210,7 +210,7 @@ test('a watch from a future revision reports no events or progress until that re
   watching.stream.cancel();
 });
 
-test('watch filters drop events, and suppress responses that become empty', async (t) => {
+test('a watch omits filtered events and sends no response if all events are filtered out', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), filters: ['NOPUT'] });
@@ -227,7 +227,7 @@ test('watch filters drop events, and suppress responses that become empty', asyn
   watching.stream.cancel();
 });
 
-test('a delete event has only the key and revision, plus the previous key-value on request', async (t) => {
+test('update and delete events include the previous value when the watch sets prev_kv', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), prevKv: true });
@@ -247,7 +247,7 @@ test('a delete event has only the key and revision, plus the previous key-value 
   watching.stream.cancel();
 });
 
-test('a keys_only watch gets no values, even when another watch does', async (t) => {
+test('a keys_only watch receives no values even if another watch requests them', async (t) => {
   const server = await runEtcd(t);
   const [bare, full] = [new WatchCall(server), new WatchCall(server)];
   bare.create({ key: bytes('a'), prevKv: true, keysOnly: true });
@@ -287,7 +287,7 @@ test('large watch responses are fragmented for clients that support fragments', 
   watching.stream.cancel();
 });
 
-test('a revision with thousands of events arrives intact over gRPC, in fragments and as JSON', async (t) => {
+test('a revision with thousands of events arrives intact over both gRPC and JSON', async (t) => {
   const server = await runEtcd(t, { requestBytesMax: 20_000 });
   const keys = Array.from({ length: 3_000 }, (_, at) => `k${1_000 + at}`);
   // Some values are large enough to be sent from the store's memory.
@@ -320,7 +320,7 @@ test('a revision with thousands of events arrives intact over gRPC, in fragments
   json.request.destroy();
 });
 
-test('a congested watch stream sends one large revision each time it drains', async (t) => {
+test('a watch stream under backpressure sends large revisions one at a time', async (t) => {
   const server = await runEtcd(t);
   const { member } = server;
   const prefixes = ['a', 'b', 'c'];
@@ -348,7 +348,7 @@ test('a congested watch stream sends one large revision each time it drains', as
   }
 });
 
-test('progress is reported on request, once for the stream, after all events up to that revision', async (t) => {
+test('a progress request gets a single response after all earlier events have been sent', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.send({ progressRequest: {} });
@@ -380,7 +380,7 @@ test('periodic progress notifications go to idle watches that requested them', a
   watching.stream.cancel();
 });
 
-test('progress notifications keep an idle watch ahead of compaction, and are sent on shutdown', async (t) => {
+test('an idle watch gets progress notifications on compaction and on shutdown', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   for (const progressNotify of [false, true]) {
@@ -433,7 +433,7 @@ test('watches continue after the client half-closes the stream', async (t) => {
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('a stream that requires a leader is rejected without one, and ends after prolonged leader loss', async (t) => {
+test('a stream that requires a leader fails when the cluster remains leaderless', async (t) => {
   let listener: ((leaderId: number) => void) | undefined;
   let hasLeader = false;
   const server = await runEtcd(t, {
@@ -525,7 +525,7 @@ test('a watch stream holds back events while its send queue is full, and loses n
   session.close();
 });
 
-test('no watcher is leaked if the stream closes while confirming a watch', async (t) => {
+test('no watcher is leaked if the stream closes while a watch is being created', async (t) => {
   const { member } = await runEtcd(t);
   const headers = new Headers(member.door);
   const { watchTimes } = new CallCounts();
@@ -540,7 +540,7 @@ test('no watcher is leaked if the stream closes while confirming a watch', async
   assert.equal(member.metrics().watchers, 0);
 });
 
-test('a lagging watch gets batches of up to 1,000 revisions with a current header, as in etcd', async (t) => {
+test('a lagging watch catches up in batches of up to 1,000 revisions, as in etcd', async (t) => {
   const server = await runEtcd(t);
   // Clients accept messages of up to 4 MiB, so only two of these 1.4 MB values fit into one message. The eight puts
   // therefore arrive in four messages.
@@ -565,7 +565,7 @@ test('a lagging watch gets batches of up to 1,000 revisions with a current heade
   watching.stream.cancel();
 });
 
-test('lagging watches share a bounded event buffer, and cancelling one frees its share', async (t) => {
+test('cancelling a lagging watch frees its space in the shared event buffer', async (t) => {
   const server = await runEtcd(t);
   const success = Array.from({ length: 100 }, (_, at) => ({ requestPut: { key: bytes(`a${at}`) } }));
   await Promise.all(Array.from({ length: 250 }, () => call(server, SERVICES['etcdserverpb.KV'].Txn, { success })));
@@ -619,7 +619,7 @@ test('a malformed message ends the stream and its watches', async (t) => {
   assert.equal(server.member.metrics().watchers, 0);
 });
 
-test('when the server stops, watches end as unavailable', async (t) => {
+test('watches end with UNAVAILABLE when the server stops', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
