@@ -18,7 +18,7 @@ function emptied(...names: readonly string[]): string {
   return dir;
 }
 
-test('files created by file managers block neither a first start nor a restore', async (t) => {
+test('a data directory counts as empty if it contains only files left by a desktop file manager', async (t) => {
   for (const folder of ['wal', 'snapshots']) emptied('first', folder);
   const first = await open({ dir: emptied('first') });
   t.after(() => first.close());

@@ -135,7 +135,7 @@ function currentBoot(): string {
 }
 
 describe('data directory lock', () => {
-  test('the owner of a vanished lock file counts as dead, unless the file was only revoked', () =>
+  test('a lock owner is considered dead if its lock file was deleted, but not if it was renamed to .taken', () =>
     withFolder(async (folder) => {
       const [name, own] = [`lock-${process.pid}-7`, describeThisProcess(folder, true)];
       assert.equal((await checkLockOwner(folder, name, own)).state, 'dead');
@@ -143,7 +143,7 @@ describe('data directory lock', () => {
       assert.notEqual((await checkLockOwner(folder, name, own)).state, 'dead');
     }));
 
-  test('[D2] a directory can be locked once in a process, and again after its release', () =>
+  test('[D2] a process cannot lock the same directory again until it releases the lock', () =>
     withFolder(async (folder) => {
       const lock = await lockDirectory(folder);
       await assert.rejects(lockDirectory(join(folder, '.')), refusedFor(process.pid));
@@ -153,7 +153,7 @@ describe('data directory lock', () => {
       await lockAndRelease(folder);
     }));
 
-  test("[D2] a second process is refused with the holder's pid until the lock is released", () =>
+  test("[D2] a second process gets an error with the holder's pid while the lock is held", () =>
     withFolder((folder) =>
       withHolder(folder, [], async (holder) => {
         await assert.rejects(lockDirectory(folder), refusedFor(holder.child.pid));
@@ -173,7 +173,7 @@ describe('data directory lock', () => {
     }),
   );
 
-  test('a lock file that cannot be removed does not keep its holder from exiting', () =>
+  test('a lock holder can exit even if its lock file cannot be removed', () =>
     withFolder(async (folder) => {
       const lock = await lockDirectory(folder);
       const [claim = ''] = fs.readdirSync(folder).filter((name) => !name.endsWith('.held'));
@@ -184,7 +184,7 @@ describe('data directory lock', () => {
       assert.deepEqual(fs.readdirSync(folder), [claim]);
     }));
 
-  test('[D2] a directory with a long path can be locked too', () =>
+  test('[D2] a directory with a long path can be locked', () =>
     withFolder(async (root) => {
       const folder = join(root, 'a'.repeat(100), 'b'.repeat(100));
       fs.mkdirSync(folder, { recursive: true });
@@ -194,7 +194,7 @@ describe('data directory lock', () => {
       await lockAndRelease(folder);
     }));
 
-  test('[D2] a container is refused while another container holds the lock', { skip: containerSkip }, () =>
+  test('[D2] a container cannot acquire a lock that another container holds', { skip: containerSkip }, () =>
     withFolder((folder) =>
       withHolder(folder, CONTAINER, async () => {
         // The lock holder and this second process run in separate containers, so both have process id 1.
@@ -204,7 +204,7 @@ describe('data directory lock', () => {
     ),
   );
 
-  test('[D2] a thread holds the lock exclusively and releases it however it exits', (t) =>
+  test("[D2] a worker thread's lock is released when the thread crashes or is terminated", (t) =>
     withFolder(async (folder) => {
       const script = `
         const { parentPort, workerData } = require('node:worker_threads');
@@ -242,7 +242,7 @@ describe('data directory lock', () => {
 });
 
 describe('data directory lock: lock files from version 0.1.0', { skip: linuxSkip }, () => {
-  test("[D2] a running process's lock is respected", () =>
+  test('[D2] a lock is not taken over while its owner is running', () =>
     withFolder(async (folder) => {
       const pid = process.ppid;
       oldClaim(folder, { pid, startTime: startTimeOf(pid), boot: currentBoot() });
@@ -258,7 +258,7 @@ describe('data directory lock: lock files from version 0.1.0', { skip: linuxSkip
     }),
   );
 
-  test('[D2] the lock of a process that is not visible is respected while its log is being written', (t) =>
+  test('[D2] a lock is not taken over while the log is being written, even if its owner cannot be found', (t) =>
     withFolder(async (folder) => {
       const claim = { pid: process.ppid, startTime: '1', boot: currentBoot() };
       oldClaim(folder, claim);
@@ -296,7 +296,7 @@ describe('data directory lock: a holder on another machine', () => {
   const far = { pid: 1, startTime: '7', boot: 'that machine\u2019s', host: 'far', isLocal: false, isHeld: true };
   const NAME = 'lock-1-4711';
 
-  test('[D2] keeps the lock only as long as it renews it', (t) =>
+  test('[D2] keeps the lock until it stops renewing the lock file', (t) =>
     withFolder(async (folder) => {
       const claim = join(folder, NAME);
       fs.writeFileSync(claim, JSON.stringify(far));
@@ -314,7 +314,7 @@ describe('data directory lock: a holder on another machine', () => {
       assert.deepEqual(fs.readdirSync(folder), []);
     }));
 
-  test('[D2] is notified when its lock is taken away', () =>
+  test('[D2] is notified when its lock file is deleted', () =>
     withFolder((folder) =>
       withHolder(folder, [], async (holder) => {
         for (const name of fs.readdirSync(folder)) fs.unlinkSync(join(folder, name));
@@ -323,7 +323,7 @@ describe('data directory lock: a holder on another machine', () => {
       }),
     ));
 
-  test('[D2] writes nothing after a pause during which it lost the lock', () =>
+  test('[D2] does not write again if it lost the lock while paused', () =>
     withFolder(async (folder) => {
       const takeoverTimeoutMs = 40;
       const lost: DiskError[] = [];
@@ -348,7 +348,7 @@ describe('data directory lock: a holder on another machine', () => {
       lock.release();
     }));
 
-  test("[D2] a process that paused during a takeover does not touch the next holder's log", () =>
+  test("[D2] cannot overwrite the next holder's log after being paused in the middle of a takeover", () =>
     withFolder(async (folder) => {
       const taken = join(folder, `${NAME}.taken`);
       fs.writeFileSync(taken, JSON.stringify(far));

@@ -90,7 +90,7 @@ describe('file disk', () => {
     }
   });
 
-  test('close() waits for operations in progress and for those that they start', async () => {
+  test('close() waits for pending operations, including any started by their callbacks', async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root);
@@ -113,7 +113,7 @@ describe('file disk', () => {
     }
   });
 
-  test('an error thrown by a completion callback reaches `escaped`, and the disk keeps working', async () => {
+  test('an error thrown by a completion callback is passed to onCallbackError', async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root);
@@ -132,7 +132,7 @@ describe('file disk', () => {
     }
   });
 
-  test('a short write runs synchronously only if that is allowed and the disk has been fast', {
+  test('a small write runs synchronously only if blocking writes are enabled and the disk is fast', {
     skip: WITHOUT_SYNCED_WRITES,
   }, async () => {
     const root = temporaryFolder();
@@ -164,7 +164,9 @@ describe('file disk', () => {
     }
   });
 
-  test('a failed write on the main thread calls back asynchronously', { skip: WITHOUT_SYNCED_WRITES }, async () => {
+  test('a failed blocking write still invokes its callback asynchronously', {
+    skip: WITHOUT_SYNCED_WRITES,
+  }, async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root, QUICK);
@@ -188,7 +190,7 @@ describe('file disk', () => {
     }
   });
 
-  test('a disk counts as fast after several fast writes, until a slow one occurs', () => {
+  test('a disk is considered fast only while its average write latency is low', () => {
     const pace = new AverageWriteLatency();
     const writesUntilQuick = (): number => {
       let writes = 0;
@@ -220,7 +222,7 @@ describe('file disk', () => {
     }
   });
 
-  test('the log and the identity work on real files, across restarts and many segments', async () => {
+  test('the write-ahead log and the member identity are recovered from real files after a restart', async () => {
     const root = temporaryFolder();
     try {
       const identity = { clusterId: 1, memberId: 2, name: 'one', instance: 'x' };
@@ -259,7 +261,7 @@ describe('file disk', () => {
     }
   });
 
-  test('files keep their content when there are more than the open-file limit', async () => {
+  test('writes succeed when the number of files exceeds the limit on open files', async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root);
@@ -287,7 +289,7 @@ describe('file disk', () => {
     }
   });
 
-  test('paths that leave the directory fail an assertion', () => {
+  test('a path outside the data directory causes an assertion failure', () => {
     const disk = new FileDisk(tmpdir());
     assert.throws(() => disk.size('../x'), /not a path within/);
     assert.throws(() => disk.size('/etc/passwd'), /not a path within/);
@@ -295,7 +297,7 @@ describe('file disk', () => {
 });
 
 describe('node platform', () => {
-  test('latin1 text of any length and content can be read back', () => {
+  test('Latin-1 text of any length survives a round trip', () => {
     for (const length of [0, 1, 12, 13, 47, 48, 49, 300]) {
       const bytes = Uint8Array.from({ length: length + 2 }, (_, i) => (i * 37) & 0xff);
       const text = nodePlatform.latin1(bytes, 1, length + 1);
@@ -319,7 +321,7 @@ describe('node platform', () => {
     assert.ok(neighbour.every((byte) => byte === 3));
   });
 
-  test('allocate() accepts only whole numbers of bytes', () => {
+  test('allocate() rejects a byte count that is not a non-negative integer', () => {
     for (const bytes of [Number.NaN, -1, 0.5, Number.POSITIVE_INFINITY, undefined, '5', null]) {
       assert.throws(() => nodePlatform.allocate(bytes as number), RangeError);
     }
@@ -334,7 +336,7 @@ describe('node platform', () => {
     }
   });
 
-  test('the checksum continues from its seed', () => {
+  test('crc32() can compute a checksum incrementally', () => {
     const bytes = new TextEncoder().encode('123456789');
     assert.equal(nodePlatform.crc32(bytes, 0), 0xcbf43926);
     assert.equal(nodePlatform.crc32(bytes.subarray(4), nodePlatform.crc32(bytes.subarray(0, 4), 0)), 0xcbf43926);

@@ -11,7 +11,7 @@ after(() => rmSync(folder, { recursive: true }));
 
 const KiB = 1024;
 
-test('every byte of the range is overwritten with zero, and no byte outside it', async () => {
+test('fillWithZeros() zeroes exactly the given byte range', async () => {
   const file = join(folder, 'filled');
   for (const end of [7, 8, 64 * KiB + 6, 64 * KiB + 7, 64 * KiB + 8, 1024 * KiB + 7, 2200 * KiB + 1]) {
     writeFileSync(file, Buffer.alloc(end + 100, 0xff));
@@ -22,7 +22,7 @@ test('every byte of the range is overwritten with zero, and no byte outside it',
   }
 });
 
-test('if a write fails, the caller gets the error once', async () => {
+test('fillWithZeros() reports a write error only once', async () => {
   const file = join(folder, 'read-only');
   writeFileSync(file, '');
   const fd = openSync(file, 'r');

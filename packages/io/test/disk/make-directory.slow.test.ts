@@ -35,7 +35,7 @@ describe('makeFolder()', () => {
     }
   });
 
-  test('fails if a file or a broken link is in the way', async () => {
+  test('fails if the path contains a regular file or a broken symlink', async () => {
     const file = path.join(root, 'file');
     writeFileSync(file, '');
     for (const folder of [file, path.join(file, 'x'), path.join(file, 'x', 'y')]) {
@@ -46,7 +46,9 @@ describe('makeFolder()', () => {
     await assert.rejects(makeFolder(link), { code: 'EEXIST', path: link });
   });
 
-  test('fails immediately where no directory can be created', { skip: procSkip }, async () => {
+  test('fails immediately for a path under /proc, where directories cannot be created', {
+    skip: procSkip,
+  }, async () => {
     for (const folder of ['/proc/nothing', '/proc/nothing/below', '/proc/self/nothing/../..']) {
       const message = /mkdir '\/proc\/(?:self\/)?nothing'/;
       await assert.rejects(makeFolder(folder), { code: 'ENOENT', message });
@@ -65,7 +67,7 @@ describe('makeFolder()', () => {
     });
   });
 
-  test('fails at once in a removed working directory', async () => {
+  test('fails immediately if the working directory has been deleted', async () => {
     const gone = path.join(root, 'gone');
     const before = process.cwd();
     mkdirSync(gone);
@@ -78,7 +80,7 @@ describe('makeFolder()', () => {
     }
   });
 
-  test('names a read-only file system as the cause', { skip: mountSkip }, () => {
+  test('reports the cause when the file system is read-only', { skip: mountSkip }, () => {
     const module = new URL('../../src/disk/make-directory.js', import.meta.url).href;
     const script = `const { makeFolder } = await import('${module}'); await makeFolder('${root}/data/below').catch(({ message }) => console.log(message))`;
     const command = `mount -t tmpfs -o ro none '${root}' && exec '${process.execPath}' --input-type=module -e "$0"`;

@@ -91,7 +91,7 @@ const withoutNull = (original: Call): Call => {
   };
 };
 
-diskContract('files, with callbacks that get undefined instead of null on success', async () => {
+diskContract('file disk when fs callbacks receive undefined instead of null on success', async () => {
   const restore = replace(CALLS, withoutNull);
   const root = temporaryFolder();
   const disk = new FileDisk(root);
@@ -105,8 +105,8 @@ diskContract('files, with callbacks that get undefined instead of null on succes
   };
 });
 
-describe('a disk on other systems', () => {
-  test('a member starts and writes if callbacks get undefined instead of null on success', () =>
+describe('file disk on other platforms', () => {
+  test('a member works when fs callbacks receive undefined instead of null on success', () =>
     withFolder(async (dir) => {
       const restore = replace(CALLS, withoutNull);
       try {
@@ -134,7 +134,7 @@ describe('a disk on other systems', () => {
       }),
     ));
 
-  test('a brief shortage of file handles only delays an operation', () =>
+  test('an operation still succeeds after a temporary shortage of file handles', () =>
     withDisk(async (disk) => {
       for (const code of ['EMFILE', 'ENFILE']) {
         const restore = replace(['open'], (original) => failing(code, 2)(original));
@@ -159,7 +159,7 @@ describe('a disk on other systems', () => {
       }
     }));
 
-  test('a file system that cannot sync directories causes an error with advice', () =>
+  test('open() recommends a local disk if the file system does not support fsync', () =>
     withFolder(async (dir) => {
       const restore = replace(['fsync'], failing('EINVAL', Number.POSITIVE_INFINITY));
       try {
@@ -173,7 +173,7 @@ describe('a disk on other systems', () => {
       }
     }));
 
-  test('a directory on a missing drive is refused at once', async () => {
+  test('creating a directory on a nonexistent Windows drive fails immediately', async () => {
     await assert.rejects(
       missingDirectories(
         'Q:\\data\\one',

@@ -62,7 +62,7 @@ class Claims implements ForeignLockFiles {
 }
 
 describe('the holder of a shared directory', () => {
-  test('considers its lock possibly lost after half the takeover timeout without a renewal', () => {
+  test('assumes that its lock may be lost after failing to renew it for half the takeover timeout', () => {
     const held = new Held();
     held.nowMs = TAKEOVER_TIMEOUT_MS / 2;
     assert.equal(held.folder.mayBeLost, false);
@@ -72,7 +72,7 @@ describe('the holder of a shared directory', () => {
     assert.equal(held.folder.mayBeLost, false);
   });
 
-  test('[D2] is notified once that its lock is gone, and never regains it', () => {
+  test('[D2] treats its lock as permanently lost even if the lock file reappears', () => {
     const held = new Held();
     held.isThere = false;
     const answers: (string | undefined)[] = [];
@@ -86,7 +86,7 @@ describe('the holder of a shared directory', () => {
 });
 
 describe('a process taking over a shared directory', () => {
-  test('revokes the existing locks once none has been renewed for long enough', () => {
+  test('revokes the existing locks if they are not renewed within the takeover timeout', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     assert.equal(takeover.poll(TAKEOVER_TIMEOUT_MS - 1), undefined);
@@ -94,7 +94,7 @@ describe('a process taking over a shared directory', () => {
     assert.deepEqual([...claims.taken.keys()], ['a', 'b']);
   });
 
-  test('[D2] gives up when a lock file changes', () => {
+  test('[D2] gives up when a current holder renews its lock', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.signs.set('b', '2');
@@ -102,7 +102,7 @@ describe('a process taking over a shared directory', () => {
     assert.equal(claims.taken.size, 0);
   });
 
-  test('[D2] restores every lock file if one was renewed at the last moment', () => {
+  test('[D2] restores the revoked lock files if a holder renews its lock during the revocation', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.onTake = (claim) => {
@@ -112,7 +112,7 @@ describe('a process taking over a shared directory', () => {
     assert.deepEqual([...claims.signs.keys()], ['a', 'b']);
   });
 
-  test('ignores a lock that its holder has since released', () => {
+  test('ignores a lock that is released during the takeover', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.signs.delete('a');

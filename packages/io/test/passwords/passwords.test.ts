@@ -20,7 +20,7 @@ test('a password that bcrypt would truncate is hashed with scrypt', async () => 
   assert.equal(await verifyPassword('x'.repeat(72), hash), false);
 });
 
-test('a malformed or excessively expensive hash matches no password', async () => {
+test('password verification fails if the hash is malformed or too expensive to compute', async () => {
   const hash = await hashPassword('a', 4);
   for (const other of [hash.replace('$04$', '$31$'), hash.replace('$04$', '$00$'), hash.slice(0, -1), `${hash}x`]) {
     assert.equal(await verifyPassword('a', other), false);

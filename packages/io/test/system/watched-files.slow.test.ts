@@ -44,7 +44,7 @@ test('the file watcher detects writes, renames and Kubernetes symlink swaps', as
   }
 });
 
-test('a busy log file in the same directory does not postpone the change notification', async (t) => {
+test('constant writes to another file in the directory do not postpone the change notification', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-watched-'));
   let isNoticed = false;
   const watched = new WatchedFiles([path.join(dir, 'settings.env')], () => (isNoticed = true));

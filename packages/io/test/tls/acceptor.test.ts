@@ -38,12 +38,12 @@ function silent(port: number, head: readonly number[]): Promise<Socket> {
   return new Promise((resolve) => socket.once('close', () => resolve(socket)).resume());
 }
 
-test('GHSA-6vch-q96h-7gc3: a client with an unfinished handshake is disconnected, even while queued', async (t) => {
+test('GHSA-6vch-q96h-7gc3: a client that does not finish its handshake in time is disconnected', async (t) => {
   const [port] = await accepting(t, 1, 100);
   await Promise.all([silent(port, []), silent(port, [0x16, 3, 1]), silent(port, [0x16, 3, 1, 0, 200])]);
 });
 
-test('clients beyond the handshake limit are queued, and all are served', async (t) => {
+test('clients that exceed the limit on concurrent handshakes are queued and served later', async (t) => {
   const [port, ca] = await accepting(t, 2, 5_000);
   const greetings = Array.from({ length: 20 }, async () => {
     const socket = connectSecurely({ port, host: '127.0.0.1', ca: ca.pair.cert });

@@ -78,7 +78,7 @@ function sending({ cert, key }: KeyPair, ...chain: readonly TestCa[]): KeyPair {
 const REVOKED = 'its certificate is revoked';
 const UNKNOWN = /^its certificate is not valid: its CA is not in the CA file/;
 
-test('a CA file with only an intermediate accepts its clients, but not those of a sibling CA', async (t) => {
+test('trusting an intermediate CA does not extend trust to other CAs under the same root', async (t) => {
   const root = new TestCa(t, 'root');
   const [ours, sister] = [new TestCa(t, 'ours', root), new TestCa(t, 'sister', root)];
   const visit = await port(t, { caFile: ours.caFile });
@@ -87,7 +87,7 @@ test('a CA file with only an intermediate accepts its clients, but not those of 
   assert.match(await visit(sending(sister.issue('eve', 'client'), sister, root)), UNKNOWN);
 });
 
-test('a leaf certificate in the CA file accepts only that certificate', async (t) => {
+test('adding a leaf certificate to the CA file makes only that certificate trusted', async (t) => {
   const ca = new TestCa(t);
   const anna = ca.issue('anna', 'client');
   const visit = await port(t, { caFile: anna.certFile });
@@ -95,7 +95,7 @@ test('a leaf certificate in the CA file accepts only that certificate', async (t
   assert.match(await visit(ca.issue('eve', 'client')), UNKNOWN);
 });
 
-test("a member's chain is accepted in any order, and a sibling CA cannot certify members", async (t) => {
+test("a member's certificate chain can be in any order, but must lead to the peer CA", async (t) => {
   const root = new TestCa(t, 'root');
   const [ofMembers, sister] = [new TestCa(t, 'members', root), new TestCa(t, 'sister', root)];
   const upper = new TestCa(t, 'upper', ofMembers);
@@ -107,7 +107,7 @@ test("a member's chain is accepted in any order, and a sibling CA cannot certify
   assert.equal(await visit(sending(sister.issue('n3', 'server'), sister)), 'user n3');
 });
 
-test("a certificate that merely names the peer CA as its issuer is not accepted as a member's", async (t) => {
+test('a certificate that falsely claims to be issued by the peer CA does not authenticate a member', async (t) => {
   const [clients, members] = [new TestCa(t, 'clients'), new TestCa(t, 'members')];
   const visit = await port(t, { caFile: clients.caFile }, { caFile: members.caFile });
   // The link has the name and the key of the clients' CA, and its signer has merely the name of the members' CA.
@@ -122,7 +122,7 @@ test("a certificate that merely names the peer CA as its issuer is not accepted 
   assert.equal(await visit({ key, cert: cert + link.cert }), 'user anna');
 });
 
-test('revoking an intermediate rejects its clients, even if it is in the CA file', async (t) => {
+test('certificates from a revoked intermediate CA are rejected even if the CA file lists that CA', async (t) => {
   const root = new TestCa(t, 'root');
   const issuing = new TestCa(t, 'issuing', root);
   const crlFile = root.write('list', root.revoke({ certFile: issuing.caFile }));
@@ -158,7 +158,7 @@ function numbered(ca: TestCa, name: string): IssuedFiles {
   return openssl(ca, name, ['-newkey', 'ed25519', '-subj', `/CN=${name}`, '-set_serial', '0x1000']);
 }
 
-test('a serial number shared by two CAs is revoked only for the CA that issued the CRL', async (t) => {
+test("a CRL does not revoke another CA's certificate that has the same serial number", async (t) => {
   const [one, other] = [new TestCa(t, 'one'), new TestCa(t, 'other')];
   const [anna, bob, carol] = [numbered(one, 'anna'), numbered(other, 'bob'), other.issue('carol', 'client')];
   const caFile = one.write('both', one.pair.cert + other.pair.cert);
@@ -168,7 +168,7 @@ test('a serial number shared by two CAs is revoked only for the CA that issued t
   assert.equal(await (await port(t, { caFile, crlFile: one.write('next', one.revoke(carol)) }))(carol), REVOKED);
 });
 
-test('an expired certificate cannot reconnect through session resumption', async (t) => {
+test('a client with an expired certificate cannot reconnect through session resumption', async (t) => {
   const ca = new TestCa(t);
   const visit = await port(t, { caFile: ca.caFile });
   const brief = makeCertificate({ commonName: 'anna', use: 'client', days: 3 / 86_400 }, ca.pair);
@@ -200,7 +200,7 @@ test('a client with a server-only certificate is rejected with a clear reason', 
   ]);
 });
 
-test('an outgoing connection can trust just an intermediate, and closes when a new CRL revokes it', async (t) => {
+test("an outgoing connection is closed when a new CRL revokes the server's certificate", async (t) => {
   const root = new TestCa(t, 'root');
   const [ours, sister] = [new TestCa(t, 'ours', root), new TestCa(t, 'sister', root)];
   const credentials = await load(t, { caFile: ours.caFile, optionalCrlFile: path.join(ours.dir, 'list') });
@@ -224,7 +224,7 @@ test('an outgoing connection can trust just an intermediate, and closes when a n
   await assert.rejects(once(transport.dial(address), 'data'), { message: REVOKED });
 });
 
-test("a wildcard certificate matches the source address's canonical name in the hosts file", async (t) => {
+test("a wildcard certificate is matched against the peer's canonical host name from the hosts file", async (t) => {
   // reverse() returns only the aliases of such a line.
   t.mock.method(dns, 'reverse', () => Promise.resolve(['m0']));
   t.mock.method(dns, 'lookupService', () => Promise.resolve({ hostname: 'm0.kv.test', service: '0' }));
@@ -239,7 +239,7 @@ test("a wildcard certificate matches the source address's canonical name in the 
   assert.deepEqual([await from('*.kv.test'), await from('*.other.test')], [true, false]);
 });
 
-test('a certificate file without intermediates is completed from the CA file', async (t) => {
+test('intermediate certificates missing from the certificate file are taken from the CA file', async (t) => {
   const root = new TestCa(t, 'root');
   const upper = new TestCa(t, 'upper', root);
   const issuing = new TestCa(t, 'issuing', upper);
@@ -255,7 +255,7 @@ test('a certificate file without intermediates is completed from the CA file', a
   await once(socket, 'secureConnect');
 });
 
-test('a client that disconnects during its handshake is not reported, but a silent one is', async (t) => {
+test('a handshake timeout is reported, but a client disconnect during the handshake is not', async (t) => {
   const reasons: string[] = [];
   const acceptor = new TlsAcceptor({
     credentials: await load(t, {}),

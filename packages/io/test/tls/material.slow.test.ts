@@ -58,7 +58,7 @@ function authority(days: number): string {
   return makeCertificate({ commonName: `CA ${days}`, use: 'ca', days }).cert;
 }
 
-test('CA expiry is monitored, ignoring leftover CAs that have already expired', async (t) => {
+test('the reported expiry date is the earliest one, ignoring CAs that have already expired', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('a', 'server');
   const soon = authority(1);

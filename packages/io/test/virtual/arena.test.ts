@@ -31,7 +31,7 @@ test('allocated arrays do not overlap', () => {
   }
 });
 
-test('a file reads as zeros where it was not written, whatever its memory contained', () => {
+test('the unwritten parts of a file read as zeros even when its memory is reused', () => {
   const former = new Arena();
   for (let i = 0; i < 8; i += 1) former.allocate(BLOCK_BYTES / 4).fill(0xff);
   former.release();

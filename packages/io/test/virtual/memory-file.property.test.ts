@@ -80,7 +80,7 @@ function check(steps: readonly Step[]): void {
   assert.deepEqual(file.read(0, file.sizeBytes), plain.shown);
 }
 
-test('a growing file keeps its content, before and after a crash', () => {
+test('a file keeps its content as it grows, even across a crash', () => {
   const grow = resize.map(({ sizeBytes }): Step => ({ do: 'resize', sizeBytes: BYTES_MAX * 2 + sizeBytes }));
   const steps = fc.array(fc.oneof(write, read, sync, crash), {
     maxLength: 30,
@@ -104,7 +104,7 @@ test('a durable truncation discards the old content, even if the file grows agai
   );
 });
 
-test('a torn file has all writes up to some point, and none after it', () => {
+test('a simulated torn write keeps only a prefix of the unsynced bytes', () => {
   fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 1, max: BYTES_MAX }), { minLength: 1, maxLength: 5 }),
