@@ -17,7 +17,7 @@ test('durations are formatted in the largest suitable unit', () => {
   assert.equal(all(spans.map(formatDuration)), '0 ms | <0.1 ms | 0.4 ms | 1 s | 2.5 s | 59 s | 1 min | 3 h | 3 days');
 });
 
-test('times are formatted as relative or UTC, and invalid times are labelled', () => {
+test('timestamps are formatted as relative times or in UTC, and invalid timestamps are labelled', () => {
   assert.equal(all([-90_000, 0, 5000].map((at) => formatRelative(at, 0))), '1 min ago | now | in 5 s');
   assert.equal(formatTime(Date.UTC(2026, 0, 31, 12, 3), 'utc'), '2026-01-31 12:03:00 UTC');
   assert.equal(formatTime(1e20), 'an invalid time');

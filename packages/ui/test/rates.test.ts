@@ -33,7 +33,7 @@ function lastPoint(samples: readonly { overview: Overview }[]): unknown[] {
   return [writes, reads, writeP50];
 }
 
-test('a percentile is interpolated within its bucket, and is null without samples', () => {
+test('a percentile is interpolated within its histogram bucket, or is null if there are no samples', () => {
   assert.equal(percentile({ bounds: BOUNDS, cumulative: [50, 50, 100, 100] }, 0.75), 3);
   assert.equal(percentile({ bounds: BOUNDS, cumulative: [0, 0, 0, 9] }, 0.5), 4);
   assert.equal(percentile({ bounds: BOUNDS, cumulative: [0, 0, 0, 0] }, 0.5), null);
@@ -43,7 +43,7 @@ test('writes are counted once per cluster, and reads are summed over all members
   assert.deepEqual(lastPoint([10, 11, 12].map((second) => sampleAt(second))), [100, 20, 1.5]);
 });
 
-test('a member that restarts and catches up causes neither a spike nor a negative rate', () => {
+test('a member restart does not cause a spike or a negative value in the rates', () => {
   const restarted = [figuresAt(1, { run: 2 }), figuresAt(2, { run: 2, revision: 1200, appliedIndex: 1200 })];
   assert.deepEqual(lastPoint([sampleAt(10), sampleAt(11, restarted[0])]), [100, 10, 1.5]);
   assert.deepEqual(lastPoint([sampleAt(10), sampleAt(11, restarted[0]), sampleAt(12, restarted[1])]), [100, 20, 1.5]);
@@ -53,7 +53,7 @@ test('no rates are computed across a gap in the samples', () => {
   assert.deepEqual(lastPoint([sampleAt(10), sampleAt(11), sampleAt(60)]), [null, null, null]);
 });
 
-test('a lag in entries is converted to the time since those entries were committed', () => {
+test('lagMsOf() converts replication lag from log entries to milliseconds', () => {
   const samples = [10, 11, 12, 13].map((second) => ({ ...sampleAt(second), atMs: 1000 * second }));
   assert.deepEqual(
     [50, 250, 900].map((lag) => lagMsOf(samples, lag)),
@@ -94,7 +94,7 @@ test('the health summary states how many failures the cluster tolerates', () => 
   ]);
 });
 
-test('removing a running member from a degraded cluster warns about losing quorum', () => {
+test('the UI warns when removing a running member would leave the cluster without a quorum', () => {
   const degraded = clusterOf(3, 2, 'degraded');
   assert.match(quorumAfter(degraded, { contact: 'answering' } as MemberView, -1), /too few of them can be reached/);
   assert.match(

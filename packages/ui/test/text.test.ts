@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fromBase64, piecesOf, shellQuote, toBase64, visibleText } from '../src/common/text.js';
 
-test('ordinary text in any script is left unchanged', () => {
+test('ordinary text in any writing system is left unchanged', () => {
   for (const text of ['config/a b', 'größe/日本語/שלום/🙂', '<b>&amp;</b>']) {
     assert.deepEqual(piecesOf(text), [{ text, isEscape: false }]);
   }
@@ -16,12 +16,12 @@ test('characters that hide or reorder text are escaped', () => {
   assert.equal(visibleText(' a b '), '\\x20a b\\x20');
 });
 
-test('an escape sequence is distinguishable from the same literal characters in a key', () => {
+test('an escaped newline is distinguishable from a literal backslash followed by "n"', () => {
   assert.deepEqual(piecesOf('\n'), [{ text: '\\n', isEscape: true }]);
   assert.deepEqual(piecesOf('\\n'), [{ text: '\\n', isEscape: false }]);
 });
 
-test('invalid UTF-8 still shows its readable parts', () => {
+test('the readable parts of invalid UTF-8 are still displayed', () => {
   assert.equal(visibleText({ base64: toBase64(Uint8Array.of(0x61, 0x2f, 0xff, 0)) }), 'a/\\xff\\x00');
 });
 

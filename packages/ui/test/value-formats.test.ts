@@ -34,7 +34,7 @@ test('indenting deeply nested JSON increases its size only linearly', () => {
   assert.ok(indentJson(`${'['.repeat(3000)}${']'.repeat(3000)}`).length < 300_000);
 });
 
-test('hex round-trips every byte, and rejects an odd number of digits', () => {
+test('hex encoding round-trips every byte, and decoding rejects an odd number of digits', () => {
   const bytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
   assert.deepEqual(bytesOfHex(hexOf(bytes)), bytes);
   assert.deepEqual(
@@ -43,7 +43,7 @@ test('hex round-trips every byte, and rejects an odd number of digits', () => {
   );
 });
 
-test('a value opens in the format that shows it best', () => {
+test('the initial display format of a value is chosen based on its content', () => {
   const best = ['{"a":1}', '12', '{"a"', 'a\tb\n', 'a\0'].map((text) => formatsOf({ base64: '', text })[0]);
   assert.deepEqual(best, ['json', 'text', 'text', 'text', 'hex']);
 });
