@@ -14,7 +14,7 @@ function countsOf(seed: number) {
   return { ...counts, ...reads };
 }
 
-test('[P1] members execute exactly the requests that are authorized at their log position', () => {
+test('[P1] a request is executed if and only if it is authorized when its log entry is applied', () => {
   const runs = SEEDS.map(countsOf);
   // The runs must include each of these cases, or the test would prove nothing.
   for (const name of ['permitted', 'refused', 'answered', 'early'] as const) {
@@ -24,4 +24,4 @@ test('[P1] members execute exactly the requests that are authorized at their log
 
 // This test does not check how many commands were permitted or refused, because a random scenario may complete very few
 // commands.
-test(`fresh seed ${FRESH_SEED} causes no authorization violation`, () => void countsOf(FRESH_SEED));
+test(`a run with a new seed (${FRESH_SEED}) finds no authorization violation`, () => void countsOf(FRESH_SEED));

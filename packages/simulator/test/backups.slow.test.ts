@@ -18,14 +18,14 @@ function shortRun(seed: number, plant?: (archive: Archive) => void): Promise<Run
 /** Seeds with crashes. The later ones serve if a change of the simulator makes the first miss a bug. */
 const SEEDS = [16, 15, 20, 5, 12, 10, 21, 4, 14, 17] as const;
 
-test('every revision restored from the bucket matches the model, and the run is deterministic', async () => {
+test('every revision restored from the backup bucket matches the reference model', async () => {
   const [one, other] = [await shortRun(SEEDS[0]), await shortRun(SEEDS[0])];
   assert.equal(one.failure?.stack, undefined);
   assert.match(one.lines.findLast((line) => line.includes('the bucket restores')) ?? '', /restores [1-9]\d* revisions/);
   assert.deepEqual([other.hash, other.events], [one.hash, one.events]);
 });
 
-test('a rejected overwrite of a backup timeline record is not a violation', async () => {
+test('the simulator reports no violation when the bucket refuses to overwrite a timeline record', async () => {
   let rewrites = 0;
   const plant = (archive: Archive): void => {
     const ensureTimeline = archive.ensureTimeline.bind(archive);

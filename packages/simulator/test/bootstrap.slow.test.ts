@@ -28,7 +28,7 @@ function linesWith({ lines }: RunResult, text: string): readonly string[] {
   return lines.filter((line) => line.includes(text));
 }
 
-test('each initial member bootstraps exactly once instead of joining', () => {
+test('each initial member bootstraps exactly once and never sends a join request', () => {
   const result = together(3, {});
   assert.equal(linesWith(result, 'bootstraps itself').length, 3);
   assert.equal(linesWith(result, 'joins by').length, 0);
@@ -48,7 +48,7 @@ test('an initial member that lost its disk is re-added instead of bootstrapping 
   for (const result of results) assert.equal(linesWith(result, 'bootstraps itself').length, 3);
 });
 
-test('a wiped member that lists only itself bootstraps, halts on meeting its old cluster, and is re-added', () => {
+test('a wiped member that bootstraps a second cluster halts when it contacts its old cluster', () => {
   const change = {
     members: 3,
     founding: 'listed',

@@ -35,7 +35,7 @@ test('--runs simulates the given number of seeds and prints a summary', async ()
   );
 });
 
-test('--minutes completes at least one run, however short the time limit', async () => {
+test('--minutes completes at least one run even if the time limit is very short', async () => {
   const { code, out } = await simulate('--seed', '11', '--minutes', '0.001', '--json');
   assert.equal(code, 0);
   assert.equal((JSON.parse(out.split('\n')[0] ?? '') as { hash: string }).hash, run({ seed: 11 }).hash);
@@ -93,7 +93,7 @@ function line(fields: object): string {
   return `${JSON.stringify({ key: 'k', outcome: 'ok', ...fields })}\n`;
 }
 
-test('--check-history exits with 0 if linearizable, 1 if not, and 2 for an invalid file', async () => {
+test('--check-history exits with 0 for a linearizable history, 1 for a violation and 2 for an invalid file', async () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-history-'));
   const file = path.join(folder, 'history.jsonl');
   const written = line({ kind: 'put', value: 'a', invokedMs: 1, endedMs: 2 });
@@ -134,7 +134,7 @@ test('--set accepts every generated scenario', async () => {
   assert.equal((await simulate('--seed', '3', '--set', JSON.stringify(scenarioOf(3)))).code, 0);
 });
 
-test('invalid arguments print the reason and usage and exit with code 2, while -h succeeds', async () => {
+test('the command prints its usage and exits with code 2 when given invalid arguments', async () => {
   for (const [args, reason] of [
     [['--recipe', 'soup'], '--recipe: unknown recipe "soup"; allowed: lock,'],
     [['--runs', 'many'], '--runs: invalid value "many": expected an integer'],

@@ -10,7 +10,7 @@ import { EventQueue } from '../src/world/schedule.js';
 
 const bytes = (...values: readonly number[]): Uint8Array => Uint8Array.from(values);
 
-test('the frame inbox can delay, release and replay frames in order', () => {
+test('a simulated inbox can hold back network frames and deliver them later in order', () => {
   const delivered: number[] = [];
   const inbox = new FrameInbox((_from, _channel, frame) => void delivered.push(frame[0] ?? -1));
   inbox.frame(1, 'append', bytes(1));
@@ -61,7 +61,7 @@ function diskOfAMember(): MemoryDisk {
   return disk;
 }
 
-test('simulated log loss spares the identity file, and segment loss spares the active segment', () => {
+test('the "lost-segment" and "lost-log" faults delete only log files', () => {
   const random = new SeededRandom(1).stream('damage');
   const disk = diskOfAMember();
   assert.deepEqual(damageDisk(disk, 'lost-segment', random)?.mustBeRefused, false);
@@ -73,7 +73,7 @@ test('simulated log loss spares the identity file, and segment loss spares the a
   assert.equal(damageDisk(disk, 'bit-rot', random), undefined);
 });
 
-test('simulated bit rot affects only written data, and never zeroes a sector of the last segment', () => {
+test('the "bit-rot" fault damages only data that has been written', () => {
   const random = new SeededRandom(2).stream('damage');
   for (let i = 0; i < 50; i += 1) {
     const what = damageDisk(diskOfAMember(), 'bit-rot', random)?.description ?? '';

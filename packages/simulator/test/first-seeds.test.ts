@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { main } from '../src/cli/main.js';
 
 for (const args of ['--seed 1 --runs 3', '--seed 1 --runs 2 --recipe queue']) {
-  test(`quorate simulate ${args} finds no violation`, async () => {
+  test(`"quorate simulate ${args}" finds no violation`, async () => {
     let report = '';
     const print = (text: string): void => void (report += text);
     assert.equal(await main(args.split(' '), { command: 'quorate simulate', out: print, err: print }), 0, report);

@@ -103,7 +103,7 @@ function runWith(
 
 for (const [what, flip] of Object.entries(FLIPS)) {
   for (const role of ['follower', 'leader']) {
-    test(`a flipped bit in a ${what} on the ${role} is detected, and the member is replaced`, () => {
+    test(`the ${role} is replaced after a flipped bit is detected in a ${what}`, () => {
       const story: string[] = [];
       const { failure, operations } = runWith((world) => saboteur(world, flip, role === 'leader', story));
       assert.equal(failure, undefined, failure?.message);
@@ -113,7 +113,7 @@ for (const [what, flip] of Object.entries(FLIPS)) {
   }
 }
 
-test('diverging member states are a violation unless the run expects corruption [V1]', () => {
+test('[V1] the simulator reports a violation when member states diverge unexpectedly', () => {
   const { failure } = runWith((world) => {
     const flip = (store: Store): void => {
       FLIPS['value']?.(store);

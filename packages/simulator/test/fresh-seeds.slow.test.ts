@@ -21,7 +21,7 @@ for (const [what, args] of [
   ['clusters', []],
   ['recipes', ['--recipe', 'all']],
 ] as const) {
-  test(`${what}: seeds starting at ${FIRST_SEED} run for ${SECONDS} s without a violation`, async (t) => {
+  test(`simulating ${what} for ${SECONDS} s from seed ${FIRST_SEED} finds no violation`, async (t) => {
     let report = '';
     const code = await main(['--seed', `${FIRST_SEED}`, '--minutes', `${SECONDS / 60}`, ...args], {
       command: 'quorate simulate',

@@ -24,7 +24,7 @@ test('a history file is checked per key, regardless of line order', () => {
   assert.deepEqual(judged, { operations: 3, keys: 2, violations: [] });
 });
 
-test('the checker detects stale reads, lost writes, unwritten values and impossible swaps', () => {
+test('the checker detects stale reads, lost writes and other impossible results', () => {
   const later = line({ kind: 'put', value: 'b', invokedMs: 3, endedMs: 4, existed: true });
   const at = { invokedMs: 5, endedMs: 6 };
   assert.match(
@@ -38,7 +38,7 @@ test('the checker detects stale reads, lost writes, unwritten values and impossi
   assert.deepEqual(violations(WRITTEN, line({ kind: 'swap', expected: null, value: 'c', swapped: false, ...at })), []);
 });
 
-test('the checker validates responses that only report whether the key existed', () => {
+test('the checker validates the "existed" field of put and delete responses', () => {
   const at = { invokedMs: 3, endedMs: 4 };
   assert.deepEqual(violations(WRITTEN, line({ kind: 'delete', existed: true, ...at })), []);
   assert.equal(violations(WRITTEN, line({ kind: 'delete', existed: false, ...at })).length, 1);
@@ -87,7 +87,7 @@ test('a malformed history file is rejected with the line number and reason', () 
   }
 });
 
-test('deleting a missing key does not require a new revision', () => {
+test('the checker allows two deletes of a missing key to return the same revision', () => {
   const deletion = { key: 'a', kind: 'delete', outcome: 'ok', existed: false, revision: 5 };
   const lines = [1, 3].map((invokedMs) => JSON.stringify({ ...deletion, invokedMs, endedMs: invokedMs + 1 }));
   assert.deepEqual(judgeHistory(readHistory(lines.join('\n'))).violations, []);

@@ -12,7 +12,7 @@ function verdict(...history: Operation[]): string {
   return checkKey(history).kind;
 }
 
-test('sequential operations are linearizable if each sees the previous one', () => {
+test('a sequential history is linearizable if every operation sees the effects of earlier operations', () => {
   assert.equal(
     verdict(get(null), put('a'), get('a'), swap('a', 'b'), get('b'), remove({ found: 'b' }), get(null)),
     'linearizable',
@@ -31,7 +31,7 @@ function during(found: string | null, ms: number): Operation {
   return get(found, { invokedMs: ms, endedMs: ms + 1 });
 }
 
-test('reads concurrent with a write may see either value, but never the old one after the new', () => {
+test('during a write, reads may return the old value only until some read returns the new value', () => {
   const write = put('a', { invokedMs: 1000, endedMs: 1100 });
   assert.equal(verdict(write, during(null, 1010), during('a', 1020)), 'linearizable');
   assert.equal(verdict(write, during('a', 1010), during(null, 1020)), 'violation');
@@ -49,24 +49,24 @@ test('reading the value of a rejected write is a violation', () => {
   assert.equal(verdict(put('a', { outcome: 'rejected' }), get('a')), 'violation');
 });
 
-test('a write with an unknown outcome may take effect at any later time, but at most once', () => {
+test('a write with an unknown outcome may take effect late, but never twice', () => {
   const unknown = put('a', { outcome: 'unknown', invokedMs: 0, endedMs: 1 });
   assert.equal(verdict(unknown, get(null), get(null)), 'linearizable');
   assert.equal(verdict(unknown, get(null), put('b'), get('a')), 'linearizable');
   assert.equal(verdict(unknown, get('a'), put('b'), get('a')), 'violation');
 });
 
-test('only one of two swaps that expect the same value can succeed', () => {
+test('two compare-and-swap operations that expect the same value cannot both succeed', () => {
   assert.equal(verdict(put('a'), swap('a', 'b'), swap('a', 'c', { swapped: false, found: 'b' })), 'linearizable');
   assert.equal(verdict(put('a'), swap('a', 'b'), swap('a', 'c')), 'violation');
   assert.equal(verdict(swap(null, 'a'), swap(null, 'b')), 'violation');
 });
 
-test('a swap that fails although the value matched is a violation', () => {
+test('the checker reports a compare-and-swap that fails despite a matching value', () => {
   assert.equal(verdict(put('a'), swap('a', 'b', { swapped: false, found: 'a' })), 'violation');
 });
 
-test('a delete that returns a value must have removed it', () => {
+test('the checker reports a violation when two deletes both claim to have removed the same value', () => {
   assert.equal(verdict(put('a'), remove({ found: 'a' }), remove({ found: 'a' })), 'violation');
 });
 
@@ -88,7 +88,7 @@ test('the checker handles thousands of operations with many unknown outcomes', (
   assert.equal(checkKey(history).kind, 'linearizable');
 });
 
-test('possibly observed writes with unknown outcomes do not exhaust the search limit', () => {
+test('the checker stays within its search limit when many writes have unknown outcomes', () => {
   const history: Operation[] = [];
   for (let i = 0; i < 60; i += 1) {
     const ms = 100_000 + 10 * i;
@@ -103,7 +103,7 @@ test('possibly observed writes with unknown outcomes do not exhaust the search l
   assert.equal(checkKey(history).kind, 'linearizable');
 });
 
-test('a response is stale if its revision is older than one returned earlier', () => {
+test('a response is stale if an earlier response had a higher revision', () => {
   const newer = put('a', { revision: 5 });
   const older = operation({
     key: 'other',

@@ -6,7 +6,7 @@ import { type HostDependencies, MachineHost, type ProposalResult } from '../src/
 
 function nothing(): void {}
 
-test('an overwritten proposal is not rejected, because another leader may still commit it', () => {
+test('a proposal stays pending when a proposal from a later term overwrites its log entry', () => {
   const owner = {
     scenario: { tickMs: 1, clockSkew: 0 },
     underTest: { machine: nothing },

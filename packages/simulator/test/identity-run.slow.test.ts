@@ -5,7 +5,7 @@ import { runIdentities } from './runs/swarm/identity-run.js';
 
 const SEEDS = 25;
 
-test('[M9] at most one cluster is ready while members join, leave, are wiped or are restored', () => {
+test('[M9] membership changes, disk wipes and restores never leave two clusters ready at the same time', () => {
   const split = new Set<string>();
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const { failure, episode, histories } = runIdentities(seed);

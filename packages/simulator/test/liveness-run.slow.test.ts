@@ -14,7 +14,7 @@ const TIMELINE_LINES = 400;
  */
 const RARE_SEEDS = [44, 86, 94, 211, 560, 594, 1800, 1929];
 
-test('pending calls finish once a majority recovers, even without other traffic', (t) => {
+test('pending calls complete on an otherwise idle cluster once quorum is restored', (t) => {
   let [calls, longest] = [0, 0];
   const seeds = new Set([...Array.from({ length: RUNS }, (_, at) => FIRST_SEED + at), ...RARE_SEEDS]);
   for (const seed of seeds) {

@@ -23,13 +23,13 @@ test('the example state machine survives crashes without a violation', () => {
   assert.match(runExample('runs: 100', 'runs: 20'), /^20 runs, \d{3,} calls, \d+ crashes: all right\n$/);
 });
 
-test('the manual shows the example verbatim, within 30 lines', () => {
+test('the example in the manual matches its source file and is at most 30 lines long', () => {
   const manual = readFileSync(`${PACKAGE}/../../docs/internals/simulation.md`, 'utf8');
   assert.equal(/```js\n(?<code>import \{ simulate \}.*?)```/s.exec(manual)?.groups?.['code'], EXAMPLE);
   assert.ok(EXAMPLE.trim().split('\n').length <= 30);
 });
 
-test("the example's check detects a retried request that gets a second ticket", () => {
+test('the simulation fails when the example state machine does not deduplicate retried requests', () => {
   assert.match(runExample('if (!this.given.has(request)) ', ''), /\ncheck: \d+ tickets for \d+ requests\nreplay: /);
 });
 
@@ -59,7 +59,7 @@ const COUNTER: MachineUnderTest<Counter> = {
   workload: ({ number, calls }) => bytes(`${number}.${calls.length}`),
 };
 
-test('a run depends only on its seed, whether or not a timeline is recorded', () => {
+test('recording a timeline does not change the outcome of a run', () => {
   const hashes = new Set<string>();
   for (const seed of [1, 2, 3, 4]) {
     const first = runMachine({ ...COUNTER, seed });
@@ -130,7 +130,7 @@ test('diverging state is detected even if no response reveals it', () => {
   assert.equal(failed?.rule, 'equal state');
 });
 
-test('a failing run is shrunk and reported with the arguments to replay it', () => {
+test('a failing run is shrunk, and the report shows how to replay it', () => {
   class Forgetful extends Counter {
     override restore(): void {}
   }

@@ -12,7 +12,7 @@ function passed(seed: number, hasBursts = false): MemoryRunResult {
   return result;
 }
 
-test('[K6] with little live data, readers never cause NOSPACE and memory stays bounded', () => {
+test('[K6] readers never cause a NOSPACE alarm or unbounded memory use while the data set is small', () => {
   const results = SEEDS.map((seed) => passed(seed));
   // The runs must write the quota many times over and end readers, or the test would prove nothing.
   const isTelling = results.some(
@@ -21,7 +21,7 @@ test('[K6] with little live data, readers never cause NOSPACE and memory stays b
   assert.ok(isTelling, JSON.stringify(results));
 });
 
-test('[K6] bursts of small requests that rewrite whole values are stopped by the quota', () => {
+test('[K6] the quota rejects writes when a burst of small requests generates too much data', () => {
   const results = [2, 3].map((seed) => passed(seed, true));
   assert.ok(
     results.some(({ refusedWrites }) => refusedWrites > 0),
@@ -29,4 +29,4 @@ test('[K6] bursts of small requests that rewrite whole values are stopped by the
   );
 });
 
-test(`fresh seed ${FRESH_SEED} causes no memory limit violation`, () => void passed(FRESH_SEED));
+test(`a run with a new seed (${FRESH_SEED}) stays within the memory limits`, () => void passed(FRESH_SEED));

@@ -17,7 +17,7 @@ const PARSE_ALL = `
   console.log(texts.length + ' parsed');
 `;
 
-test('every edit of a mutant matches exactly one place in the compiled code', () => {
+test('each search string of a mutant occurs exactly once in the compiled code', () => {
   const problems: string[] = [];
   for (const mutant of mutants) {
     try {
@@ -40,7 +40,7 @@ test('every mutated file can be parsed', () => {
   assert.equal(stdout, `${texts.length} parsed\n`, stderr);
 });
 
-test('mutants have unique names, and those that the simulator cannot detect name an existing test', () => {
+test('every mutant has a unique name and is assigned to the simulator or to an existing test', () => {
   assert.equal(new Set(mutants.map(({ name }) => name)).size, mutants.length);
   for (const { name, test: file, outOfReach } of mutants) {
     assert.ok(outOfReach === undefined || file !== undefined, `${name}: nobody could see it`);

@@ -15,7 +15,7 @@ const FIRST = Number(process.env['TEST_SEED'] ?? 1);
 const USUAL = [...Array.from({ length: 20 }, (_, at) => at + 1), 23, 28];
 const SEEDS = RUNS === undefined ? USUAL : Array.from({ length: Number(RUNS) }, (_, at) => FIRST + at);
 
-test('reported restore points stay restorable and correct under random operator actions', async (t) => {
+test('every listed restore point can be restored correctly after random operator actions', async (t) => {
   const sum = { given: 0, refused: 0, kept: 0, pruned: 0 };
   for (const seed of SEEDS) {
     const { failure, counts } = await runOperator(seed);
@@ -34,7 +34,7 @@ test('the same seed reproduces the same run', async () => {
 });
 
 // Most restores of these runs are rightly refused, so they do not count for the totals above.
-test('backups stay correct with mixed plain and encrypted files, or an unmounted volume', async () => {
+test('backups stay correct when only some files are encrypted or the volume is unmounted', async () => {
   for (const seed of [51, 425, 1104, 1123, 1810]) {
     assert.equal((await runOperator(seed, 0)).failure?.message, undefined);
   }

@@ -41,7 +41,7 @@ test('the checker detects reads that return different values for the same revisi
   assert.throws(() => past.recordCurrentRead('n2', 'k', storeWith('a', 'z'), 0), /past read/);
 });
 
-test('the checker detects decreasing revisions, unwritten values and reads that should have failed', () => {
+test('the checker detects invalid historical reads, such as a value that was never written', () => {
   const past = new PastReads(new ValueGenerator());
   assert.throws(() => past.recordCurrentRead('n1', 'k', storeWith('a'), 3), /went back to revision 2 from revision 3/);
   past.recordCurrentRead('n1', 'k', storeWith('a'), 2);

@@ -9,7 +9,7 @@ import { type RepairRunResult, runRepairs } from './runs/swarm/repair-run.js';
 const SEEDS = Number(process.env['QUORATE_REPAIR_SEEDS'] ?? 20);
 const TIMELINE_LINES = 200;
 
-test('[V5] with one corrupted member, repair never overwrites a healthy state', (t) => {
+test('[V5] repair never overwrites healthy data when a single member is corrupted', (t) => {
   const totals: Record<keyof RepairRunResult['counts'], number> = { damagedCopies: 0, repairs: 0, disarms: 0 };
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { failure, counts } = runRepairs(seed);

@@ -29,7 +29,7 @@ test(`seeds 1 to ${SEEDS} produce distinct runs without a violation`, () => {
   assert.equal(new Set(results.map(({ hash }) => hash)).size, SEEDS);
 });
 
-test('the fixed seeds cover retried writes, late duplicates and ended sessions', () => {
+test('the fixed seeds exercise retried writes, late duplicate requests and terminated sessions', () => {
   const occurred = new Set(results.flatMap(({ sessions }) => Object.keys(sessions)));
   const wanted = ['repetitions recognised', 'duplicates after the session', 'sessions expired', 'tickets unsupported'];
   assert.deepEqual(
@@ -38,12 +38,12 @@ test('the fixed seeds cover retried writes, late duplicates and ended sessions',
   );
 });
 
-test('a member is not forced into a new cluster while a learner being promoted sees it as the only voter', () => {
+test('the "forced-member" fault plan causes no violation while a learner is being promoted', () => {
   const { scenario, failure } = run({ seed: 1_798_231_190 });
   assert.deepEqual([scenario.plan, failure], ['forced-member', undefined]);
 });
 
-test('a seed reproduces the same events with and without a timeline', () => {
+test('a seed produces the same events whether or not a timeline is recorded', () => {
   for (const seed of REPEATED) {
     const { hash, events, operations, lines } = run({ seed, linesMax: 50 });
     const first = results[seed - 1];
@@ -52,7 +52,7 @@ test('a seed reproduces the same events with and without a timeline', () => {
   }
 });
 
-test('a seed reproduces the same run in another process and Node.js version', async (t) => {
+test('a seed reproduces the same run across processes and Node.js versions', async (t) => {
   const other = await otherNode();
   const isThere = 'program' in other;
   assert.ok(isThere || process.env['CI'] !== 'true', isThere ? '' : other.missing);

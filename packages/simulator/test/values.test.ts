@@ -5,7 +5,7 @@ import { ValueGenerator } from '../src/checks/values.js';
 
 const encoder = new TextEncoder();
 
-test('written values round-trip through their abbreviated form', () => {
+test('a value written by a client can be abbreviated and expanded again without loss', () => {
   const values = new ValueGenerator();
   const texts = [values.make(1, 1, 0), values.make(1, 2, 40), values.make(12, 345, 200)];
   const written = ['1.1.', `1.2.${'x'.repeat(36)}`, `12.345.${'x'.repeat(193)}`];
