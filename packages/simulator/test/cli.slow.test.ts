@@ -173,8 +173,8 @@ test('the command prints its usage and exits with code 2 when given invalid argu
     assert.match(err, /^Usage: sim /m);
   }
   for (const [parts, reason] of [
-    ['{"gets":0,"puts":0,"deletes":0,"swaps":0}', 'clients have nothing to do'],
-    ['{"storeClients":1,"storeKeys":0}', 'storeClients requires storeKeys'],
+    ['{"gets":0,"puts":0,"deletes":0,"swaps":0}', 'at least one of "gets", "puts", "deletes" and "swaps"'],
+    ['{"storeClients":1,"storeKeys":0}', '"storeKeys" must be greater than 0 when "storeClients" is set'],
   ] as const) {
     const { code, out, err } = await simulate('--seed', '5', '--set', parts);
     assert.deepEqual([code, out], [2, '']);

@@ -64,19 +64,34 @@ test('a malformed history file is rejected with the line number and reason', () 
   const cases: readonly (readonly [string, RegExp])[] = [
     ['{', /^line 2: invalid JSON/],
     ['5', /^line 2: expected a JSON object/],
-    [line({ kind: 'watch', invokedMs: 1, endedMs: 2 }), /^line 2: kind must be one of get, put, delete, swap/],
-    [line({ kind: 'get', found: 'a', endedMs: 2 }), /^line 2: invokedMs must be a number/],
-    [line({ kind: 'get', found: 'a', invokedMs: 1 }), /^line 2: endedMs must be a number/],
-    [line({ kind: 'get', found: 'a', invokedMs: 2, endedMs: 1 }), /^line 2: endedMs must not be less than invokedMs/],
-    [line({ kind: 'get', invokedMs: 1, endedMs: 2 }), /^line 2: a get with outcome "ok" requires the "found" field/],
-    [line({ kind: 'put', invokedMs: 1, endedMs: 2 }), /^line 2: a put requires a value/],
+    [line({ kind: 'watch', invokedMs: 1, endedMs: 2 }), /^line 2: field "kind" must be one of get, put, delete, swap/],
+    [line({ kind: 'get', found: 'a', endedMs: 2 }), /^line 2: field "invokedMs" must be a number/],
+    [line({ kind: 'get', found: 'a', invokedMs: 1 }), /^line 2: field "endedMs" must be a number/],
+    [
+      line({ kind: 'get', found: 'a', invokedMs: 2, endedMs: 1 }),
+      /^line 2: "endedMs" must not be less than "invokedMs"/,
+    ],
+    [
+      line({ kind: 'get', invokedMs: 1, endedMs: 2 }),
+      /^line 2: a get operation with outcome "ok" requires the "found" field/,
+    ],
+    [line({ kind: 'put', invokedMs: 1, endedMs: 2 }), /^line 2: a put operation requires the "value" field/],
     [
       line({ kind: 'swap', value: 'a', invokedMs: 1, endedMs: 2 }),
-      /^line 2: a swap with outcome "ok" requires the "swapped" field/,
+      /^line 2: a swap operation with outcome "ok" requires the "swapped" field/,
     ],
-    [line({ kind: 'put', value: 'a', outcome: 'fine', invokedMs: 1, endedMs: 2 }), /^line 2: outcome must be one of/],
-    [line({ kind: 'delete', existed: 'no', invokedMs: 1, endedMs: 2 }), /^line 2: existed must be true or false/],
-    [JSON.stringify({ kind: 'delete', outcome: 'ok', invokedMs: 1, endedMs: 2 }), /^line 2: key is required/],
+    [
+      line({ kind: 'put', value: 'a', outcome: 'fine', invokedMs: 1, endedMs: 2 }),
+      /^line 2: field "outcome" must be one of/,
+    ],
+    [
+      line({ kind: 'delete', existed: 'no', invokedMs: 1, endedMs: 2 }),
+      /^line 2: field "existed" must be true or false/,
+    ],
+    [
+      JSON.stringify({ kind: 'delete', outcome: 'ok', invokedMs: 1, endedMs: 2 }),
+      /^line 2: the "key" field is required/,
+    ],
   ];
   for (const [text, message] of cases) {
     assert.throws(

@@ -25,7 +25,7 @@ test('the simulator detects a lock that is used without fencing', async () => {
     assert.equal(failure.rule, 'lock');
     assert.match(
       failure.message,
-      /by the lock holder with revision \d+ followed a write by the holder with revision \d+/,
+      /stale lock holder \(revision \d+\) made write .+ after a newer holder \(revision \d+\) had written/,
     );
     return;
   }

@@ -223,7 +223,10 @@ export class ClusterRules {
     if (messages.length === 0) return;
     for (const message of messages) {
       if (!isDurable(message, core)) {
-        violated('early promise', `member ${id} could send ${JSON.stringify(message)} before its state is durable`);
+        violated(
+          'early promise',
+          `member ${id} is about to send ${JSON.stringify(message)} before its state is durable`,
+        );
       }
     }
   }

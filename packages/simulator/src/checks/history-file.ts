@@ -92,33 +92,35 @@ function readOperation(line: string, number: number): Operation {
   const fields = read as Readonly<Record<string, unknown>>;
   const numberOf = (name: string, missing?: number): number => {
     const value = fields[name] ?? missing;
-    return typeof value === 'number' && Number.isFinite(value) ? value : refuse(`${name} must be a number`);
+    return typeof value === 'number' && Number.isFinite(value) ? value : refuse(`field "${name}" must be a number`);
   };
   const textOf = (name: string): string | null => {
     const value = fields[name] ?? null;
-    return value === null || typeof value === 'string' ? value : refuse(`${name} must be a string or null`);
+    return value === null || typeof value === 'string' ? value : refuse(`field "${name}" must be a string or null`);
   };
   const flagOf = (name: string): boolean | undefined => {
     const value = fields[name];
-    return value === undefined || typeof value === 'boolean' ? value : refuse(`${name} must be true or false`);
+    return value === undefined || typeof value === 'boolean' ? value : refuse(`field "${name}" must be true or false`);
   };
 
-  const kind = KINDS.find((one) => one === fields['kind']) ?? refuse(`kind must be one of ${KINDS.join(', ')}`);
+  const kind = KINDS.find((one) => one === fields['kind']) ?? refuse(`field "kind" must be one of ${KINDS.join(', ')}`);
   const outcome =
-    OUTCOMES.find((one) => one === fields['outcome']) ?? refuse(`outcome must be one of ${OUTCOMES.join(', ')}`);
+    OUTCOMES.find((one) => one === fields['outcome']) ??
+    refuse(`field "outcome" must be one of ${OUTCOMES.join(', ')}`);
   const isAnswered = outcome === 'ok';
 
   const [key, value, swapped, invokedMs] = [textOf('key'), textOf('value'), flagOf('swapped'), numberOf('invokedMs')];
-  if (key === null) return refuse('key is required');
-  if ((kind === 'put' || kind === 'swap') && value === null) return refuse(`a ${kind} requires a value`);
+  if (key === null) return refuse('the "key" field is required');
+  if ((kind === 'put' || kind === 'swap') && value === null)
+    return refuse(`a ${kind} operation requires the "value" field`);
   if (kind === 'get' && isAnswered && fields['found'] === undefined) {
-    return refuse('a get with outcome "ok" requires the "found" field');
+    return refuse('a get operation with outcome "ok" requires the "found" field');
   }
   if (kind === 'swap' && isAnswered && swapped === undefined) {
-    return refuse('a swap with outcome "ok" requires the "swapped" field');
+    return refuse('a swap operation with outcome "ok" requires the "swapped" field');
   }
   const endedMs = isAnswered ? numberOf('endedMs') : numberOf('endedMs', invokedMs);
-  if (endedMs < invokedMs) return refuse('endedMs must not be less than invokedMs');
+  if (endedMs < invokedMs) return refuse('"endedMs" must not be less than "invokedMs"');
 
   return {
     client: numberOf('client', 0),

@@ -99,7 +99,7 @@ export class LeaseRules {
     const excessMs =
       operation.timeMs + this.#skippedMs - nowMs - (this.#options.wallClockJumpMs?.() ?? 0) - this.#minKeyLeadMs;
     require(excessMs <= ROUNDING_MS, 'key time', () => {
-      return `the outage reported at ${nowMs.toFixed(3)} makes keys expire ${excessMs.toFixed(3)} ms too early`;
+      return `keys expire ${excessMs.toFixed(3)} ms too early after the outage reported at ${nowMs.toFixed(3)}`;
     });
   }
 

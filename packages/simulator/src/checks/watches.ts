@@ -84,7 +84,7 @@ export class WatchChecker {
    */
   checkCompacted(via: string, compactRevision: number): void {
     require(this.next < compactRevision, RULE, () => {
-      return `${this.#name} needs revision ${this.next}, but ${via} refused it as compacted at ${compactRevision}`;
+      return `${this.#name} needs revision ${this.next}, but ${via} reported compaction at revision ${compactRevision}`;
     });
   }
 

@@ -31,7 +31,7 @@ export class HolderLimitChecker {
     this.#held.add(held);
     const { size } = this.#held;
     require(size <= this.#holdersMax, this.#rule, () =>
-      `${size} processes are holders at the same time, but the limit is ${this.#holdersMax}`);
+      `too many concurrent holders: ${size} processes, but the limit is ${this.#holdersMax}`);
     try {
       await work();
     } finally {

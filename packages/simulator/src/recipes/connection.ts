@@ -148,7 +148,7 @@ export class DoorConnection
 
   get #lastRead(): Replica {
     if (this.#lastReadReplica === undefined) {
-      throw new Error('assertion failed: the state is used before the first read');
+      throw new Error('assertion failed: replica state was accessed before any read completed');
     }
     return this.#lastReadReplica;
   }

@@ -28,7 +28,7 @@ function seatSale(): { buy(store: Store): Promise<void>; verify: NonNullable<Rec
       } catch (error) {
         if (!(error instanceof StoreError) || error.code !== 'out-of-bounds') throw error;
         require(error.key === `seats/${show}/`, 'counter', () =>
-          `${order} was rejected as out of bounds on the wrong key: ${error.key}`);
+          `${order} failed with an out-of-bounds error for an unexpected key: ${error.key}`);
         outcomes.set(order, 'refused');
       }
     },
@@ -37,7 +37,7 @@ function seatSale(): { buy(store: Store): Promise<void>; verify: NonNullable<Rec
       for (let show = 0; show * BUYERS < buyers; show++) {
         const orders = entriesOf(state, `orders/${show}/`).map(({ name }) => `orders/${show}/${name}`);
         const seats = Number(entriesOf(state, `seats/${show}/`)[0]?.text ?? 0);
-        const evidence = (): string => `show ${show} has sold ${seats} of ${SEATS} seats, to ${orders.join()}`;
+        const evidence = (): string => `show ${show} has sold ${seats} of ${SEATS} seats (orders: ${orders.join()})`;
         require(seats === orders.length && seats <= SEATS, 'counter', evidence);
 
         for (const [order, outcome] of outcomes) {
@@ -182,13 +182,13 @@ export function rateLimit(env: ProgramEnvironment): RecipeWorkload {
       for (const { beginMs } of allowed) {
         const inside = allowed.filter((one) => one.beginMs >= beginMs && one.endMs < beginMs + windowMs);
         require(inside.length <= count, 'rate limit', () =>
-          `${inside.length} calls were allowed in the ${perMs} ms window starting at ${beginMs}`);
+          `rate limit exceeded: ${inside.length} calls were allowed in the ${perMs} ms window starting at ${beginMs}`);
       }
 
       for (const { beginMs } of tokens) {
         for (const [before, { endMs }] of tokens.filter((one) => one.beginMs >= beginMs).entries()) {
           require(before < count + ((endMs - beginMs) * count) / windowMs, 'rate limit', () =>
-            `${before + 1} tokens were granted between ${beginMs} and ${endMs}`);
+            `rate limit exceeded: ${before + 1} tokens were granted between ${beginMs} and ${endMs}`);
         }
       }
     },

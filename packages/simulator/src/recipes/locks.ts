@@ -43,7 +43,7 @@ class LockedWrites {
     for (const { name, text } of entriesOf(state, 'guarded/')) {
       const revision = Number(text);
       require(revision >= last, this.#rule, () =>
-        `write ${name} by the lock holder with revision ${revision} followed a write by the holder with revision ${last}`);
+        `stale lock holder (revision ${revision}) made write ${name} after a newer holder (revision ${last}) had written`);
       last = revision;
     }
   }
@@ -95,7 +95,7 @@ export function election(env: ProgramEnvironment): RecipeWorkload {
         for await (const leader of store.leader('first', { signal: done.signal })) {
           const revision = leader?.revision ?? last;
           require(revision >= last, 'election', () =>
-            `the leader with revision ${revision} was reported after the leader with revision ${last}`);
+            `an older leader (revision ${revision}) was reported after a newer leader (revision ${last})`);
           last = revision;
         }
       };

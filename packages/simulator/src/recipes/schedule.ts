@@ -20,7 +20,7 @@ export function schedule(env: ProgramEnvironment): RecipeWorkload {
   const begin = (plannedMs: number): void => {
     const isInOrder = plannedMs === begunMs || (plannedMs > begunMs && finished.has(begunMs));
     require(isInOrder, 'schedule', () =>
-      `the run scheduled for ${plannedMs} started after the run for ${begunMs}, which is later or unfinished`);
+      `scheduled runs overlap or are out of order: the run for ${plannedMs} started after the run for ${begunMs}`);
     begunMs = plannedMs;
   };
 

@@ -69,7 +69,7 @@ export class FairnessChecker {
       this.#withPrefix(KEYS.of('claims', '')).length < this.#slots;
     this.#freeSinceMs = isWasted ? (this.#freeSinceMs ?? nowMs()) : undefined;
     require(nowMs() - (this.#freeSinceMs ?? nowMs()) < IDLE_SLOT_MS_MAX, 'free slot', () =>
-      `a slot was idle for ${IDLE_SLOT_MS_MAX} ms while jobs [${ready.map(({ id }) => id).join()}] were ready`);
+      `a worker slot was idle for ${IDLE_SLOT_MS_MAX} ms while jobs [${ready.map(({ id }) => id).join()}] were ready`);
   }
 
   #onJobStarted(starter: JobRecord): void {

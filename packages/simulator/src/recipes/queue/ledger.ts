@@ -113,7 +113,7 @@ export class JobLedger {
     const { failures, excused = 0, error } = jobIn(value) as StoredJob;
     const { size } = this.recordOf(id).failedClaims;
     require(failures + excused <= size, 'attempt', () =>
-      `job ${id} has ${failures + excused} recorded attempts, but used only ${size}; last error: ${error}`);
+      `job ${id} has ${failures + excused} failed attempts on record, but only ${size} occurred; last error: ${error}`);
   }
 
   #checkCompletion(id: string, { value }: KeyValue): void {
@@ -122,7 +122,7 @@ export class JobLedger {
     require(state === 'queued' && !this.#modRevisions.has(KEYS.of('jobs', id)), 'one completion', () =>
       `the completion of job ${id} (state ${state}) was committed without deleting the job`);
     require(revision === claim?.revision, 'one completion', () =>
-      `job ${id} was completed by the claim at revision ${revision}, but the latest claim is at ${claim?.revision}`);
+      `job ${id} was completed under a stale claim (revision ${revision}, latest ${claim?.revision})`);
   }
 
   #onJobDeleted(id: string, { modRevision }: KeyValue): void {
@@ -151,7 +151,7 @@ export class JobLedger {
     const marks = [KEYS.marker('alone', id), KEYS.marker('shared', id)];
     if (claim === undefined || !marks.some((mark) => this.#modRevisions.get(mark) === claim.revision)) return;
     require(this.#options.mayHaveCrashed(claim.process, claim.atMs), 'attempt', () =>
-      `the claim on job ${id} at revision ${claim.revision} was counted as a crash, but ${claim.process} was healthy`);
+      `job ${id} (claimed at revision ${claim.revision}) recorded a worker crash, but ${claim.process} was healthy`);
     spent.add(claim.revision);
   }
 

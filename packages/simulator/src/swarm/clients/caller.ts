@@ -48,7 +48,10 @@ const CONNECTION_CLOSED: CallFailure = {
   stage: 'sent',
 };
 const UNREACHABLE: CallFailure = { grpcCode: GRPC_CODES.UNAVAILABLE, message: 'no connection', stage: 'unsent' };
-const REQUEST_IDS_UNSUPPORTED: CallFailure = serverError(GRPC_CODES.UNIMPLEMENTED, 'the cluster takes no tickets');
+const REQUEST_IDS_UNSUPPORTED: CallFailure = serverError(
+  GRPC_CODES.UNIMPLEMENTED,
+  'the cluster does not support request ids',
+);
 const UNKNOWN: Failure = { ok: false, code: 'outcome-unknown', outcome: 'unknown', message: 'may have been applied' };
 const REJECTED: Failure = { ok: false, code: 'busy', outcome: 'rejected', message: 'was not applied' };
 

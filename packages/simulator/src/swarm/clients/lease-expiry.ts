@@ -67,7 +67,7 @@ export class LeaseExpiryCheck {
     const left = [...this.#oracle.model.leases.keys()].filter((lease) => lease !== KEPT_ALIVE_LEASE);
     return left.length === 0
       ? undefined
-      : `leases ${left.join()}, not renewed since ${this.#beganMs.toFixed(3)}, still exist`;
+      : `leases ${left.join()} have not expired despite no renewal since ${this.#beganMs.toFixed(3)}`;
   }
 
   #transfer(): void {
