@@ -110,7 +110,7 @@ async function rehearse(t: TestContext, query: Query, failure: Failure, team: Te
   pager.alerts.clear();
 }
 
-test(`each failure alerts only the affected team, with rules running at ${SPEED}x speed`, async (t) => {
+test(`each failure alerts only the team that owns the affected cluster (at ${SPEED}x speed)`, async (t) => {
   assert.ok(MAY_MOUNT, 'the drill needs user namespaces, but `unshare -rm` fails');
   const teams = [await startTeam(t, 'shop'), await startTeam(t, 'bank')] as const;
   const [shop, bank] = teams;
@@ -127,7 +127,7 @@ test(`each failure alerts only the affected team, with rules running at ${SPEED}
   }
 });
 
-test("the dashboard's values reflect a busy cluster and then its outage", async (t) => {
+test('the dashboard shows correct values both under load and during an outage', async (t) => {
   const team = await startTeam(t, 'shop');
   await checkValues(t, await monitor(t, [team]), team.namespace, team.cluster);
 });

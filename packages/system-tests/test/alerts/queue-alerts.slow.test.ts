@@ -35,7 +35,7 @@ function monitor(t: TestContext, targets: readonly string[]): Promise<Query> {
   return startPrometheus(t, config, [rules]);
 }
 
-test('an alert fires for a queue without workers, but not for a postponed group or a pause', {
+test('an alert fires when a queue has no workers, but not when its jobs are paused or postponed', {
   skip: skipWithout('prometheus'),
 }, async (t) => {
   const servers = await EtcdServers.start({ command: QUORATE_ETCD, members: 3 });

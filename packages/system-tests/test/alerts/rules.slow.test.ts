@@ -80,7 +80,7 @@ async function evaluate(
   }
 }
 
-test("the chart's alert rules work alongside another release with the same name", {
+test("the chart's alert rules work when two Helm releases have the same name", {
   skip: skip || skipWithout('helm'),
 }, async (t) => {
   const rules = await rulesOfChart('shop');

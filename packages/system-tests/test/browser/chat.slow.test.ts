@@ -25,7 +25,7 @@ function installChat(): string {
   return folder;
 }
 
-test('the chat example shows each message on both servers as plain text', {
+test('the chat example delivers each message to users on both servers as plain text', {
   skip: skipWithout('chromium'),
 }, async (t) => {
   const browser = await launch();

@@ -17,7 +17,7 @@ const [FIRST, SECOND, THIRD] = ['01', '02', '03'].map((day) => `quorate-2026-01-
 ];
 const NEW = 'a new backup';
 
-describe('a 400 KiB backup on a 1 MiB volume', { skip: !mayMount && 'needs a mount namespace' }, () => {
+describe('a job that writes a 400 KiB backup to a 1 MiB volume', { skip: !mayMount && 'needs a mount namespace' }, () => {
   let cluster: ProcessCluster;
   let place: Place;
   before(async () => {
@@ -49,21 +49,21 @@ describe('a 400 KiB backup on a 1 MiB volume', { skip: !mayMount && 'needs a mou
     return [code, ...files.map((file) => (file in sizes ? file : NEW))];
   }
 
-  it('replaces the oldest file when the volume is full', async () => {
+  it('deletes the oldest backup when the volume is full', async () => {
     assert.deepEqual(await job({ [FIRST]: 410, [SECOND]: 410 }), ['0', SECOND, NEW]);
   });
 
-  it('frees more space when the data has grown, and cleans up after a killed job', async () => {
+  it('deletes leftover partial files and old backups until the new backup fits', async () => {
     const sizes = { [FIRST]: 300, [SECOND]: 300, [THIRD]: 100, [`.${THIRD}.7.part`]: 100 };
     assert.deepEqual(await job(sizes), ['0', SECOND, THIRD, NEW]);
   });
 
-  it('is skipped with --first if the volume already has a backup', async () => {
+  it('does nothing when --first is given and the volume already has a backup', async () => {
     assert.deepEqual(await job({}, undefined, '--first'), ['0', NEW]);
     assert.deepEqual(await job({ [FIRST]: 100 }, undefined, '--first'), ['0', FIRST]);
   });
 
-  it('fails rather than remove the newest file', async () => {
+  it('fails rather than deleting the most recent backup to make room', async () => {
     assert.deepEqual(await job({ [FIRST]: 100, [SECOND]: 800 }), ['1', SECOND]);
   });
 

@@ -38,7 +38,7 @@ async function nodesOf(space: Namespace): Promise<readonly number[]> {
 
 function placement(): void {
   for (const zone of ['', 'a']) {
-    it(`puts each member on its own node even if one node is far emptier, ${zone ? 'in one zone' : 'without zones'}`, async (t) => {
+    it(`puts each member on its own node despite uneven node capacity (${zone ? 'in one zone' : 'without zones'})`, async (t) => {
       assert.deepEqual(await nodesOf(await installed(t, '', [zone, zone, zone])), [0, 1, 2]);
     });
   }
@@ -60,7 +60,7 @@ function placement(): void {
 }
 
 function scaling(): void {
-  it('does not restart the remaining pods', async (t) => {
+  it('does not restart the pods that stay in the cluster', async (t) => {
     const space = await installed(t);
     const [first] = await space.podIds();
     for (const replicas of [7, 1, 3]) {
@@ -84,7 +84,7 @@ function scaling(): void {
     await space.upgrade('replicaCount=3');
   });
 
-  it('recreates the deleted RBAC role that the hook needs to remove members', async (t) => {
+  it("recreates the chart's RBAC role if the role was deleted", async (t) => {
     const space = await installed(t);
     await space.shell('kubectl delete role,rolebinding quorate');
     await space.upgrade('replicaCount=1');
@@ -92,7 +92,7 @@ function scaling(): void {
     await plane.until(() => space.shell(asPod), 'the pods may read their StatefulSet');
   });
 
-  it('down is rejected while no pod is ready', async (t) => {
+  it('cannot reduce the replica count while no pod is ready', async (t) => {
     const space = await installed(t);
     space.broken.add('quorate-0').add('quorate-1').add('quorate-2');
     await space.settle(0);
@@ -100,7 +100,7 @@ function scaling(): void {
     await space.upgrade('replicaCount=0');
   });
 
-  it('with Helm still works after kubectl scale', async (t) => {
+  it('still works through Helm after "kubectl scale" was used', async (t) => {
     const space = await installed(t);
     await space.shell('kubectl scale statefulset quorate --replicas 5');
     await space.settle();
@@ -110,7 +110,7 @@ function scaling(): void {
 }
 
 function upgrades(): void {
-  it('with --wait can enable backups', async (t) => {
+  it('can enable backups when run with --wait', async (t) => {
     const space = await installed(t);
     await space.follow('Backups', 1);
     assert.equal(await space.field('pvc/quorate-backup', '.status.phase'), 'Bound');
@@ -119,7 +119,7 @@ function upgrades(): void {
     assert.doesNotMatch(await space.shell('kubectl get jobs --output name'), /first-backup/);
   });
 
-  it('does not restart a healthy pod while a previously restarted one is down', async (t) => {
+  it('does not restart healthy pods while another pod is down', async (t) => {
     const space = await installed(t);
     const [, ...healthy] = await space.podIds();
     space.broken.add('quorate-0');
@@ -135,7 +135,7 @@ function upgrades(): void {
     assert.equal(await space.field('pod/quorate-1', '.spec.containers[0].resources.limits.memory'), '8Gi');
   });
 
-  it('can revert a change that broke the first restarted pod', async (t) => {
+  it('can revert a bad change after the first updated pod fails', async (t) => {
     const space = await installed(t);
     await space.upgrade('resources.requests.cpu=1000');
     await space.settle(2);
@@ -143,7 +143,7 @@ function upgrades(): void {
     await space.settle();
   });
 
-  it('that changes volumes is rejected, and the documented alternative restarts no pods', async (t) => {
+  it('is rejected if it changes the volume size or storage class', async (t) => {
     const space = await installed(t, 'persistence.size=8192Mi');
     const ids = await space.podIds();
     await space.upgrade('');
@@ -157,7 +157,7 @@ function upgrades(): void {
   });
 
   for (const version of frozenVersions('chart')) {
-    it(`from chart ${version} reuses its values, volumes and secrets`, async (t) => {
+    it(`keeps the values, volumes and secrets of a release installed with chart ${version}`, async (t) => {
       const space = await open(t);
       unpack('chart', version, path.join(folder, version));
       await space.install('tls.generate=true,auth.enabled=true,backup.enabled=true', path.join(folder, version));
@@ -265,7 +265,7 @@ describe('the chart in Kubernetes', { skip, concurrency: 2 }, () => {
   describe('the scheduler', placement);
   describe('scaling', scaling);
   describe('an upgrade', upgrades);
-  it('blocks a node drain only to protect the quorum', drains);
+  it('blocks a node drain only if the drain would break quorum', drains);
   it('restores a backup into a volume of the configured size', restores);
   it('works as a dependency of another chart', servesAsDependency);
   it('accepts the conventional Helm chart values', takesUsualValues);

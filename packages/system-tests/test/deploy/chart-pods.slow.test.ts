@@ -160,7 +160,7 @@ async function survivesEverything(installed: Installed): Promise<void> {
 for (const mode of MODES) {
   test(`${mode}: a Helm release can be monitored, backed up and restored`, ON_LINUX, (t) =>
     withRelease(t, [...VALUES[mode], ...BACKUPS, ...SOONER, ...STEADY], async (installed) => {
-      await t.test('pods start without restarts or configuration warnings', () => {
+      await t.test('pods start on the first attempt and log no configuration warnings', () => {
         const lines = installed.pods.cluster.members.flatMap((member) => member.logLines());
         assert.deepEqual(
           lines.filter((line) => /^--- ended|"source":"settings"/.test(line)),
@@ -170,8 +170,8 @@ for (const mode of MODES) {
       await t.test('every metric used by the alerts and the dashboard is exported', () =>
         servesMetrics(installed, false),
       );
-      await t.test('a pod that cannot remove its member is removed by the others', () => removesAbsentPod(installed));
-      await t.test('the backup job retains the configured number of backups, and one can be restored', () =>
+      await t.test('scaling down removes a member even if its pod is not running', () => removesAbsentPod(installed));
+      await t.test('the backup job writes a restorable backup and keeps only the configured number of files', () =>
         restoresScheduledBackup(installed),
       );
       await t.test('the last surviving member can be backed up and restored', () => restoresFromSurvivor(installed));
@@ -183,7 +183,7 @@ for (const mode of MODES) {
 }
 
 test(
-  'a Helm release reloads its settings, rehearses a restore, and recovers from losing every volume',
+  'a Helm release can reload settings, verify its backup and recover from losing all volumes',
   ON_LINUX,
   (t) => {
     const keys = Buffer.from(randomBytes(32).toString('hex')).toString('base64');

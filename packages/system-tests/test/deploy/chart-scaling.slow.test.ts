@@ -74,10 +74,10 @@ async function waitsForLaterPods({ pods }: Installed): Promise<void> {
   assert.deepEqual(pods.ready, []);
 }
 
-test('wiped initial pods do not bootstrap a new cluster while the other pods lack a quorum', ON_LINUX, (t) =>
+test('pods with wiped volumes do not bootstrap a new cluster while the remaining pods lack a quorum', ON_LINUX, (t) =>
   withRelease(t, ['--set', 'replicaCount=5,extraArgs[0]=--quorate-log-level=debug'], waitsForLaterPods),
 );
 
-test('no write is lost while pods scale from 3 to 5 to 1 to 3, lose volumes and are killed', ON_LINUX, (t) =>
+test('no write is lost during scaling, volume loss or pod crashes', ON_LINUX, (t) =>
   withRelease(t, VALUES['with TLS and users'], survivesScalingAndLosses),
 );

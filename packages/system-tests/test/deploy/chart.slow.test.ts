@@ -237,7 +237,7 @@ test('a release that is scaled to zero has no alert rules', async (t) => {
   if (rendered !== undefined) assert.doesNotMatch(rendered, /kind: PrometheusRule/);
 });
 
-test('the files in deploy/ mention only existing settings, even in comments', () => {
+test('every setting mentioned in deploy/ exists', () => {
   const known = new Set(
     Object.values(SETTINGS).flatMap(({ name, variable, secret }) =>
       secret ? [name, `${name}_FILE`] : [name, variable],

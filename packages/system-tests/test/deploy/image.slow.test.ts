@@ -164,7 +164,7 @@ describe('the container images', { skip: process.platform !== 'linux' && 'they a
     });
   }
 
-  it('contain the locked dependency versions when built with make image', async () => {
+  it('contain the locked dependency versions when built with "make image"', async () => {
     await assertLocked(path.join(await unpack('quorate'), 'opt', 'quorate'));
   });
 
@@ -208,7 +208,7 @@ describe('the container images', { skip: process.platform !== 'linux' && 'they a
     assert.equal(await chroot.run(inLayout('quorate', 'root'), '/usr/local/bin/node', '-e', load), 'function\n');
   });
 
-  it("run the command of kubeadm's manifest, and pass its probes", async (t) => {
+  it("run the etcd command from kubeadm's manifest and pass the manifest's probes", async (t) => {
     if (process.getuid?.() !== 0) return t.skip('chroot is for root');
     const chroot = toolFor(t, 'chroot');
     if (chroot === undefined) return;

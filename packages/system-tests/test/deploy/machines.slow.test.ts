@@ -123,7 +123,7 @@ async function makeCertificates(folder: string, user: number): Promise<Caller> {
 
 for (const mode of MODES) {
   test(
-    `${mode}: machines running the systemd unit form one cluster after a disk loss and a restore`,
+    `${mode}: a cluster managed by systemd recovers from a lost disk and can be restored from a backup`,
     ON_LINUX,
     async (t) => {
       const python = toolFor(t, 'python3');
@@ -172,7 +172,7 @@ for (const mode of MODES) {
   );
 }
 
-test('backup and restore rehearsal both work within the restrictions of their systemd units', ON_LINUX, async (t) => {
+test('the backup and backup verification jobs work within the restrictions of their systemd units', ON_LINUX, async (t) => {
   const python = toolFor(t, 'python3');
   if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
   const { cluster, network } = await threeHosts(t);

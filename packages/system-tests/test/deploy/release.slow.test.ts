@@ -51,7 +51,7 @@ test('the workflows pass actionlint', async (t) => {
   await toolFor(t, 'actionlint')?.run('-shellcheck', shellcheck.file, ...workflows);
 });
 
-test('the npm release runs after the tests, and no other job has write access before it is approved', () => {
+test('the release workflow runs the tests first and waits for npm approval before publishing elsewhere', () => {
   assert.ok(jobsBefore('npm-stage').includes('test'));
   assert.ok(jobsBefore('npm-approval').includes('npm-stage'));
   const writers = Object.keys(JOBS).filter((name) => Object.values(JOBS[name]?.permissions ?? {}).includes('write'));
@@ -61,7 +61,7 @@ test('the npm release runs after the tests, and no other job has write access be
   );
 });
 
-test('the approval step succeeds only once npm serves the same archive', (t) => {
+test('the approval step succeeds only after npm serves the archive that the workflow built', (t) => {
   if (process.platform !== 'linux') return t.skip('the job runs on Linux');
   const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-release-'));
   t.after(() => rmSync(cwd, { recursive: true }));
@@ -88,12 +88,12 @@ test('the scripts pass shellcheck', async (t) => {
   await toolFor(t, 'shellcheck')?.run(...scripts.map((file) => path.join(ROOT, file)));
 });
 
-test("the release notes are the changelog's first section, with links to the tagged files", (t) => {
+test('the release notes are generated from the first section of the changelog', (t) => {
   const notes = '### Fixed\n\n- [A](https://host.example/owner/repo/blob/v1.2.3/a.md#b), [C](https://c.example).\n';
   assert.deepEqual(releaseNotes(t, 'v1.2.3'), [0, notes, '']);
 });
 
-test('the release check fails and lists every version that differs from the tag', (t) => {
+test('the release check lists every version number that does not match the git tag', (t) => {
   const changed = {
     'package.json': '{ "version": "1.2.2" }',
     [CHART]: 'version: 1.2.30\n',
@@ -109,6 +109,6 @@ test('the release check fails and lists every version that differs from the tag'
   assert.deepEqual(releaseNotes(t, 'v1.2.3', changed), [1, '', `${problems.join('\n')}\n`]);
 });
 
-test('a prerelease is refused, because it would become `latest`', (t) => {
+test('a prerelease version is rejected so that it is not published as "latest"', (t) => {
   assert.deepEqual(releaseNotes(t, 'v1.2.3-rc.1'), [1, '', "the tag must have the form v1.2.3, not 'v1.2.3-rc.1'\n"]);
 });

@@ -17,7 +17,7 @@ const OPTIONS = {
 };
 const SEED = Number(process.env['QUORATE_CALLS_SEED'] ?? Date.now() % 1_000_000_000);
 
-test(`random API calls from seed ${SEED} are either rejected or match a reference model`, async (t) => {
+test(`random API calls either are rejected or behave like the reference model (seed ${SEED})`, async (t) => {
   const result = await callEverything({ seed: SEED, ...OPTIONS });
   t.diagnostic(JSON.stringify(summaryOf(result)));
 });

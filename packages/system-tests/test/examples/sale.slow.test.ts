@@ -121,7 +121,7 @@ for (const [charge, state, withinMs] of [
   ['takes the money and hangs', 'cancelled', 6 * MINUTE_MS],
   ['is postponed for ever', 'cancelled', 11 * MINUTE_MS],
 ] as const) {
-  test(`if the charge ${charge}, the order is ${state}, even after dead letters are retried`, async () => {
+  test(`an order ends up ${state} if its charge ${charge}`, async () => {
     const { store, shop, provider } = await opened(CHARGES[charge]);
     void shop.work(provider);
     await shop.buy('1', 'ada', 4);
@@ -135,7 +135,7 @@ for (const [charge, state, withinMs] of [
   });
 }
 
-test('a charge that completes after the reservation expires is refunded, even if refunds fail for an hour', async () => {
+test('a charge is eventually refunded if it completes after the reservation has expired', async () => {
   const { store, shop, provider } = await opened((take): Promise<void> => sleep(store, 20_000).then(take));
   await shop.buy('1', 'ada', 1);
   await store.clock.advance(10 * MINUTE_MS - 5_000);
@@ -165,7 +165,7 @@ for (const [minutes, state] of [
   });
 }
 
-test("the guide's steps reconcile an old state with the provider's records", async () => {
+test("the documented recovery steps reconcile outdated orders with the payment provider's records", async () => {
   // The provider knows all three idempotency keys, so a charge succeeds and takes nothing.
   const { store, shop, provider } = await opened(() => {});
   for (const id of ['paid', 'refunded']) await shop.buy(id, 'ada', 2);
@@ -191,7 +191,7 @@ function insist(shop: Shop, id: string, buyer: string, seats: number): Promise<s
   });
 }
 
-test('stock plus sales equals the initial stock despite crashes, pauses and lost responses', async () => {
+test('remaining and sold seats add up to the initial stock despite crashes, pauses and lost responses', async () => {
   const charges: Charge[] = Object.values(CHARGES);
   const below = (limit: number): number => Math.floor(store.random() * limit);
   const charge: Charge = async (take, signal, order) => {
@@ -224,7 +224,7 @@ test('stock plus sales equals the initial stock despite crashes, pauses and lost
   await settledStates(store, provider);
 });
 
-test('stock plus sales equals the initial stock when the leader of three members is killed', async (t) => {
+test('remaining and sold seats add up to the initial stock after the cluster leader is killed', async (t) => {
   const { store, workers, leader } = await threeMembers(t);
   const hasty = await imported<Example>(FILE, (text) => text.replace(/(RESERVATION_MS =) \w+/, '$1 5_000'));
   const provider = new Provider((take, _, { id }) => {

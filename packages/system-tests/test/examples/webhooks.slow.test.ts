@@ -93,7 +93,7 @@ async function outage(t: TestContext, worker: Example) {
   return { store, p99Ms, postponements, sent, delivered };
 }
 
-test('a tenant with hanging endpoints does not block other tenants, and catches up in order', async (t) => {
+test('a tenant with unresponsive endpoints does not block other tenants', async (t) => {
   const { store, p99Ms, postponements, sent, delivered } = await outage(t, example);
   assert.ok(p99Ms < 1_000, `the p99 wait is ${p99Ms} ms`);
   assert.ok(postponements < 4_000, `${postponements} postponements`);
@@ -101,13 +101,13 @@ test('a tenant with hanging endpoints does not block other tenants, and catches 
   assert.deepEqual(delivered, sent);
 });
 
-test('without the per-tenant cap, a tenant with hanging endpoints blocks the others', async (t) => {
+test('a tenant with unresponsive endpoints blocks other tenants if there is no per-tenant limit', async (t) => {
   const uncapped = await imported<Example>(FILE, (text) => text.replace(/(RUNNING_PER_TENANT =) \d+/, '$1 Infinity'));
   const { p99Ms } = await outage(t, uncapped);
   assert.ok(p99Ms > MINUTE_MS, `the p99 wait is ${p99Ms} ms`);
 });
 
-test('the backlog after a long pause is delivered without idling or exceeding the cap', async () => {
+test('a resumed queue delivers its backlog promptly without exceeding the concurrency limit', async () => {
   const store = testStore({ seed: SEED });
   const { webhooks, sent, delivered, sendToAll } = serviceAt(store);
   let [running, most] = [0, 0];
@@ -144,7 +144,7 @@ test("a crashed worker's webhooks are delivered in order by another worker", asy
   assert.deepEqual(delivered, sent);
 });
 
-test('an event sent twice reaches each endpoint once, even with a long or unusual URL', async (t) => {
+test('a duplicate event is delivered to each endpoint only once', async (t) => {
   const { store, webhooks, posted } = serviceWith(t, () => ({ status: 204 }));
   const urls = [HOOK, HOOK.padEnd(8_000, 'a'), `${HOOK}/%/ü \ud800`];
   for (const _ of upTo(2)) {
@@ -154,7 +154,7 @@ test('an event sent twice reaches each endpoint once, even with a long or unusua
   assert.deepEqual(posted, [0, 1, 2]);
 });
 
-test('a 429 response is retried after a bounded Retry-After delay without using an attempt', async (t) => {
+test('a 429 response delays the next delivery without counting as a failed attempt', async (t) => {
   t.mock.method(Date, 'now', () => Date.UTC(2030, 0, 1));
   const cases: [retryAfter: string | undefined, seconds: number][] = [
     ['120', 120],
@@ -178,7 +178,7 @@ test('a 429 response is retried after a bounded Retry-After delay without using 
   assert.deepEqual([pauses, await errors()], [cases.map(([, seconds]) => seconds), []]);
 });
 
-test('a rejected event becomes a dead letter, and the endpoint receives the next one', async (t) => {
+test('an event that the endpoint rejects becomes a dead letter and does not block later events', async (t) => {
   let refused = 1;
   const { store, webhooks, posted, errors } = serviceWith(t, (event) => ({ status: event === refused ? 422 : 200 }));
   for (const event of upTo(4)) await webhooks.send('acme', HOOK, event);
@@ -191,7 +191,7 @@ test('a rejected event becomes a dead letter, and the endpoint receives the next
 });
 
 for (const failure of [410, 503, 'no response'] as const) {
-  test(`an endpoint that keeps failing with ${failure} is disabled until redeliver() resends its events in order`, async (t) => {
+  test(`an endpoint that keeps failing with ${failure} is disabled until redeliver() is called`, async (t) => {
     let status: number | 'no response' = failure;
     const { store, webhooks, posted, errors } = serviceWith(t, (_, signal) =>
       status === 'no response' ? hang(signal) : { status },
@@ -211,7 +211,7 @@ for (const failure of [410, 503, 'no response'] as const) {
   });
 }
 
-test('real endpoints receive every webhook in order when the leader of three members is killed', async (t) => {
+test('HTTP endpoints receive every webhook in order even if the cluster leader is killed', async (t) => {
   const { store, workers, leader } = await threeMembers(t);
   const { webhooks, sent, delivered } = serviceAt(store);
   const seenIds = new Set<unknown>();

@@ -50,7 +50,7 @@ async function writableClusters(machines: Machines, members: readonly Started[])
 }
 
 describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
-  it('starts a single member with the commands in the help and the manual', async (t) => {
+  it('starts a single member using the commands from the help text and the manual', async (t) => {
     const machines = await Machines.create(t, NAMES);
     for (const [at, command = ''] of [(await helpsCommands())[0], deploying.commands('A single member')].entries()) {
       const member = machines.start(at, command);
@@ -59,7 +59,7 @@ describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
     }
   });
 
-  it('forms a cluster with the commands in the help', async (t) => {
+  it('forms a cluster using the commands from the help text', async (t) => {
     const names = ['a', 'b', 'c'];
     const machines = await Machines.create(t, names);
     const [, command = ''] = await helpsCommands();
@@ -67,7 +67,7 @@ describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
     await expectOneCluster(machines, members, 8888);
   });
 
-  it('forms a cluster with the commands in the manual', async (t) => {
+  it('forms a cluster using the commands from the manual', async (t) => {
     const machines = await Machines.create(t, NAMES);
     const members = NUMBERS.map((n) => machines.start(n - 1, manualsCommand(n)));
     await expectOneCluster(machines, members);
@@ -78,7 +78,7 @@ describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
     );
   });
 
-  it('keeps logging why members are waiting, and forms a cluster with the suggested flags', async (t) => {
+  it('suggests the correct flags when members accidentally listen on a loopback address', async (t) => {
     const machines = await Machines.create(t, NAMES);
     const wrong = NAMES.map((_, at) => machines.start(at, listeningOnName(at)));
     const repeats = /"bound":\["127\.0\.1\.1:2379"\](?:[^]*?"warn".*waiting for 3 members){2}/;

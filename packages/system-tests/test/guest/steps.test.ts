@@ -32,7 +32,7 @@ test('the commands used by the kubelet test exist in the manual', () => {
   }
 });
 
-test('the systemd unit allows writing to the audit log path from the manual', () => {
+test('the systemd unit allows writing to the documented audit log path', () => {
   const file = find('docs/operating/audit-log.md', /QUORATE_AUDIT_LOG=(\/[^`\s]+)/);
   assert.equal(path.posix.dirname(file), `/var/log/${setting('quorate.service', 'LogsDirectory')}`);
 });
@@ -42,7 +42,7 @@ test('both services run as the user defined in sysusers.conf', () => {
   for (const unit of ['quorate.service', 'quorate-verify.service']) assert.equal(setting(unit, 'User'), user);
 });
 
-test('systemd can start a member without accessing the backup share', () => {
+test('systemd can start a member without accessing the network share used for backups', () => {
   const share = find('deploy/systemd/backup.env', /file:\/\/(\S+)/);
   assert.equal(setting('backup.conf', 'ReadWritePaths'), `-${path.posix.dirname(share)}`);
 });

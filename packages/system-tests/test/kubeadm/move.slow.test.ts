@@ -193,6 +193,6 @@ async function thereAndBack(t: TestContext, size: number): Promise<void> {
 describe('migrating a kubeadm cluster', {
   skip: skipWithout('kube-apiserver') || skipWithout('go'),
 }, () => {
-  it('keeps every object with one control-plane node', (t) => thereAndBack(t, 1));
-  it('keeps every object with three control-plane nodes', (t) => thereAndBack(t, 3));
+  it('preserves every object when there is one control-plane node', (t) => thereAndBack(t, 1));
+  it('preserves every object when there are three control-plane nodes', (t) => thereAndBack(t, 3));
 });

@@ -127,7 +127,7 @@ describe('the OpenAPI description', { skip: skipWithout('python3') }, () => {
     assert.match(await python(env, '-m', 'openapi_spec_validator', FILE), /OK$/m);
   });
 
-  it("lists exactly the server's routes outside /v3/", () => {
+  it('lists exactly the routes that the server has, excluding those under /v3/', () => {
     const served = readFileSync(path.join(ROOT, 'api-report/routes.txt'), 'utf8').match(/^.+(?=: HTTP API)/gm);
     assert.deepEqual([...OPERATIONS.keys()].filter((route) => !route.includes('/v3/')).toSorted(), served?.toSorted());
   });
@@ -146,7 +146,7 @@ describe('the OpenAPI description', { skip: skipWithout('python3') }, () => {
     assert.equal(await python(env, path.join(SOURCES, 'validate_bodies.py'), recording), '');
   });
 
-  it('can generate a client that writes and reads a key', async () => {
+  it('produces a working client when passed to a code generator', async () => {
     const output = ['--meta', 'none', '--output-path', path.join(packages, 'quorate_client')];
     await python(env, '-m', 'openapi_python_client', 'generate', '--path', FILE, '--fail-on-warning', ...output);
     assert.equal(

@@ -59,7 +59,7 @@ describe('other languages', { skip: skipWithout('python3') || skipWithout('curl'
       assert.equal(await valueOf('colour'), 'blue');
     });
 
-    it(`${language} creates a key only once in a transaction`, async () => {
+    it(`${language} uses a transaction to create a key only if it does not exist`, async () => {
       await store.kv.delete('owner');
       assert.match(await run(language, 'Compare and set'), /true/i);
       assert.doesNotMatch(await run(language, 'Compare and set'), /true/i);
@@ -81,7 +81,7 @@ describe('other languages', { skip: skipWithout('python3') || skipWithout('curl'
       await waitUntil(() => output.includes('DELETE'));
     });
 
-    it(`${language} waits for a lock that Node.js holds, and releases it`, async () => {
+    it(`${language} acquires a lock after a Node.js client releases it`, async () => {
       await store.kv.delete('report-state');
       const { ended } = await store.lock('report', async () => {
         const running = run(language, 'Mutual exclusion');
@@ -94,7 +94,7 @@ describe('other languages', { skip: skipWithout('python3') || skipWithout('curl'
       assert.deepEqual([await valueOf('report-state'), await contenders()], ['done', 0]);
     });
 
-    it(`${language} lists a new queue, and adds a job that a worker completes`, async () => {
+    it(`${language} enqueues a job that a worker then completes`, async () => {
       const mails = store.queue('mails');
       await mails.destroy();
       assert.deepEqual(await store.queues(), []);
@@ -127,7 +127,7 @@ describe('other languages', { skip: skipWithout('python3') || skipWithout('curl'
     });
   }
 
-  it('a lock held by Python blocks Node.js for longer than its TTL, and its fence fails once released', async () => {
+  it('a Python client keeps a lock beyond the initial TTL while a Node.js client waits', async () => {
     const ended = run(
       'python',
       'Mutual exclusion',
@@ -145,7 +145,7 @@ print(call("kv/txn", {"compare": [fence]}).get("succeeded", False))`,
   });
 
   for (const name of Object.keys(CLIENTS)) {
-    it(`${name} reads, writes and watches, but does not respect a lock held by Node.js`, async () => {
+    it(`${name} can read, write and watch keys, but its locks are independent of the Node.js client's locks`, async () => {
       await store.kv.delete('/locks/report');
       const own = name === 'etcd3' ? { ...env, PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION: 'python' } : env;
       const output = await store.lock('report', () =>

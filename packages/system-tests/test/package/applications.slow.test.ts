@@ -89,7 +89,7 @@ test('a program that uses every kind of store', async (t) => {
   const application = await installApplication(t, 'bundlers');
   if (application === undefined) return;
   for (const [bundler, format, ...mode] of BUILDS) {
-    await t.test(`runs without node_modules after ${[bundler, format, ...mode].join(' ')}`, async (build) => {
+    await t.test(`runs without node_modules when bundled with ${[bundler, format, ...mode].join(' ')}`, async (build) => {
       const folder = mkdtempSync(path.join(tmpdir(), 'quorate-bundle-'));
       build.after(() => rmSync(folder, { recursive: true, force: true }));
       assert.equal(await application.node(['bundle.mjs', bundler, format, folder, ...mode]), '', 'warnings');

@@ -67,17 +67,17 @@ for (const { version, oldestNode, builds } of NPMS) {
     });
     after(() => rmSync(folder, { recursive: true, force: true }));
 
-    it('installs the archive from a clone', async () => {
+    it('installs the package tarball from a clone of the repository', async () => {
       await shell('clone', documented('README.md', '../my-app'));
       await assertWorks('my-app');
     });
 
-    it('installs the archive in a new project', async () => {
+    it('installs the package tarball in a new project', async () => {
       await shell('new', `npm init -y && ${documented('docs/start.md', 'PATH-OF-THE-ARCHIVE', `"${archive}"`)}`);
       await assertWorks('new');
     });
 
-    it('installs the archive and the AWS SDK globally for the systemd unit', async () => {
+    it('installs the package tarball and the AWS SDK globally for use with systemd', async () => {
       for (const page of ['deploying', 'continuous-backup']) {
         await shell('clone/archives', documented(`docs/operating/${page}.md`, '/usr/local', `"${at('global')}"`));
       }

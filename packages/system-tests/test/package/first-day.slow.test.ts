@@ -59,7 +59,7 @@ function script(name: string, code: string): string {
 
 async function embed(day: TestContext, library: { readonly open: typeof open }): Promise<void> {
   await day.test(
-    'a file watcher can open every file of a running store, and a second open() fails with working advice',
+    'the data directory lock blocks a second open() but does not block file watchers',
     async (t) => {
       const dir = at('données', 'deep '.repeat(30).trim(), 'deeper '.repeat(20).trim());
       const store = await library.open({ dir });
@@ -76,7 +76,7 @@ async function embed(day: TestContext, library: { readonly open: typeof open }):
     },
   );
 
-  await day.test('acknowledged writes survive a kill, a backup and a restore', async (t) => {
+  await day.test('acknowledged writes survive a process kill followed by a backup and restore', async (t) => {
     const counter = node(t, ['counter.mjs', 'counted']);
     await counter.prints(/counted 40\./);
     await counter.kill();
@@ -115,7 +115,7 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
   const locked = (t: TestContext, ...command: readonly string[]): NodeProcess =>
     quorate(t, 'lock', 'job', '-e', address, '--', ...command);
 
-  await day.test('quorate dev serves keys, the web page, metrics and a snapshot', async (t) => {
+  await day.test('"quorate dev" serves keys, the web UI, metrics and snapshots', async (t) => {
     await outputOf(quorate(t, 'put', 'café', '☕', '-e', address));
     assert.equal(String((await store.kv.get('café'))?.value), '☕');
     assert.match(await (await fetch(`http://${address}/ui/`)).text(), /<html/);
@@ -135,7 +135,7 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
     }
   });
 
-  await day.test('quorate lock can run npm', async (t) => {
+  await day.test('"quorate lock" can run npm as its command', async (t) => {
     assert.match(await outputOf(locked(t, 'npm', '--version')), /^\d+\.\d+/m);
   });
 
@@ -144,12 +144,12 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
     [['plain', '', 'two words', 'a&b|c>d^', '"&echo injected', 'my folder\\', '!PATH!'], false],
     [['%PATH%', '100%'], WITHOUT_LITERAL_PERCENT],
   ] as const) {
-    await day.test(`quorate lock passes ${words.join(' ')} to a script literally`, { skip }, async (t) => {
+    await day.test(`"quorate lock" passes the arguments ${words.join(' ')} to a script unchanged`, { skip }, async (t) => {
       assert.equal(await outputOf(locked(t, echo, ...words), 7), JSON.stringify(words));
     });
   }
 
-  await day.test("losing the lock stops a script's child process, or warns that it may still be running", async (t) => {
+  await day.test('"quorate lock" terminates its command or prints a warning when the lock is lost', async (t) => {
     const holder = locked(
       t,
       script(
@@ -169,7 +169,7 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
 }
 
 async function operate(day: TestContext, client: { readonly connect: typeof connect }): Promise<void> {
-  await day.test('a new certificate never overwrites one whose name differs only in case', async (t) => {
+  await day.test('generating a certificate never overwrites a file whose name differs only in case', async (t) => {
     await outputOf(quorate(t, 'certificates', '--client', 'shop'));
     const before = readFileSync(at('certificates', 'shop.crt'), 'utf8');
     const ignoresCase = existsSync(at('certificates', 'Shop.crt'));
@@ -193,7 +193,7 @@ async function operate(day: TestContext, client: { readonly connect: typeof conn
     await outputOf(node(t, [installed('quorate'), 'put', 'a', 'b', '-e', address], tls));
   });
 
-  await day.test('a three-member cluster survives losing its leader, which later rejoins', async (t) => {
+  await day.test('a three-member cluster keeps working when its leader is killed and restarted', async (t) => {
     const cluster = await ProcessCluster.start({
       size: 3,
       command: () => [process.execPath, installed('quorate'), 'serve'],
@@ -210,7 +210,7 @@ async function operate(day: TestContext, client: { readonly connect: typeof conn
     await cluster.waitConverged();
   });
 
-  await day.test('the archive can be built in a path that contains a space', async (t) => {
+  await day.test('the package tarball can be built in a path that contains a space', async (t) => {
     mkdirSync(at('my clone', 'dist'), { recursive: true });
     const packing = node(t, [PACK, at('my clone')]);
     await outputOf(packing);
@@ -223,7 +223,7 @@ test('the installed package', async (t) => {
   if (project === '') return;
   const library = (await import(pathToFileURL(installed('index')).href)) as { open: typeof open };
   const client = (await import(pathToFileURL(installed('client')).href)) as { connect: typeof connect };
-  await t.test('embedded', (day) => embed(day, library));
-  await t.test('commands', (day) => useCommands(day, client));
-  await t.test('servers', (day) => operate(day, client));
+  await t.test('works as an embedded library', (day) => embed(day, library));
+  await t.test('works as a command-line tool', (day) => useCommands(day, client));
+  await t.test('works as a server', (day) => operate(day, client));
 });

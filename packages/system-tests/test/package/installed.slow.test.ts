@@ -128,7 +128,7 @@ function program(user: string, name: string): string {
   return path.join(folder, user, 'node_modules', 'quorate', 'dist', 'programs', `${name}.js`);
 }
 
-test('both programs print their version, and the simulator runs', async () => {
+test('both installed executables print their version, and the simulator runs', async () => {
   for (const name of ['quorate', 'quorate-etcd']) {
     const shown = await run(linked(path.join(folder, 'user'), name), ['--version'], folder);
     assert.match(shown, /\d+\.\d+\.\d+/, name);
@@ -147,7 +147,7 @@ test('the README example runs as an ES module and with require()', async () => {
   for (const file of ['modern.mjs', 'old.cjs']) assert.equal(await run(process.execPath, [file], at), 'hello\n', file);
 });
 
-test('import and require() return the same classes, and every entry point loads without require(esm)', async () => {
+test('import and require() return the same classes, and the package loads without require(esm) support', async () => {
   const at = path.join(folder, 'user');
   const script = `const manifest = require('quorate/package.json');
     const leftOut = ['package.json', 'socket.io', ...Object.keys(manifest.peerDependencies)];
@@ -168,7 +168,7 @@ test('import and require() return the same classes, and every entry point loads 
   }
 });
 
-test("Socket.IO's adapter is optional, and quorate/socket.io works with every loader once it is installed", async (t) => {
+test('quorate/socket.io loads with import and require() once its optional peer dependency is installed', async (t) => {
   const at = path.join(folder, 'user');
   const peer = path.join(at, 'node_modules', 'socket.io-adapter');
   assert.equal(existsSync(peer), false);
@@ -182,7 +182,7 @@ test("Socket.IO's adapter is optional, and quorate/socket.io works with every lo
   }
 });
 
-test('the AWS SDK is not installed by default, and the option that needs it reports the missing package', async () => {
+test('an option that requires the AWS SDK reports an error when the SDK is not installed', async () => {
   const at = path.join(folder, 'user');
   // With the package, the script below would look for real credentials.
   await assert.rejects(run(process.execPath, ['-e', "require.resolve('@aws-sdk/credential-provider-node')"], at));
@@ -219,7 +219,7 @@ test('importing the package does not load dependencies, the CLI or the etcd serv
   assert.deepEqual(['MemberStore', 'EtcdEndpoint', 'programOf'].map(defines), [true, false, false]);
 });
 
-test("the package's client works against three members from the same package", async () => {
+test('the installed client works against a three-member cluster of installed servers', async () => {
   const cluster = await ProcessCluster.start({
     size: 3,
     command: () => [process.execPath, program('user', 'quorate'), 'serve'],
@@ -243,7 +243,7 @@ function wordsOf(code: string): readonly string[] {
   return code.replaceAll(/\/\/.*|localhost:\d+/g, '').match(/\S+/g) ?? [];
 }
 
-test('quorate dev prints commands that work verbatim, and cleans up on exit', async () => {
+test('"quorate dev" prints example commands that can be run as shown', async () => {
   const at = path.join(folder, 'user');
   const member = spawn(process.execPath, [program('user', 'quorate'), 'dev', '--port', '0'], {
     env: { ...process.env, TMPDIR: at },
@@ -295,7 +295,7 @@ function errorsOfFormerCompiler(file: string, words: readonly string[]): string 
   return compiler.formatDiagnostics([...errors, ...found], compiler.createCompilerHost(options));
 }
 
-test('correct uses of every recipe compile, and incorrect ones do not', async () => {
+test('the type declarations accept correct uses of each recipe and reject incorrect uses', async () => {
   const at = path.join(folder, 'user');
   const file = path.join(at, 'programs.ts');
   cpSync(path.join(ROOT, 'packages', 'api', 'test', 'typed', 'programs.ts'), file);
@@ -317,7 +317,7 @@ test('correct uses of every recipe compile, and incorrect ones do not', async ()
   assert.equal(errorsOfFormerCompiler(file, [...options, '--module', 'commonjs', '--moduleResolution', 'node10']), '');
 });
 
-test('a program with the settings of tsc --init can export the result of every public call', async (t) => {
+test('code that exports the result of any public API call compiles with the "tsc --init" defaults', async (t) => {
   // The adapters' types need their libraries, which the other tests must not find.
   symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'));
   t.after(() => rmSync(path.join(folder, 'node_modules'), { recursive: true }));
@@ -355,7 +355,7 @@ test('a program with the settings of tsc --init can export the result of every p
   }
 });
 
-test('the archive passes publint and attw', async () => {
+test('the package tarball passes the publint and attw checks', async () => {
   await run(linked(ROOT, 'publint'), [archive, '--strict'], ROOT);
   await run(linked(ROOT, 'attw'), [archive, '--no-color'], ROOT);
 });

@@ -42,6 +42,6 @@ test('a rewritten private member does not collide with public, superclass or sub
   assert.doesNotMatch(plain, /#/);
 });
 
-test('a check for a private member still recognizes only instances', () => {
+test('a rewritten "#field in object" check is true only for instances of the class', () => {
   changed('class A { #x; static has(a) { return #x in a; } } [A.has(new A()), A.has({ $x: 1 })].join()');
 });

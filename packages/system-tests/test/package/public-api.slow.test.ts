@@ -24,7 +24,7 @@ function reported(file: string): ReadonlyMap<string, string> {
 
 const RELEASED = releasedNames().sections;
 
-describe('every released name still exists', () => {
+describe('every public name from earlier releases still exists', () => {
   for (const [section, names] of RELEASED) {
     if (!/\.(txt|js)$/.test(section)) continue;
     it(section, async () => {
@@ -40,7 +40,7 @@ describe('every released name still exists', () => {
   }
 });
 
-describe('the bundler adds no export', () => {
+describe('the bundles export only names listed in the API report', () => {
   for (const section of RELEASED.keys()) {
     if (!section.endsWith('.js')) continue;
     it(section, async () => {

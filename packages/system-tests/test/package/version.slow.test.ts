@@ -12,7 +12,7 @@ import { VERSIONS } from '@quorate/transport/wire';
 const ROOT = new URL('../../../../../', import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, ROOT), 'utf8');
 
-test('the upgrade page maps every cluster version, including the current one, to a distinct release', () => {
+test('the upgrade guide lists a distinct release for every cluster version', () => {
   const rows = [...read('docs/operating/upgrades.md').matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
   const releases = rows.map(([, , release = '']) => release);
   assert.equal(Number(rows.at(-1)?.[1]), VERSIONS.highest);
@@ -20,7 +20,7 @@ test('the upgrade page maps every cluster version, including the current one, to
   assert.ok(QUORATE_VERSION.localeCompare(releases.at(-1) ?? '', 'en', { numeric: true }) >= 0);
 });
 
-test('the packages, the chart and the changelog have the version that the program prints', () => {
+test('the packages, the chart, the changelog and the program all report the same version', () => {
   const manifests = WORKSPACES.map((folder) => `${folder}/package.json`);
   for (const file of ['package.json', ...manifests]) {
     assert.equal((JSON.parse(read(file)) as { version: string }).version, QUORATE_VERSION, file);
@@ -29,7 +29,7 @@ test('the packages, the chart and the changelog have the version that the progra
   assert.equal(/^## (?!Unreleased)(.*)$/m.exec(read('CHANGELOG.md'))?.[1], QUORATE_VERSION);
 });
 
-test('a frozen copy of the previous release exists', () => {
+test('a copy of the previous release is available for compatibility tests', () => {
   const version = previousRelease();
   const missing = (['programs', 'data', 'chart', 'names'] as const).filter((part) =>
     part === 'names' ? !releasedNames().releases.includes(version) : !existsSync(frozenFile(part, version)),

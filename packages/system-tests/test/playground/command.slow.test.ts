@@ -54,7 +54,7 @@ test('a playground that fails to start reports why and cleans up', async (t) => 
   assert.deepEqual(files(), []);
 });
 
-test('the playground accepts only valid actions from its printed URL, and cleans up on Ctrl-C', async (t) => {
+test('the playground rejects invalid or unauthorized requests, and cleans up on Ctrl-C', async (t) => {
   // The person's own settings must not reach the members.
   const { page, url, until, process: child, exited, files } = await startPlayground(t, PAIR, { QUORATE_UI: 'off' });
   const pids = pidsOf(await until(isWhole));
@@ -96,7 +96,7 @@ test('the playground accepts only valid actions from its printed URL, and cleans
   assert.deepEqual([pids.map(isAlive), files()], [[false, false], []]);
 });
 
-test('no member outlives a killed playground, not even a paused one', async (t) => {
+test('killing the playground also terminates all members, including paused members', async (t) => {
   const { page, until, process: child, files } = await startPlayground(t, PAIR);
   const pids = pidsOf(await until(isWhole));
   await page.call('playground/member', { kind: 'pause', member: 'node2' });

@@ -7,7 +7,7 @@ import { EtcdServers, freePorts, QUORATE_ETCD, waitUntil } from '@quorate/testki
 import { STEADY_FLAGS } from '@quorate/testkit/processes/etcd-servers';
 import { Link } from '@quorate/testkit/servers/link';
 
-test('a newly added voter is unavailable and not ready until it can accept writes', async (t) => {
+test('a newly added voter does not report ready until it can accept writes', async (t) => {
   const first = await EtcdServers.start({ command: QUORATE_ETCD, flags: STEADY_FLAGS });
   const peerAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
   const link = await Link.to(peerAddress);

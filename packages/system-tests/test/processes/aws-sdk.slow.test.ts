@@ -11,7 +11,7 @@ import { skipWithout } from '@quorate/testkit/common/tools';
 
 const skip = spawnSync('unshare', ['-rn', 'true']).status === 0 ? skipWithout('ip') : 'needs a network namespace';
 
-test('backup requests are signed with AWS SDK credentials only when that is enabled', { skip }, async () => {
+test('backup requests use AWS SDK credentials only when configured to do so', { skip }, async () => {
   const script = fileURLToPath(new URL('aws-sdk.js', import.meta.url));
   const words = ['-rn', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh', process.execPath, script];
   const { stdout } = await promisify(execFile)('unshare', words, { env: { PATH: `${process.env['PATH']}:/usr/sbin` } });

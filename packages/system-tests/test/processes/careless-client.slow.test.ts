@@ -83,7 +83,7 @@ async function start(t: TestContext, ca: TestCa): Promise<ProcessCluster> {
   return cluster;
 }
 
-it('a misbehaving client cannot crash a member with a small heap or lock out other clients', async (t) => {
+it("a misbehaving client can neither exhaust a member's heap nor lock out other clients", async (t) => {
   const ca = new TestCa(t);
   const cluster = await start(t, ca);
   const leader = cluster.member('node1');

@@ -33,7 +33,7 @@ describe('a copy of a data directory', () => {
     expectStatus(answer, 201);
   }
 
-  it('is rejected with advice if it is older than the data its member acknowledged', async () => {
+  it('is rejected at startup if it lacks writes that the member has acknowledged', async () => {
     for (const key of ['a', 'b', 'c']) await put(key);
     await cluster.waitConverged();
     await member.kill('SIGTERM');
@@ -54,7 +54,7 @@ describe('a copy of a data directory', () => {
     expectStatus(await member.call({ method: 'GET', path: '/key/c' }), 200);
   });
 
-  it('exits and identifies the original if started while the original is stalled', async () => {
+  it('is rejected at startup even if the original member is briefly unresponsive', async () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);
     const [address, peerAddress] = [`127.0.0.1:${httpPort}`, `127.0.0.1:${peerPort}`];

@@ -52,7 +52,7 @@ describe('a data directory', () => {
     return member;
   }
 
-  it('is locked against a second process while the first one runs', async () => {
+  it('cannot be opened by a second process while it is in use', async () => {
     const second = await intruder('node1');
     second.start();
     const exit = await second.waitExit();
@@ -63,7 +63,7 @@ describe('a data directory', () => {
     expectStatus(await owner.call({ method: 'PUT', path: '/key/a', body: { value: 'b' } }), 201);
   });
 
-  it('is locked against another container on the same volume', { skip: containerSkip }, async () => {
+  it('cannot be opened from another container while it is in use', { skip: containerSkip }, async () => {
     const second = await intruder('node1', CONTAINER);
     second.start();
     const exit = await second.waitExit();
@@ -71,7 +71,7 @@ describe('a data directory', () => {
     assert.match(second.logText(10), /in use|locked/);
   });
 
-  it('is unlocked after kill -9, but rejects a member with a different name', async () => {
+  it('can be reopened after kill -9, but only under the same member name', async () => {
     const owner = cluster.member('node1');
     await owner.kill('SIGKILL');
     const stranger = await intruder('stranger');

@@ -29,7 +29,7 @@ describe('members started with QUORATE_EXPECT=3', () => {
     expectStatus(write, 201);
   });
 
-  it('keep their cluster when one loses its data directory and restarts first', async () => {
+  it('do not form a new cluster when a wiped member restarts before its peers', async () => {
     const clusterId = (await cluster.member('node1').status())?.clusterId;
     const member = cluster.member('node1');
     await Promise.all(cluster.members.map((each) => each.kill('SIGKILL')));
@@ -43,7 +43,7 @@ describe('members started with QUORATE_EXPECT=3', () => {
     assert.equal(read.kind === 'answer' && read.body, '{ "a" : "kept" }');
   });
 
-  it('bootstrap a separate cluster if all initial members are wiped, although a later member keeps its data', async () => {
+  it('bootstrap a new cluster when all three initial members are wiped', async () => {
     const founders = [...cluster.members];
     const former = await cluster.addMember({ env: SETTINGS });
     former.start();

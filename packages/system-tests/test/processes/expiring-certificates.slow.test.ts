@@ -9,7 +9,7 @@ import { EtcdServers, freePorts, QUORATE_ETCD, TestCa } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { PageClient } from '@quorate/testkit/servers/page-calls';
 
-test('an embedded member and a client process each warn once within 14 days of certificate expiry', async (t) => {
+test('embedded members and clients emit one warning when a certificate is within 14 days of expiry', async (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => {});
   const ca = new TestCa(t);
   for (const days of [15, 13]) {
@@ -29,7 +29,7 @@ for (const [days, code] of [
   [1, 0],
   [10 / 1440, 1],
 ] as const) {
-  test(`status --strict and the overview report ${code ? 'a certificate in the last quarter of its lifetime as a problem' : 'a new short-lived certificate as advice'}`, async (t) => {
+  test(`"status --strict" ${code ? 'fails for a certificate in the last quarter of its lifetime' : 'only warns about a newly issued short-lived certificate'}`, async (t) => {
     const ca = new TestCa(t);
     const { certFile, keyFile } = ca.issue('server', 'server', undefined, days);
     const flags = { 'cert-file': certFile, 'key-file': keyFile };

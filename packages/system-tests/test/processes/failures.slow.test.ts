@@ -37,7 +37,7 @@ describe('three members', () => {
   after(() => cluster?.stop());
   beforeEach(() => bringAllBack(cluster));
 
-  it('accept writes soon after the leader is killed, and let it rejoin as a follower', async (t) => {
+  it('accept writes again soon after the leader is killed', async (t) => {
     await underLoad(cluster, async (workload) => {
       const leader = await cluster.leader();
       const killedAtMs = performance.now();
@@ -54,7 +54,7 @@ describe('three members', () => {
     });
   });
 
-  it('answer every request during a graceful leader shutdown, and accept writes immediately', async () => {
+  it('answer every request while the leader shuts down gracefully', async () => {
     const workload = await underLoad(
       cluster,
       async (load) => {
@@ -99,7 +99,7 @@ describe('three members', () => {
     });
   });
 
-  it("apply a follower's writes exactly once after a pause that outlasts its connections", async () => {
+  it('apply each write exactly once when the follower that received it is paused for several seconds', async () => {
     const follower = await cluster.follower();
     const create = async (key: string): Promise<number> => {
       const call = { method: 'POST', path: '/key', timeoutMs: 60_000 } as const;
@@ -119,7 +119,7 @@ describe('three members', () => {
     for (const key of keys) assert.equal(await create(key), 409);
   });
 
-  it('keep all acknowledged writes after all are killed, and can each start without the others', async () => {
+  it('keep every acknowledged write when the whole cluster is killed and restarted', async () => {
     await underLoad(cluster, async () => {
       const [founder, second] = cluster.members as [ProcessMember, ProcessMember];
       const { clusterId } = await statusOf(founder);
@@ -135,7 +135,7 @@ describe('three members', () => {
     });
   });
 
-  it('send a snapshot to a member that is behind the compacted log, and again after it is wiped', async () => {
+  it('use a snapshot to catch up a follower that is far behind or has been wiped', async () => {
     await underLoad(cluster, async () => {
       const away = await cluster.follower();
       const { lastIndex } = await statusOf(away);

@@ -37,7 +37,7 @@ function get(address: string, target: string): ReturnType<typeof httpCall> {
 }
 
 describe('quorate-etcd', () => {
-  it('bootstraps with two of three members, admits the third later, and recovers from kill -9', () =>
+  it('bootstraps with two of three members and lets the third member join later', () =>
     withMembers(3, async ({ members }) => {
       const [first, second, third] = members as [ProcessMember, ProcessMember, ProcessMember];
       first.start();
@@ -57,7 +57,7 @@ describe('quorate-etcd', () => {
       assert.equal(new Set(ids).size, 1);
     }));
 
-  it('starts on several addresses from environment variables, and notifies the service manager when ready', () =>
+  it('listens on all addresses given in environment variables and notifies systemd when ready', () =>
     withMembers(1, async (servers) => {
       const { folder } = servers;
       const { name, address, peerAddress, dataDirectory } = servers.member(0);

@@ -68,7 +68,7 @@ describe('a restarted member', () => {
     await Promise.all(cluster.members.map((member) => member.waitReady()));
   }
 
-  it('rejects anonymous callers after missing `auth enable`, with or without a quorum', async (t) => {
+  it('rejects anonymous requests if authentication was enabled while it was down', async (t) => {
     const { auth, kv } = clientOf(t, laggard);
     for (const user of ['root', 'anna']) {
       await auth.addUser(user, PASSWORD);
@@ -91,7 +91,7 @@ describe('a restarted member', () => {
     for (const answer of await ask()) assert.match(String(answer), /^401$|user name is empty$/u);
   });
 
-  it('serves only its status and a backup, and only to root, while it has no quorum', async (t) => {
+  it('serves only status and backup requests from root while it has no quorum', async (t) => {
     await laggard.kill('SIGTERM');
     await restartAlone();
     const root = new ProtocolClients(t, { address: laggard.address, token: await tokenOf(t, laggard, 'root') });

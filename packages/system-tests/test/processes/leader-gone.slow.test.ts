@@ -10,7 +10,7 @@ import { ProcessCluster, type ProcessMember, TestCa } from '@quorate/testkit';
 import { Link } from '@quorate/testkit/servers/link';
 import { shortLivedCommand, statusOf } from './support.js';
 
-it('connection resets cause no election, but a killed leader is replaced before the election timeout', async (t) => {
+it('followers detect a killed leader before the election timeout, but tolerate connection resets', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('member', 'server');
   const env = {

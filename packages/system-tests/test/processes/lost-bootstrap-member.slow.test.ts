@@ -9,7 +9,7 @@ import { it } from 'node:test';
 import { quorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { expectStatus, startCluster } from './support.js';
 
-it('a wiped bootstrap member waits, bootstraps alone, and becomes unready when its old peers return', async () => {
+it('a wiped member that bootstrapped a new cluster stops reporting ready when its old peers return', async () => {
   const cluster = await startCluster({ size: 3 });
   try {
     const founder = cluster.member('node1');
@@ -41,7 +41,7 @@ it('a wiped bootstrap member waits, bootstraps alone, and becomes unready when i
   }
 });
 
-it('a bootstrap member without join addresses is not ready while its old cluster dials it', async () => {
+it('a wiped member without join addresses rejects requests while its old peers try to connect to it', async () => {
   const cluster = await startCluster({ size: 3 });
   try {
     const founder = cluster.member('node1');
@@ -70,7 +70,7 @@ it('a bootstrap member without join addresses is not ready while its old cluster
   }
 });
 
-it('a first member without join addresses does not bootstrap again while its cluster is running', async (t) => {
+it('a wiped member without join addresses does not bootstrap again while its old cluster is running', async (t) => {
   const cluster = await startCluster({ size: 1 });
   t.after(() => cluster.stop());
   const first = cluster.member('node1');

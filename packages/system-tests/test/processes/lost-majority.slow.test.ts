@@ -85,7 +85,7 @@ describe('the last survivor of three members', () => {
     await goesOn(startAgain(folder, '--service-raft-store-dir', folder));
   });
 
-  it('can be forced to continue alone', async () => {
+  it('can be forced to continue as a single-member cluster', async () => {
     const before = new Date().toISOString();
     await goesOn(startAgain(survivor.dataDirectory, '--force-new-cluster'));
     // The lost members may have committed writes that the survivor has never seen.

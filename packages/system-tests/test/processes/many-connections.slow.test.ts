@@ -14,7 +14,7 @@ function limitedCommand(): string[] {
   return ['sh', '-c', `ulimit -n ${FILES_MAX}; exec "$@"`, 'sh', ...serveCommand()];
 }
 
-it('a member with too many clients reserves file descriptors for its log', {
+it('a member keeps file descriptors available for its log when too many clients connect', {
   skip: process.platform === 'win32' ? 'Windows has no such limit' : false,
 }, async () => {
   const env = {

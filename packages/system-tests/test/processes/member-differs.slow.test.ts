@@ -8,7 +8,7 @@ import { ExampleCluster, NAMES, Page, WITH_SHELL } from './example-cluster.js';
 const PROGRAM = [...SHORT_LIVED_NODE, fileURLToPath(new URL('flipping-quorate.js', import.meta.url))];
 const VALUE = 'value';
 
-test('the runbook for a diverged member needs only the quorate command', WITH_SHELL, async (t) => {
+test('the runbook for a diverged member can be followed using only the quorate CLI', WITH_SHELL, async (t) => {
   const cluster = await ExampleCluster.create(t, PROGRAM);
   const page = new Page('emergencies/member-differs');
   // A check that finds a difference fails, and so does `diff`.
@@ -40,7 +40,7 @@ test('the runbook for a diverged member needs only the quorate command', WITH_SH
   await cluster.start();
   await cluster.until('a write', async () => (await cluster.ask(2, 'put', 'flipped', VALUE)).code === 0);
 
-  await t.test('a restart establishes a majority, and the first member is repaired', async () => {
+  await t.test('a diverged member is repaired once the other two members agree on the data', async () => {
     await raiseAlarm();
     assert.equal((await alarmStep(1)).match(/^saved /gm)?.length, 3);
     await alarmStep(2);
@@ -53,7 +53,7 @@ test('the runbook for a diverged member needs only the quorate command', WITH_SH
     assert.equal(await afterRepair(4), '');
   });
 
-  await t.test('without a majority, the cluster continues from the member with the correct values', async () => {
+  await t.test('the cluster can be rebuilt from the intact member when all three members have different data', async () => {
     await raiseAlarm();
     assert.match(await alarmStep(3), /no majority agrees/);
     assert.equal((await alarmStep(5)).match(/^< .*flipped/gm)?.length, 2);

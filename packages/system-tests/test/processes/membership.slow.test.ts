@@ -22,7 +22,7 @@ describe('a cluster of three', () => {
   after(() => cluster?.stop());
   beforeEach(() => bringAllBack(cluster));
 
-  it("rejects a change that would lose the quorum, with etcd's error message", async () => {
+  it("rejects a membership change that would break quorum, using etcd's error message", async () => {
     const leader = await cluster.leader();
     const [lost, left] = cluster.members.filter((member) => member !== leader) as [ProcessMember, ProcessMember];
     await lost.kill('SIGKILL');
@@ -34,19 +34,19 @@ describe('a cluster of three', () => {
     assert.equal(await refusal(leader, 'remove', { ID: '4711' }), 'etcdserver: member not found');
   });
 
-  it('replaces a wiped follower that restarts before its absence is detected', async () => {
+  it('replaces a follower that is wiped and restarted immediately', async () => {
     await underLoad(cluster, async () => {
       await wipeAndReturn(cluster, await cluster.follower(), () => Promise.resolve());
     });
   });
 
-  it('readmits its wiped bootstrap member as a new member, without forming a second cluster', async () => {
+  it('lets the original bootstrap member rejoin after its disk is wiped', async () => {
     await underLoad(cluster, async (workload) => {
       await wipeAndReturn(cluster, cluster.member('node1'), () => writesGoOn(cluster, workload));
     });
   });
 
-  it("registers a learner through a follower's key API, without affecting the quorum before it starts", async () => {
+  it('adds a new member as a learner when /register-follower is called on a follower', async () => {
     await underLoad(cluster, async (workload) => {
       const follower = await cluster.follower();
       const fourth = await cluster.addMember({ env: { SERVICE_RAFT_JOIN_ADDR: follower.address } });
@@ -73,7 +73,7 @@ describe('a cluster of three', () => {
     });
   });
 
-  it('keeps working after removing a dead member, which learns of its removal on restart', async () => {
+  it('keeps working after a dead member is removed', async () => {
     await underLoad(cluster, async (workload) => {
       const dead = await cluster.follower();
       await dead.kill('SIGKILL');
@@ -89,7 +89,7 @@ describe('a cluster of three', () => {
     });
   });
 
-  it('responds when the leader is asked to remove itself', async () => {
+  it('returns success when the leader is asked to remove itself', async () => {
     const leader = await cluster.leader();
     expectStatus(await removeMember(leader, leader.name), 200);
     await leader.waitExit();
@@ -98,7 +98,7 @@ describe('a cluster of three', () => {
   });
 });
 
-it('a single-member cluster keeps its only member, and accepts writes before a second voter starts', async () => {
+it('a single-member cluster refuses to remove its only member, and stays writable when a voter is added', async () => {
   const cluster = await startCluster({ size: 1 });
   try {
     const only = await cluster.leader();

@@ -9,7 +9,7 @@ async function scrape(address: string, password: string): Promise<string> {
   return await (await fetch(`http://${address}/metrics`, { headers })).text();
 }
 
-test('the --listen-metrics-urls port cannot be used to test a password or lock out a user', async (t) => {
+test('the metrics port cannot be used to guess passwords or lock users out', async (t) => {
   const [port = 0] = await freePorts(1);
   const flags = { 'listen-metrics-urls': `http://127.0.0.1:${port}` };
   const servers = await EtcdServers.start({ command: QUORATE_ETCD, flags });

@@ -279,7 +279,7 @@ const YEAR = [
   ['all disks are lost', 'emergencies/everything-lost', everythingLost],
 ] as const;
 
-test("a cluster survives a year's worth of documented maintenance and emergencies", WITH_SHELL, async (t) => {
+test('a cluster survives a simulated year of the documented maintenance and recovery procedures', WITH_SHELL, async (t) => {
   const cluster = await ExampleCluster.empty(t);
   const pages = new Map<string, Page>();
   let isUnfinished = false;

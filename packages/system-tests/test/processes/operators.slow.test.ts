@@ -92,7 +92,7 @@ describe('a cluster with monitoring and auditing', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('logs slow requests on every protocol with caller, key and phases, but no values', async () => {
+  it('logs slow requests on every protocol without revealing stored values', async () => {
     await change('QUORATE_SLOW_REQUEST=200ms');
     const position = leader.logPosition;
     follower.pause();
@@ -135,7 +135,7 @@ describe('a cluster with monitoring and auditing', () => {
     assert.doesNotMatch(leader.logLines().join(), new RegExp(`${VALUE}|method=Lock`));
   });
 
-  it('lets a non-root role take backups or monitor load, and nothing else', async () => {
+  it('can restrict a role to taking backups or to monitoring', async () => {
     const file = inFolder('backup');
     assert.match((await run('anna', 'top')).err, /permission denied: top requires .* monitor/);
     await run('root', 'role', 'grant-permission', 'backup', 'monitor');
@@ -161,7 +161,7 @@ describe('a cluster with monitoring and auditing', () => {
     assert.ok(statSync(`${file}.db`).size > 0);
   });
 
-  it("shows every member's load in quorate top, and escapes control characters in keys", async () => {
+  it('shows the load of every member in "quorate top"', async () => {
     const during = async (...argv: readonly string[]): Promise<string> => {
       const state = { isOver: false };
       const ran = run('root', 'top', '--interval', '300ms', ...argv).finally(() => (state.isOver = true));
@@ -181,7 +181,7 @@ describe('a cluster with monitoring and auditing', () => {
     assert.match(await http(leader, 'GET', '/cluster/top?seconds=60'), /^400 .*from 0.1 to 10/s);
   });
 
-  it('reloads quota, limit and audit log settings without a restart, and ignores an invalid change', async () => {
+  it('reloads its quota, limits and audit log settings without a restart', async () => {
     const large = 'x'.repeat(95_000);
     await change('QUORATE_QUOTA=50000');
     await assert.rejects(put('large', large), /database space exceeded/);
@@ -214,7 +214,7 @@ describe('a cluster with monitoring and auditing', () => {
     assert.doesNotMatch(lines(), /unaudited/);
   });
 
-  it("reports an idle follower's hung disk, and marks it unready until the disk responds", async () => {
+  it("reports an idle follower as not ready while the follower's disk hangs", async () => {
     const hang = inFolder(String(follower.pid));
     const position = follower.logPosition;
     writeFileSync(hang, '');

@@ -34,7 +34,7 @@ async function queried({ peerAddress }: ProcessMember): Promise<string> {
   return chunk.toString('latin1', 0, 4);
 }
 
-test('with a join token, the peer port challenges unauthenticated connections', async (t) => {
+test('the peer port requires connections to authenticate when a join token is set', async (t) => {
   const member = await start(t, { QUORATE_JOIN_TOKEN: 'the-token-of-all-members' });
   assert.equal(await queried(member), 'QRT5');
   assert.ok(!member.logText(100).includes(WARNING));

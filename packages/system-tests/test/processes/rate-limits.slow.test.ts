@@ -61,7 +61,7 @@ test('a server running the current release', async (t) => {
   const { old, ours, address } = await serve(t, 'present');
 
   await t.test(
-    'receives exactly one request per rate limit check, regardless of outcome, count or callers',
+    'receives exactly one request per rate limit check',
     async () => {
       await allowedOf([ours], 1, 'first', 1);
       for (const count of [1, 10, 300]) {
@@ -72,7 +72,7 @@ test('a server running the current release', async (t) => {
     },
   );
 
-  await t.test('shares a rate limit between old and new clients, whichever uses it first', async () => {
+  await t.test('enforces one shared rate limit across old and new clients', async () => {
     for (const [name, first, second] of [
       ['old', old, ours],
       ['ours', ours, old],

@@ -14,7 +14,7 @@ function removeLogs(dir: string): void {
 }
 
 for (const size of [1, 3]) {
-  test(`a cluster of ${size} reports deleted log files and loses no writes`, async (t) => {
+  test(`a ${size}-member cluster loses no writes when log files are deleted while it is running`, async (t) => {
     const cluster = await startCluster({ size });
     t.after(() => cluster.stop());
     await underLoad(cluster, async () => {
@@ -46,7 +46,7 @@ async function runAdvice(message: string): Promise<void> {
 }
 
 for (const first of ['lock-', 'wal', 'identity']) {
-  test(`the printed command restores a lone member whose directory was removed, ${first}* first`, async (t) => {
+  test(`a single member prints a working restore command if its files are deleted, starting with ${first}*`, async (t) => {
     const cluster = await startCluster({ size: 1 });
     t.after(() => cluster.stop());
     await underLoad(cluster, async () => {
@@ -64,7 +64,7 @@ for (const first of ['lock-', 'wal', 'identity']) {
   });
 }
 
-test('one of three members stops when its data directory is deleted, and then rejoins', async (t) => {
+test('a member that exits because its data directory was deleted can rejoin after a restart', async (t) => {
   const cluster = await startCluster({ size: 3 });
   t.after(() => cluster.stop());
   await underLoad(cluster, async () => {
@@ -78,7 +78,7 @@ test('one of three members stops when its data directory is deleted, and then re
 });
 
 for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_EXPECT: '3' }]) {
-  test(`three members that lose their directories do not restart empty, and one backup restores all: ${JSON.stringify(env)}`, async (t) => {
+  test(`a cluster can be restored after all of its data directories are deleted (${JSON.stringify(env)})`, async (t) => {
     const cluster = await startCluster({ size: 3, env });
     t.after(() => cluster.stop());
     const { members } = cluster;
@@ -103,7 +103,7 @@ for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_EXPECT: '3' }]) {
     assert.equal((await quorate(['get', 'order', ...endpoints])).out.trim(), 'paid');
   });
 
-  test(`a member that was down when the directories were deleted does not bootstrap while peers have backups: ${JSON.stringify(env)}`, async (t) => {
+  test(`a wiped member does not bootstrap an empty cluster while its peers hold backups (${JSON.stringify(env)})`, async (t) => {
     const cluster = await startCluster({ size: 3, env });
     t.after(() => cluster.stop());
     const [first = assert.fail(), ...others] = cluster.members;
@@ -119,7 +119,7 @@ for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_EXPECT: '3' }]) {
   });
 }
 
-test("the command suggested by an embedded store's error restores keys and users for any path", async (t) => {
+test('an embedded store suggests a working restore command when its data directory is deleted', async (t) => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-removed-'));
   const options = { dir: path.join(root, "Ann's $HOME data"), name: 'my app', trace: { event() {} } };
   let store = await open(options);

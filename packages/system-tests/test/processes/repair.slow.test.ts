@@ -17,7 +17,7 @@ const VALUE = 'a value that is easy to find';
 const WRITE_PAUSE_MS = 250;
 const FLIPPING = [...SHORT_LIVED_NODE, fileURLToPath(new URL('flipping-quorate.js', import.meta.url)), 'serve'];
 
-describe('a flipped bit', () => {
+describe('a member with a flipped bit', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-flipped-'));
   const dir = path.join(folder, 'certificates');
   const clients = new Map<string, Client>();
@@ -91,7 +91,7 @@ describe('a flipped bit', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it("in a running member's files is repaired with a snapshot", async () => {
+  it('replaces the damaged file with a snapshot if the corruption occurs while it is running', async () => {
     const member = cluster.member('node3');
     const ids = await voters();
     // A follower serves a value before its own disk has it.
@@ -104,7 +104,7 @@ describe('a flipped bit', () => {
     assert.deepEqual(await voters(), ids);
   });
 
-  it("in a stopped member's files makes it rejoin as a learner", async () => {
+  it('rejoins as a learner if the corruption occurs while it is stopped', async () => {
     const member = cluster.member('node2');
     const formerId = (await voters()).get('node2');
     await member.kill('SIGKILL');
@@ -115,7 +115,7 @@ describe('a flipped bit', () => {
     await hasEverything(member);
   });
 
-  it("in the first member's memory is detected and repaired without a process restart", async () => {
+  it('is repaired without a process restart if the corruption is in memory', async () => {
     const member = cluster.member('node1');
     const pid = member.pid ?? assert.fail('node1 has stopped');
     const formerId = (await voters()).get('node1');

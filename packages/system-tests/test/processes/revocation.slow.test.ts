@@ -13,7 +13,7 @@ import { freePorts, ProcessMember, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { serveCommand } from './support.js';
 
-test('generated certificates authenticate their users until they are revoked', async (t) => {
+test('a generated client certificate is accepted until it is revoked', async (t) => {
   const workingFolder = mkdtempSync(path.join(tmpdir(), 'quorate-revocation-'));
   const env = { QUORATE_TLS_DIR: path.join(workingFolder, 'certificates') };
   const file = (name: string): string => path.join(env.QUORATE_TLS_DIR, name);

@@ -30,7 +30,7 @@ async function keysOf(store: Store, prefix: string): Promise<string[]> {
   return (await store.kv.range({ prefix, ...CALL })).keyValues.map(({ key }) => String(key));
 }
 
-test('5,000 buyers competing for 1,000 seats each get an order or "sold out" when the leader is killed', async (t) => {
+test('exactly 1,000 seats are sold to 5,000 competing buyers even if the leader is killed mid-sale', async (t) => {
   const cluster = await startCluster({ size: 3 });
   t.after(() => cluster.stop());
   const stores = await Promise.all([1, 2, 3, 4].map(() => connect(cluster.addresses())));

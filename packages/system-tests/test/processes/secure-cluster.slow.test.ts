@@ -58,7 +58,7 @@ test('clients with certificates see no failures while member certificates are ro
   for (const one of servers.members) one.start();
   await steady.kv.put('a', 'b', { deadlineMs: 30_000 });
 
-  await t.test('etcdctl', { skip: skipWithout('etcdctl') }, async () => {
+  await t.test('etcdctl reads a key using a client certificate', { skip: skipWithout('etcdctl') }, async () => {
     const flags = ['--cacert', ca.caFile, '--cert', alice.certFile, '--key', alice.keyFile];
     const printed = await promisify(execFile)('etcdctl', ['get', 'a', `--endpoints=${endpoints.join()}`, ...flags], {
       env: { ...process.env, ETCDCTL_API: '3' },
@@ -108,7 +108,7 @@ test('clients with certificates see no failures while member certificates are ro
   }
 });
 
-test('the member list shows https URLs for TLS ports, and clients use them', async (t) => {
+test('the member list advertises working https URLs when TLS is enabled', async (t) => {
   if (!optionalTool(t, 'etcdctl')) return;
   const workingFolder = mkdtempSync(path.join(tmpdir(), 'quorate-secure-'));
   const certificates = path.join(workingFolder, 'certificates');

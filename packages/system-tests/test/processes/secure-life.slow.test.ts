@@ -32,7 +32,7 @@ const FORBIDDEN = [
 const hasReloaded = (member: ProcessMember): boolean =>
   member.logLines().filter((line) => line.includes('certificates-changed')).length >= 2;
 
-describe('a cluster that is secure from its first start', () => {
+describe('a cluster that has security enabled from its first start', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-secure-life-'));
   const dir = path.join(folder, 'certificates');
   const file = (name: string): Buffer => readFileSync(path.join(dir, name));
@@ -140,7 +140,7 @@ describe('a cluster that is secure from its first start', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('serves root as soon as it is ready', async () => {
+  it('accepts requests from root immediately after becoming ready', async () => {
     await start(...cluster.members);
     const { auth, kv } = clientOf(cluster.members);
     await kv.put('secret', 'only for root');
@@ -193,7 +193,7 @@ describe('a cluster that is secure from its first start', () => {
     await isSound('node1');
   });
 
-  it('is restored from a backup with its keys and users, and grows again', async () => {
+  it('keeps its keys and users when restored from a backup', async () => {
     const [first, second, third] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     const backup = path.join(folder, 'backup.db');
     await writer.stop();

@@ -21,7 +21,7 @@ async function lone(t: TestContext, env: Record<string, string>): Promise<Proces
   return member;
 }
 
-it('two commands set up a TLS member where root has a certificate and no password', async (t) => {
+it('two commands set up a member with TLS and certificate-only login for root', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));
   t.after(() => rmSync(dir, { recursive: true }));
   await quorate(['certificates', 'node1', '--client', 'anna', '--dir', dir]);
@@ -33,7 +33,7 @@ it('two commands set up a TLS member where root has a certificate and no passwor
   assert.match((await quorate(['get', 'a'], anna)).err, /permission denied/);
 });
 
-it('a restart keeps a root password that was changed after the first start', async (t) => {
+it('a restart does not reset a changed root password to its initial value', async (t) => {
   const member = await lone(t, FIRST);
   await member.waitReady();
   const as = (password: string) => ({ QUORATE_ENDPOINTS: member.address, QUORATE_USER: `root:${password}` });
@@ -47,7 +47,7 @@ it('a restart keeps a root password that was changed after the first start', asy
   assert.equal((await quorate(['put', 'a', 'b'], as('the second password'))).code, 0);
 });
 
-it('a member with a root password warns if it starts with authentication disabled', async (t) => {
+it('a member warns at startup if a root password is configured but authentication is disabled', async (t) => {
   const member = await lone(t, FIRST);
   await member.waitReady();
   const root = { QUORATE_ENDPOINTS: member.address, QUORATE_USER: 'root:the first password' };
@@ -57,7 +57,7 @@ it('a member with a root password warns if it starts with authentication disable
   await member.waitLog(/authentication is disabled.*quorate auth enable/);
 });
 
-it('a member that cannot enable authentication rejects all requests and joins, and logs why', async (t) => {
+it('a member rejects client and join requests if it fails to enable authentication', async (t) => {
   const member = await lone(t, { ...FIRST, QUORATE_CLUSTER_VERSION_MAX: '2', SERVICE_RAFT_TIMEOUT: '2s' });
   await member.waitLog(/cannot enable authentication.*cluster version 3/);
   for (const url of ['/readyz', '/health', '/key/a', '/cluster/members']) {
@@ -94,7 +94,7 @@ for (const [whose, commonName, outcome] of [
   ['a new CA is root', undefined, /^root\n$/],
   ['a 0.3.0 CA is anonymous, since programs may share that file', 'Quorate CA', /user name is empty/],
 ] as const) {
-  it(`without a password, the holder of client.crt from ${whose}`, async (t) => {
+  it(`a client that presents only a client.crt issued by ${whose}`, async (t) => {
     const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));
     t.after(() => rmSync(dir, { recursive: true }));
     if (commonName !== undefined) {

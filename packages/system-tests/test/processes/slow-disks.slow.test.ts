@@ -16,7 +16,7 @@ const ELECTION_MS_MAX = 180_000;
 
 describe('when every disk sync takes 1.1 s', { skip: withoutSlowSyncs(), concurrency: true }, () => {
   for (const size of [1, 3]) {
-    it(`a cluster of ${size} serves every call without losing its leader or a lock`, async (t) => {
+    it(`a ${size}-member cluster serves every request without losing its leader or any lock`, async (t) => {
       const syncs = new SlowSyncs();
       const cluster = await ProcessCluster.start({ size, command: () => syncs.wrap(shortLivedCommand()) });
       t.after(() => Promise.all(cluster.members.map((member) => member.kill())).then(() => cluster.stop()));

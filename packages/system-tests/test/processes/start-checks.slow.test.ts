@@ -49,7 +49,7 @@ async function machine(t: TestContext, program: 'serve' | 'quorate-etcd') {
 }
 
 for (const program of ['serve', 'quorate-etcd'] as const) {
-  test(`${program} refuses to create a store in ./~, but opens an existing one`, async (t) => {
+  test(`${program} refuses to create a store in a directory literally named "~"`, async (t) => {
     const { cwd, start } = await machine(t, program);
     assert.match((await start('~/data')).text, TILDE);
     assert.deepEqual(readdirSync(cwd), []);
@@ -58,7 +58,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     assert.match((await start('~/data')).text, READY);
   });
 
-  test(`${program} refuses to create an empty store while a rescued backup exists`, async (t) => {
+  test(`${program} refuses to create an empty store while a backup of its deleted data directory exists`, async (t) => {
     const { cwd, start } = await machine(t, program);
     const { ended } = await start('data');
     rmSync(path.join(cwd, 'data'), { recursive: true, maxRetries: 3 });
@@ -91,7 +91,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     assert.match(text, /data\.rescued-\S+\.stopped\.db/);
   });
 
-  test(`${program} warns about the quota only if it exceeds available memory`, async (t) => {
+  test(`${program} warns at startup if the quota exceeds available memory`, async (t) => {
     const { start } = await machine(t, program);
     for (const bytes of [2 ** 26, totalmem() + 1]) {
       const { text, stop } = await start('data', `--quota${program === 'serve' ? '' : '-backend-bytes'}=${bytes}`);
@@ -102,7 +102,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
   });
 }
 
-test('an initial member with a rescued backup exits before its peers can count it as empty', async (t) => {
+test('a member refuses to take part in bootstrap while a backup of its deleted data directory exists', async (t) => {
   const { cwd, start } = await machine(t, 'quorate-etcd');
   writeFileSync(path.join(cwd, 'data.rescued-1-1.db'), '');
   const [a, b, c] = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
@@ -111,7 +111,7 @@ test('an initial member with a rescued backup exits before its peers can count i
   assert.doesNotMatch(text, /waiting-for-members/);
 });
 
-test('open(), restore and self-signed certificate generation also reject an empty ./~/data', async (t) => {
+test('open(), "snapshot restore" and --tls-auto reject a data directory with an unexpanded "~"', async (t) => {
   const { cwd, address, run, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, '~', 'data'), { recursive: true });
   assert.match((await start('~/data', '--tls-auto=true')).text, TILDE);
@@ -124,7 +124,7 @@ test('open(), restore and self-signed certificate generation also reject an empt
   assert.match((await run([...shortLived('quorate'), 'snapshot', 'restore', 'a.db', '--data-dir=~/data'])).text, TILDE);
 });
 
-test('a restore only warns about a rescued backup that is no newer than the bucket', async (t) => {
+test('a restore from the bucket proceeds with a warning if a local emergency backup has no newer data', async (t) => {
   const { cwd, address, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, 'bucket'));
   const url = `file://${cwd}/bucket`;
@@ -140,7 +140,7 @@ test('a restore only warns about a rescued backup that is no newer than the buck
   assert.equal((await quorate(['get', 'order', '-e', address])).out.trim(), 'paid');
 });
 
-test('a rescued backup that is newer than the bucket blocks a restore until it is deleted', async (t) => {
+test('a restore from the bucket is refused while a local emergency backup has newer data', async (t) => {
   const { cwd, address, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, 'bucket'));
   const flags = [`--backup-url=file://${cwd}/bucket`, '--restore=if-empty'];
@@ -159,7 +159,7 @@ test('a rescued backup that is newer than the bucket blocks a restore until it i
   assert.match((await start('data', ...flags)).text, /"restored"/);
 });
 
-test('the error about a missing certificate names its setting', async (t) => {
+test('the error for a missing certificate file says which setting refers to the file', async (t) => {
   const { start } = await machine(t, 'serve');
   assert.match(
     (await start('data', '--tls-dir=tls')).text,

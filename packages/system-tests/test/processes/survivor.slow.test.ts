@@ -16,7 +16,7 @@ const keysOf = ({ out }: CliResult): number => (JSON.parse(out) as { readonly ke
 
 describe('the surviving member after quorum loss', { concurrency: true }, () => {
   for (const mode of PROCESS_MODES) {
-    test(`is identified by status, and its backup is complete or comes with a warning (${mode.name})`, async (t) => {
+    test(`can be backed up with "snapshot save --stale" (${mode.name})`, async (t) => {
       const servers = await mode.startServers({ members: 3 });
       t.after(() => servers.stop());
       const endpoint = servers.endpoints[2] ?? '';

@@ -46,7 +46,7 @@ describe('three members with TLS and authentication', () => {
     rmSync(root, { recursive: true, force: true });
   });
 
-  it('[M9] a member forced into a new cluster while the old one works is unready and serves only status and backups', async (t) => {
+  it('[M9] a member started with --force-new-cluster rejects writes while its old cluster is running', async (t) => {
     await first.kill('SIGTERM');
     const command = [...shortLivedCommand(), '--env-file', `${first.dataDirectory}.env`, '--force-new-cluster'];
     const { name, address, peerAddress, dataDirectory } = first;
@@ -66,7 +66,7 @@ describe('three members with TLS and authentication', () => {
     for (const other of others) await other.waitReady();
   });
 
-  it('[M9] a wiped first member that lists only itself is not ready', async () => {
+  it('[M9] a wiped member does not become ready when it is configured to join only itself', async () => {
     first.wipe();
     appendFileSync(`${first.dataDirectory}.env`, `SERVICE_RAFT_JOIN_ADDR=${first.address}\n`);
     first.start();
@@ -75,7 +75,7 @@ describe('three members with TLS and authentication', () => {
     for (const other of others) await other.waitReady();
   });
 
-  it('[M9] members that each restored the backup separately are not ready', async () => {
+  it('[M9] members do not report ready if each of them restored the backup independently', async () => {
     for (const member of cluster.members) await member.kill();
     for (const member of others) {
       member.wipe();

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { it } from 'node:test';
 import { expectStatus, startCluster } from './support.js';
 
-it('an unexpanded $(command) is rejected as the root password, but only causes a warning once root exists', async (t) => {
+it('an unexpanded $(command) is rejected as the initial root password', async (t) => {
   const cluster = await startCluster({ size: 1 });
   t.after(() => cluster.stop());
   const member = cluster.member('node1');

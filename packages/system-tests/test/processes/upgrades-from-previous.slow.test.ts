@@ -196,7 +196,7 @@ describe(`a cluster on the previous release (${PREVIOUS}) with TLS, authenticati
     await clientsWorkTogether('before');
   });
 
-  it('can be upgraded under write load with its cluster version held back', async () => {
+  it('can be upgraded under write load while its cluster version is pinned', async () => {
     await roll('present', OLD_VERSION);
     await clientsWorkTogether('held');
     await isSound(OLD_VERSION);

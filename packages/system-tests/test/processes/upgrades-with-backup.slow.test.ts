@@ -15,7 +15,7 @@ import { Programs } from './programs.js';
 
 const FIRST = '0.6.0';
 
-it('a backup started on 0.6.0 restores to points before, during and after an upgrade', {
+it('a continuous backup started on 0.6.0 can be restored to points before, during and after an upgrade', {
   skip: SKIP_WITHOUT_S3,
 }, async (t) => {
   const cleanUps: (() => unknown)[] = [];

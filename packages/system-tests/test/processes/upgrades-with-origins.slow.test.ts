@@ -14,7 +14,7 @@ import { Programs, type Release } from './programs.js';
 
 const OLD = '0.6.0';
 
-it('release 0.6.0 reads snapshots with origin metadata, and its state hash matches under an old or new leader', async (t) => {
+it('a 0.6.0 member stays consistent with its peers after receiving a snapshot from the current release', async (t) => {
   const programs = new Programs();
   const env = { ...STEADY_ENV, QUORATE_SNAPSHOT_LOG_BYTES: '1', QUORATE_CLUSTER_VERSION_MAX: '6' };
   const cluster = await programs.cluster(['present', 'present', OLD], env);

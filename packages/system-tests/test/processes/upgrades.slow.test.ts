@@ -35,7 +35,7 @@ describe('a mixed-version cluster', () => {
     await writesGoOn(cluster, workload);
   }
 
-  it('keeps serving while one member is rolled back and then all are upgraded', async () => {
+  it('keeps serving requests during the rollback of one member and a subsequent full upgrade', async () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['0.1.0', 'present'] as const) {

@@ -7,7 +7,7 @@ import { startCluster } from './support.js';
 
 const PASSWORD = 'correct horse battery';
 
-test('leases are limited per user, and root can list and revoke those of a deleted user', async (t) => {
+test("leases are limited per user, and root can list and revoke a deleted user's leases", async (t) => {
   const cluster = await startCluster({ size: 1, env: { QUORATE_USER_LEASES_MAX: '100' } });
   t.after(() => cluster.stop());
   const { address } = cluster.members[0] ?? assert.fail();

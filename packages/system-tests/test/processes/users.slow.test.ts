@@ -72,7 +72,7 @@ describe('authentication in a cluster', () => {
     await assert.rejects(clientOf(two, WRONG_PASSWORD).kv.put('other', VALUE), /authentication failed/u);
   });
 
-  it('leaks no passwords or tokens to disk or logs, and no values to server or audit logs', async () => {
+  it('keeps plaintext passwords and tokens out of data files and logs', async () => {
     const auditText = (): string =>
       filesIn(cluster.folder)
         .filter(isAudit)

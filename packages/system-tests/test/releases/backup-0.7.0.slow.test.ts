@@ -10,7 +10,7 @@ import { connect } from '@quorate/client';
 import type { ProcessMember } from '@quorate/testkit';
 import { Programs } from '../processes/programs.js';
 
-it('a backup started on 0.7.0 restores to points before and after an upgrade', async (t) => {
+it('a continuous backup started on 0.7.0 can be restored to points before and after an upgrade', async (t) => {
   const programs = new Programs();
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-backup-0.7.0-'));
   const url = pathToFileURL(dir).href;

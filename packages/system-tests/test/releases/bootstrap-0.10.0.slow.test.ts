@@ -44,7 +44,7 @@ for (const [program, from, to] of [
   ['quorate-etcd', '0.10.0', 'present'],
   ['quorate-etcd', 'present', '0.10.0'],
 ] as const) {
-  test(`${program}: a cluster bootstrapped by ${from} can roll to ${to}, restart, grow and repair itself`, async (t) => {
+  test(`${program}: a cluster keeps working after its members switch releases one by one (${from} to ${to})`, async (t) => {
     const isEtcd = program === 'quorate-etcd';
     const programs = new Programs();
     const cluster = await ProcessCluster.create({ size: 0, command: () => [] });

@@ -31,7 +31,7 @@ const SYSTEMS: Readonly<Record<string, readonly string[]>> = {
 };
 
 for (const [system, flags] of Object.entries(SYSTEMS)) {
-  test(`${system}, old and new releases respect each other's directory lock until its holder is killed`, async (t) => {
+  test(`old and new releases respect each other's data directory lock ${system}`, async (t) => {
     const [clientPort, otherPort, peerPort] = await freePorts(3);
     const env = {
       ...process.env,

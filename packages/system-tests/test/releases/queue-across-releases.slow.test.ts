@@ -19,7 +19,7 @@ async function storesOf(t: TestContext, release: '0.6.0' | '0.7.0' | '0.8.0' | '
   return { old, ours };
 }
 
-test('a 0.7.0 worker leaves grouped jobs to newer workers that preserve their order', async (t) => {
+test('a 0.7.0 worker skips grouped jobs so that newer workers can run them in order', async (t) => {
   t.mock.method(process, 'emitWarning', () => {});
   const { old, ours } = await storesOf(t, '0.7.0');
   const [queue, runs] = [ours.queue<string>('q'), [] as string[]];
@@ -32,7 +32,7 @@ test('a 0.7.0 worker leaves grouped jobs to newer workers that preserve their or
 });
 
 for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0'] as const) {
-  test(`${release} and current workers run every job exactly once, however it was added`, async (t) => {
+  test(`every job runs exactly once when workers from ${release} and the current release share a queue`, async (t) => {
     const { old, ours } = await storesOf(t, release);
     // The mixed round comes first, because prefetching stays off once a lone worker has run.
     for (const [round, workers] of [[old, ours], [old], [ours]].entries()) {
@@ -124,7 +124,7 @@ for (const [release, server] of [
 }
 
 for (const server of ['0.11.0', 'present'] as const) {
-  test(`0.11.0 workers can share a queue with stored stack traces and rememberMs: 0 (server: ${server})`, async (t) => {
+  test(`0.11.0 workers can process a queue that uses features added in later releases (server: ${server})`, async (t) => {
     const programs = new Programs();
     const cluster = await programs.cluster([server]);
     t.after(() => cluster.stop().finally(() => programs.remove()));

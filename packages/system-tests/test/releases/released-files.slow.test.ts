@@ -86,13 +86,13 @@ for (const version of frozenVersions('data')) {
 
     // A key's TTL runs while the files lie in the repository, so a short one would fail these tests only after the
     // freeze.
-    it('the data directory is intact when opened twenty years later', async (t) => {
+    it('the data directory opens intact when the clock is set twenty years ahead', async (t) => {
       const site = new Site(t, version, 'plain');
       t.mock.method(systemWallClock, 'dateMs', () => Date.now() + CENTURY_MS / 5);
       assert.deepEqual(await site.member('data', momentOf), site.expected.latest);
     });
 
-    it('the current server accepts the stored passwords and resumes the stored recipe state', async (t) => {
+    it('stored passwords, locks, rate limits, schedules and queues still work on the current server', async (t) => {
       const site = new Site(t, version, 'plain');
       const env = { SERVICE_RAFT_STORE_DIR: site.at('data'), QUORATE_SEGMENT_BYTES: '65536' };
       const cluster = await ProcessCluster.create({ size: 1, command: shortLivedCommand, env });
@@ -124,7 +124,7 @@ for (const version of frozenVersions('data')) {
     });
 
     if (version.localeCompare('0.8.0', 'en', { numeric: true }) >= 0) {
-      it('job group order, job results and two rate limits with the same name are preserved', async (t) => {
+      it('job results, rate limit counters and the order of grouped jobs are preserved', async (t) => {
         await new Site(t, version, 'plain').member('data', async (store) => {
           for (const at of PREFIXES) {
             const limit = (count: number, perMs: number) => store.rateLimit(`${at}two-limits`, { count, perMs });
@@ -144,7 +144,7 @@ for (const version of frozenVersions('data')) {
     }
 
     for (const kind of KINDS) {
-      it(`the ${kind} backup passes verification and restores to its latest point and an earlier one`, async (t) => {
+      it(`the ${kind} backup passes verification and supports point-in-time restore`, async (t) => {
         const site = new Site(t, version, kind);
         const { earlier, latest } = site.expected;
         await site.command('verify', '--all');
@@ -154,7 +154,7 @@ for (const version of frozenVersions('data')) {
         assert.deepEqual((await site.member('earlier', momentOf)).state, earlier.state);
       });
 
-      it(`a current member continues the ${kind} backup on the same timeline`, async (t) => {
+      it(`the current release can append to the existing ${kind} backup`, async (t) => {
         const site = new Site(t, version, kind);
         const idsOf = async (): Promise<readonly string[]> =>
           (await site.command<Listing>('list')).timelines.map(({ id }) => id);

@@ -74,7 +74,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
     assert.deepEqual(all, [...new Set(all)]);
   });
 
-  test('makes the old process skip runs that fall due during a run of the new one', async () => {
+  test('skips runs on the old release while the new release is still executing a run', async () => {
     const long = takePart(ours, 'b', false);
     await runsOf(long, 1);
     const waiting = takePart(old, 'b');
@@ -86,7 +86,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
     await waiting.stop();
   });
 
-  test('makes the new process skip runs that fall due during a run of the old one', async () => {
+  test('skips runs on the new release while the old release is still executing a run', async () => {
     const long = takePart(old, 'c', false);
     const plannedMs = await runsOf(long, 1);
     const waiting = takePart(ours, 'c');
@@ -99,7 +99,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
     await waiting.stop();
   });
 
-  test("retries a stopped old process's run in a process that started later", async () => {
+  test('continues on the new release when the old release is stopped in the middle of a run', async () => {
     const stopped = takePart(old, 'd', false);
     await runsOf(stopped, 1);
     const later = takePart(ours, 'd');
@@ -110,7 +110,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
     await later.stop();
   });
 
-  test("retries the new process's interrupted run even if the old process completed a later one", async () => {
+  test('retries an interrupted run even if the old release has since completed a later run', async () => {
     const stopped = takePart(ours, 'e', false);
     const plannedMs = await runsOf(stopped, 1);
     const waiting = takePart(old, 'e', false);
@@ -124,7 +124,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
     await later.stop();
   });
 
-  test("does not retry the new process's interrupted run if the old process already did", async () => {
+  test('does not retry an interrupted run that the old release has already completed', async () => {
     const stopped = takePart(ours, 'f', false);
     const plannedMs = await runsOf(stopped, 1);
     await stopped.stop();

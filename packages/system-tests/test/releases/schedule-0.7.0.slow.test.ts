@@ -8,7 +8,7 @@ import { Programs } from '../processes/programs.js';
 const DAY_MS = 86_400_000;
 const NOON = Date.UTC(2030, 0, 1, 12);
 
-test('a run missed by release 0.7.0 is reported or caught up, and 0.7.0 preserves the run history', async (t) => {
+test('the current release detects a scheduled run that release 0.7.0 missed', async (t) => {
   const programs = new Programs();
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   const old = await (await programs.connectOf('0.7.0'))(servers.endpoints);

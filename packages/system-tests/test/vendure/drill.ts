@@ -109,7 +109,7 @@ after(async () => {
 });
 
 for (const [at, [name, fail]] of Object.entries(FAILURES).entries()) {
-  test(`Vendure keeps its carts and processes, and finishes its reindex, through ${name}`, async (t) => {
+  test(`Vendure loses no carts and finishes reindexing despite ${name}`, async (t) => {
     t.after(() => {
       for (const one of deployment.processes) assert.ok(one.isRunning, one.logText(40));
     });
@@ -120,7 +120,7 @@ for (const [at, [name, fail]] of Object.entries(FAILURES).entries()) {
   });
 }
 
-test('a new role invalidates cached sessions by tag', async () => {
+test('creating a role invalidates cached sessions', async () => {
   assert.ok((await cachedSessions()) > 1);
 
   await admin.call('mutation { createRole(input: { code: "clerk", description: "", permissions: [] }) { id } }');
@@ -139,7 +139,7 @@ test('an administrator lists, cancels and removes jobs', async () => {
   assert.equal(await totalOf('jobs'), 0);
 });
 
-test("the guide's NestJS provider writes a key and lets its process exit", () => {
+test('the NestJS provider from the guide writes a key and does not prevent the process from exiting', () => {
   const compiled = readFileSync(path.join(cluster.folder, 'nestjs.mjs'), 'utf8');
   const input = compiled.replace('localhost:2379', cluster.member('node1').address);
   const output = execFileSync(process.execPath, ['--input-type=module'], {
@@ -151,7 +151,7 @@ test("the guide's NestJS provider writes a key and lets its process exit", () =>
   assert.equal(String(output), '1\n');
 });
 
-test('SIGTERM stops every process, and the workers leave their queue', async () => {
+test('all processes exit on SIGTERM, and the workers deregister from their queue', async () => {
   // A worker that lost its lease in the outage may be listed twice until that lease expires.
   await until('two workers are listed', async () => (await indexing.workers()).length === 2);
 
