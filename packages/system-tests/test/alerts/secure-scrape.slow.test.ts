@@ -16,7 +16,9 @@ import { startPrometheus } from './prometheus.js';
 const skip =
   process.platform === 'linux' ? skipWithout('prometheus') || skipWithout('helm') : 'only Linux has 127.0.0.2';
 
-test('Prometheus can scrape queue metrics over TLS with the ServiceMonitor settings from the manual', { skip }, async (t) => {
+test('Prometheus can scrape queue metrics over TLS with the ServiceMonitor settings from the manual', {
+  skip,
+}, async (t) => {
   const shell = await ExampleCluster.empty(t);
   const write = (name: string, content: string | Buffer): string => {
     writeFileSync(path.join(shell.folder, name), content, { mode: 0o600 });

@@ -67,7 +67,7 @@ browserTest(
 );
 
 browserTest(
-  "the members page escapes a learner's name, reports its failed promotion, and removes it",
+  'the members page can remove a learner after a failed promotion',
   async ({ site, store, open, mode, t }) => {
     const { cluster } = store.client;
     const peerAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
@@ -110,7 +110,7 @@ browserTest(
   },
 );
 
-browserTest('a watcher that does not read is listed first', async ({ site, store, open, mode, t }) => {
+browserTest('the watchers page lists a stalled watcher first', async ({ site, store, open, mode, t }) => {
   const client = await site.connect();
   t.after(async () => {
     await client.close({ timeoutMs: 0 });
@@ -132,7 +132,7 @@ browserTest('a watcher that does not read is listed first', async ({ site, store
   else await checkAccessibility(page);
 });
 
-browserTest('a read-only page lists members and rejects all membership changes', async ({ site, open }) => {
+browserTest('the web UI rejects all membership changes in read-only mode', async ({ site, open }) => {
   const page = await open('members', { readOnly: true });
   await rowOf(page, 'node2').click();
   await page.getByRole('button', { name: 'Remove', exact: true, disabled: true }).waitFor();
@@ -143,7 +143,7 @@ browserTest('a read-only page lists members and rejects all membership changes',
   }
 });
 
-browserTest('a page opened without a quorum shows recovery advice', async ({ site, open, mode }) => {
+browserTest('the web UI shows recovery advice when the cluster has no quorum', async ({ site, open, mode }) => {
   if (mode === 'secure') await site.token('root');
   await Promise.all(['node2', 'node3'].map((name) => site.cluster.member(name).kill()));
   const page = await open('overview');
@@ -154,7 +154,7 @@ browserTest('a page opened without a quorum shows recovery advice', async ({ sit
 });
 
 browserTest(
-  'the operations pages show check results, and slow requests require the monitor permission',
+  'the web UI shows consistency check results, and requires a permission to view slow requests',
   async ({ site, open }) => {
     const page = await open('backups');
     await page.getByText('Continuous backup is off').waitFor();

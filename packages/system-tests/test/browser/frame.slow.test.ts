@@ -27,7 +27,7 @@ async function logIn(page: Page, user: string, password: string): Promise<void> 
 }
 
 browserTest(
-  'a user logs in, lands on the linked view, and logs out',
+  'a user is taken to the requested page after logging in, and can log out',
   async ({ site, open }) => {
     await site.addUser('visitor');
     const page = await open('leases', { user: null });
@@ -47,7 +47,7 @@ browserTest(
 );
 
 browserTest(
-  'the login form returns when the token stops working',
+  'the login form reappears when the session token becomes invalid',
   async ({ site, store, open }) => {
     await site.addUser('leaver');
     const page = await open('overview', { user: 'leaver' });
@@ -126,7 +126,7 @@ browserTest(
 );
 
 browserTest(
-  'rows and their panel are keyboard accessible, and key names cannot reorder surrounding text',
+  'table rows and the details panel can be operated with the keyboard',
   async ({ store, open }) => {
     for (const name of ['a', 'b\u202egnp.exe']) await store.kv.put(`rows/${name}`, 'x');
     const page = await open('keys?prefix=rows/');
@@ -144,7 +144,7 @@ browserTest(
   ['plain'],
 );
 
-browserTest('a disconnected page keeps its rows, shows their age, and recovers', async ({ site, store, open }) => {
+browserTest('the web UI keeps showing the last known data while it is disconnected', async ({ site, store, open }) => {
   await store.kv.put('outage/before', 'x');
   const member = site.cluster.member('node2');
   const page = await open('keys?prefix=outage/', { member });
@@ -160,7 +160,7 @@ browserTest('a disconnected page keeps its rows, shows their age, and recovers',
 });
 
 browserTest(
-  'every page is accessible in both themes and fits a phone screen',
+  'every page passes accessibility checks in both themes and fits a phone screen',
   async ({ site, open }) => {
     await site.addUser('accessible', { 'accessible/': 'read' });
     const page = await open('overview', { user: 'accessible' });

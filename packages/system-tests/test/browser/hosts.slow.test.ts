@@ -43,21 +43,18 @@ async function listen(t: TestContext, listener: RequestListener): Promise<string
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-tabTest(
-  'quorate dev prints the URL of a page with sample data, and can stop while it is open',
-  async ({ t, openUrl }) => {
-    const { url, stop } = await pageOf(t, 'dev', '--port', '0');
-    const client = new PageClient(url);
-    assert.equal((await client.call('session')).offersSample, true);
-    await client.call('sample-data');
-    assert.equal(await client.outcome('sample-data'), '409 conflict');
-    const page = await openUrl(`${new URL(url).origin}/#/queues`);
-    await page.getByText('shop/').first().waitFor();
-    assert.equal(await stop(), 0);
-  },
-);
+tabTest('"quorate dev" serves the web UI with sample data at the URL it prints', async ({ t, openUrl }) => {
+  const { url, stop } = await pageOf(t, 'dev', '--port', '0');
+  const client = new PageClient(url);
+  assert.equal((await client.call('session')).offersSample, true);
+  await client.call('sample-data');
+  assert.equal(await client.outcome('sample-data'), '409 conflict');
+  const page = await openUrl(`${new URL(url).origin}/#/queues`);
+  await page.getByText('shop/').first().waitFor();
+  assert.equal(await stop(), 0);
+});
 
-tabTest('quorate ui connects to a TLS cluster as the user in its client certificate', async ({ t, openUrl }) => {
+tabTest('"quorate ui" authenticates to a TLS cluster with a client certificate', async ({ t, openUrl }) => {
   const ca = new TestCa(t);
   const [server, anna] = [ca.issue('member', 'server'), ca.issue('anna', 'client')];
   const env = {
@@ -84,27 +81,30 @@ tabTest('quorate ui connects to a TLS cluster as the user in its client certific
   assert.equal(await stop(), 0);
 });
 
-tabTest('a page mounted in an application rejects cross-origin calls and framing', async ({ t, openUrl }) => {
-  const store = openStandalone();
-  t.after(() => store.close());
-  await store.queue('mail').add('job');
-  const base = `${await listen(t, express().use('/admin/store', expressPage(store, { authorize: () => true })))}/admin/store`;
-  const page = await openUrl(`${base}#/queues`);
-  await page.getByText('mail').first().waitFor();
+tabTest(
+  'the web UI blocks cross-origin requests and iframes when mounted in an Express application',
+  async ({ t, openUrl }) => {
+    const store = openStandalone();
+    t.after(() => store.close());
+    await store.queue('mail').add('job');
+    const base = `${await listen(t, express().use('/admin/store', expressPage(store, { authorize: () => true })))}/admin/store`;
+    const page = await openUrl(`${base}#/queues`);
+    await page.getByText('mail').first().waitFor();
 
-  // The harness would count this tab's requests as faults of the page.
-  const context = await page.context().browser()?.newContext();
-  const other = await (context ?? assert.fail()).newPage();
-  await other.goto(await listen(t, (_request, response) => response.setHeader('content-type', 'text/html').end()));
-  const { revision } = store.door.header;
-  const outcomes = await other.evaluate(`(async () => {
+    // The harness would count this tab's requests as faults of the page.
+    const context = await page.context().browser()?.newContext();
+    const other = await (context ?? assert.fail()).newPage();
+    await other.goto(await listen(t, (_request, response) => response.setHeader('content-type', 'text/html').end()));
+    const { revision } = store.door.header;
+    const outcomes = await other.evaluate(`(async () => {
     const pause = (init) => fetch('${base}/api/1/queue/change', { method: 'POST', body: '{"name":"mail","change":"pause"}', ...init });
     const calls = await Promise.allSettled([pause({ headers: { 'quorate-ui': '1' } }), pause({ mode: 'no-cors' })]);
     const frame = Object.assign(document.createElement('iframe'), { src: '${base}/' });
     await new Promise((resolve) => document.body.append(Object.assign(frame, { onload: resolve })));
     return calls.map(({ status }) => status);
   })()`);
-  assert.deepEqual(outcomes, ['rejected', 'rejected']);
-  assert.equal(store.door.header.revision, revision);
-  assert.match(other.frames()[1]?.url() ?? '', /^chrome-error:/);
-});
+    assert.deepEqual(outcomes, ['rejected', 'rejected']);
+    assert.equal(store.door.header.revision, revision);
+    assert.match(other.frames()[1]?.url() ?? '', /^chrome-error:/);
+  },
+);

@@ -66,7 +66,7 @@ browserTest('the folder and search views list keys, update live, and escape HTML
   assert.equal(await page.locator('main :is(img, script, b)').count(), 0);
 });
 
-browserTest('conflicting edits in two tabs show a three-way comparison', async ({ store, open }) => {
+browserTest('the editor shows a three-way comparison when edits from two tabs conflict', async ({ store, open }) => {
   await store.kv.put('edit/app', json(1), { ttlMs: 3_600_000 });
   const [first, second] = [await open('keys?prefix=edit/&key=edit/app'), await open('keys?prefix=edit/&key=edit/app')];
   const shown = await editor(second).inputValue();
@@ -143,7 +143,7 @@ browserTest(
   ['secure'],
 );
 
-browserTest('a read-only page offers no editing, and the server rejects all changes', async ({ store, site, open }) => {
+browserTest('keys cannot be changed through the web UI in read-only mode', async ({ store, site, open }) => {
   const { revision } = await store.kv.put('fixed/a', 'one');
   const page = await open('keys?prefix=fixed/&key=fixed/a', { readOnly: true });
   assert.equal(await editor(page).isEditable(), false);
@@ -162,7 +162,7 @@ browserTest('a read-only page offers no editing, and the server rejects all chan
   await holds(store, 'fixed/a', 'one');
 });
 
-browserTest('the page can create and delete a binary key, and edit a 1 MB value', async ({ store, open }) => {
+browserTest('the web UI can create and delete a binary key, and edit a 1 MB value', async ({ store, open }) => {
   const large = `${'a line of a large value\n'.repeat(43_690)}end`;
   await store.kv.put('large/text', large);
   const page = await open('keys?prefix=large/&key=large/text');
@@ -191,7 +191,7 @@ browserTest('the page can create and delete a binary key, and edit a 1 MB value'
 });
 
 browserTest(
-  "a cancelled restore stops and reports its progress, and Undo reverts only the user's own write",
+  'restoring deleted keys can be cancelled midway or undone afterwards',
   async ({ store, open }) => {
     const large = 'x'.repeat(600_000);
     const lease = await store.leases.grant(600);

@@ -119,7 +119,7 @@ async function firstResults(page: Page, words: string): Promise<readonly string[
 }
 
 tabTest(
-  'the documentation site lists every page, is searchable, and has no dead links or clipped content',
+  'the documentation site is searchable and has no missing pages, dead links or clipped content',
   async ({ t, openUrl }) => {
     const url = await serve(t);
     const page = await openUrl(url);

@@ -8,7 +8,7 @@ import type { Locator } from 'playwright-core';
 import { isWhole, startPlayground } from '../playground/running.js';
 import { checkAccessibility, tabTest } from './harness.js';
 
-tabTest('the playground recovers from every action, and its checker flags only stale reads', async ({ t, openUrl }) => {
+tabTest('the playground cluster recovers from every fault injected through the web UI', async ({ t, openUrl }) => {
   const { url, until, output } = await startPlayground(t);
   const page = await openUrl(url);
   const click = (name: string | RegExp): Promise<void> => page.getByRole('button', { name, exact: true }).click();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { browserTest, checkAccessibility } from './harness.js';
 
 browserTest(
-  'the users page explains how to enable authentication when it is disabled',
+  'the users page explains how to enable authentication if authentication is off',
   async ({ open }) => {
     const page = await open('users');
     await page.getByText('Authentication is disabled').waitFor();
@@ -13,7 +13,7 @@ browserTest(
 );
 
 browserTest(
-  "root can inspect a user's permissions, and that user cannot see other users",
+  'the users page shows other users and their permissions only to root',
   async ({ site, open }) => {
     const name = '<b>asked</b>';
     await site.addUser(name, { 'asked/': 'read' });

@@ -25,7 +25,7 @@ async function assertNoMarkup(page: Page): Promise<void> {
   assert.equal(await page.locator('.page img, .page b').count(), 0);
 }
 
-browserTest('a failed job is retried, and a worker finishes it', async ({ t, store, open, mode }) => {
+browserTest('a failed job can be retried from the queue page', async ({ t, store, open, mode }) => {
   const name = `retried/${HTML}`;
   const queue = store.queue<string>(name, { attempts: 1, rateLimit: { count: 100, perMs: 90_000 }, keepDoneMs: ttlMs });
   const done: string[] = [];
@@ -87,37 +87,34 @@ browserTest('a failed job is retried, and a worker finishes it', async ({ t, sto
   assert.equal(done.length, 3);
 });
 
-browserTest(
-  'the queue page shows that jobs are blocked by a postponed job, and why',
-  async ({ t, store, open, mode }) => {
-    const queue = store.queue('behind');
-    const sizes = { [HTML]: 601, 'shop-7': 12, 'shop-9': 1 };
-    for (const [group, length] of Object.entries(sizes)) {
-      await queue.addMany(Array.from({ length }, (_, order) => ({ value: { order }, group })));
-    }
-    const postpone = (): never => {
-      throw new JobError(`HTTP 429 ${HTML}`, { postponeMs: ttlMs });
-    };
-    void queue.work(postpone, { parallel: 14, ttlMs, signal: signalOf(t), onFailure: () => {} });
-    await waitUntil(async () => (await queue.counts()).delayed === 3, 'the first jobs are postponed');
+browserTest('the queue page explains that a postponed job is blocking other jobs', async ({ t, store, open, mode }) => {
+  const queue = store.queue('behind');
+  const sizes = { [HTML]: 601, 'shop-7': 12, 'shop-9': 1 };
+  for (const [group, length] of Object.entries(sizes)) {
+    await queue.addMany(Array.from({ length }, (_, order) => ({ value: { order }, group })));
+  }
+  const postpone = (): never => {
+    throw new JobError(`HTTP 429 ${HTML}`, { postponeMs: ttlMs });
+  };
+  void queue.work(postpone, { parallel: 14, ttlMs, signal: signalOf(t), onFailure: () => {} });
+  await waitUntil(async () => (await queue.counts()).delayed === 3, 'the first jobs are postponed');
 
-    const page = await open('queues?name=behind&state=delayed');
-    const notice = page.locator('.notice', { hasText: '611 jobs are waiting behind the first job of their group.' });
-    await notice.getByText(`HTTP 429 ${HTML}`).waitFor();
-    await page.getByRole('table', { name: 'Delayed jobs' }).getByText(`HTTP 429 ${HTML}`).first().waitFor();
-    const largest = page.getByRole('table', { name: 'Largest groups' }).getByRole('row').nth(1);
-    await largest.getByRole('cell', { name: '601', exact: true }).waitFor();
-    await assertNoMarkup(page);
-    if (mode === 'plain') await checkAccessibility(page);
-    await screenshot(page, 'queue-behind');
-    await largest.click();
-    await page.getByLabel('Details').getByText(`HTTP 429 ${HTML}`).waitFor();
-    assert.equal(await page.getByLabel('Show one group').inputValue(), HTML);
-  },
-);
+  const page = await open('queues?name=behind&state=delayed');
+  const notice = page.locator('.notice', { hasText: '611 jobs are waiting behind the first job of their group.' });
+  await notice.getByText(`HTTP 429 ${HTML}`).waitFor();
+  await page.getByRole('table', { name: 'Delayed jobs' }).getByText(`HTTP 429 ${HTML}`).first().waitFor();
+  const largest = page.getByRole('table', { name: 'Largest groups' }).getByRole('row').nth(1);
+  await largest.getByRole('cell', { name: '601', exact: true }).waitFor();
+  await assertNoMarkup(page);
+  if (mode === 'plain') await checkAccessibility(page);
+  await screenshot(page, 'queue-behind');
+  await largest.click();
+  await page.getByLabel('Details').getByText(`HTTP 429 ${HTML}`).waitFor();
+  assert.equal(await page.getByLabel('Show one group').inputValue(), HTML);
+});
 
 browserTest(
-  'the queue page shows whether jobs wait for a worker, a slot, the rate limit or a pause',
+  'the queue page shows why jobs are waiting',
   async ({ t, store, open }) => {
     const queue = store.queue('limited', { rateLimit: { count: 2, perMs: ttlMs } });
     await queue.addMany(Array.from({ length: 5 }, (_, order) => ({ value: { order } })));
@@ -142,7 +139,7 @@ browserTest(
 );
 
 browserTest(
-  'the page describes a schedule in words and can trigger it immediately',
+  'the web UI describes a schedule in words and can trigger a run immediately',
   async ({ t, store, open, mode }) => {
     const name = `yearly/${HTML}`;
     const work = (): never => {
@@ -167,7 +164,7 @@ browserTest(
 );
 
 browserTest(
-  "revoking an election leader's lease shows the affected key and elects the next candidate",
+  "the next candidate wins an election when the leader's lease is revoked in the web UI",
   async ({ t, store, open, mode }) => {
     const signal = signalOf(t);
     const leaders: string[] = [];
@@ -246,7 +243,7 @@ browserTest('the queue page can list, retry and remove the jobs of one group', a
 });
 
 browserTest(
-  'a read-only page shows a queue and rejects changes to jobs, schedules and leases',
+  'the web UI rejects changes to jobs, schedules and leases in read-only mode',
   async ({ site, store, open }) => {
     const queue = 'read-only-queue';
     await store.queue(queue).add(0, { id: 'j', delayMs: ttlMs });
@@ -270,7 +267,7 @@ browserTest(
   },
 );
 
-browserTest('the overview links to failed jobs and missed runs', async ({ t, store, open, mode }) => {
+browserTest('the overview page links to failed jobs and missed scheduled runs', async ({ t, store, open, mode }) => {
   const [name, pattern, signal] = [`a/${HTML}`, '0 0 29 2 *', signalOf(t)];
   const queue = store.queue(name, { attempts: 1 });
   await queue.add(1);
@@ -293,7 +290,7 @@ browserTest('the overview links to failed jobs and missed runs', async ({ t, sto
 });
 
 browserTest(
-  'the phone layout shows queues without workers, failing schedules and the Failed column',
+  'on a phone screen, the overview page shows failing schedules and queues that have no workers',
   async ({ t, store, open }) => {
     await store.queue('a/invoices').add(1);
     void store.schedule('a/rates', '* * * * * *', () => assert.fail('broken'), {

@@ -17,7 +17,9 @@ const [FIRST, SECOND, THIRD] = ['01', '02', '03'].map((day) => `quorate-2026-01-
 ];
 const NEW = 'a new backup';
 
-describe('a job that writes a 400 KiB backup to a 1 MiB volume', { skip: !mayMount && 'needs a mount namespace' }, () => {
+describe('a job that writes a 400 KiB backup to a 1 MiB volume', {
+  skip: !mayMount && 'needs a mount namespace',
+}, () => {
   let cluster: ProcessCluster;
   let place: Place;
   before(async () => {

@@ -68,7 +68,7 @@ test('the files in deploy/ use the current version', () => {
 });
 
 helmTest(
-  'an upgrade keeps generated secrets, and reissues a certificate only when its names change',
+  'an upgrade keeps generated secrets, and reissues a certificate only if its host names change',
   async (release) => {
     const names = ['auth', 'ca', 'client', 'peer-tls', 'tls'];
     const secrets = (): unknown[] => names.map((name) => release.secret(`quorate-${name}`));
@@ -105,7 +105,7 @@ helmTest('user-supplied secrets replace generated ones', async (release) => {
   });
 });
 
-helmTest('members with only peer certificates get a join token unless one is already set', async (release) => {
+helmTest('the chart provides a default join token when only peer TLS is configured', async (release) => {
   await release.install('--set', 'tls.peerSecret=back');
   assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), '/auth/join-token');
   assert.equal(variableOf(release, 'QUORATE_ROOT_PASSWORD_FILE'), undefined);
@@ -113,25 +113,22 @@ helmTest('members with only peer certificates get a join token unless one is alr
   assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), undefined);
 });
 
-helmTest(
-  'with authentication enabled, members use the generated join token unless a custom one is set',
-  async (release) => {
-    const files = {
-      'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_PROOF,extraEnvVars[0].value=optional': '/auth/join-token',
-      'extraArgs[0]=--quorate-join-token-proof=optional': '/auth/join-token',
-      'extraArgs[0]=--quorate-join-token=the-token-of-all-members': undefined,
-      'extraArgs[0]=--join-token-proof=optional': '/auth/join-token',
-      'extraArgs[0]=--join-token=the-token-of-all-members': undefined,
-      'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_FILE,extraEnvVars[0].value=/mine': '/mine',
-    };
-    for (const [values, file] of Object.entries(files)) {
-      await release.install('--set', `auth.enabled=true,${values}`);
-      assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), file, values);
-    }
-  },
-);
+helmTest('members use the generated join token by default when authentication is enabled', async (release) => {
+  const files = {
+    'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_PROOF,extraEnvVars[0].value=optional': '/auth/join-token',
+    'extraArgs[0]=--quorate-join-token-proof=optional': '/auth/join-token',
+    'extraArgs[0]=--quorate-join-token=the-token-of-all-members': undefined,
+    'extraArgs[0]=--join-token-proof=optional': '/auth/join-token',
+    'extraArgs[0]=--join-token=the-token-of-all-members': undefined,
+    'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_FILE,extraEnvVars[0].value=/mine': '/mine',
+  };
+  for (const [values, file] of Object.entries(files)) {
+    await release.install('--set', `auth.enabled=true,${values}`);
+    assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), file, values);
+  }
+});
 
-helmTest('the chart rejects values that would have no effect or break every pod', async (release) => {
+helmTest('the chart rejects values that would be ignored or would break every pod', async (release) => {
   const refused = {
     'auth.rootPassword=a good password': /no effect without auth\.enabled/,
     'auth.existingSecret=mine,auth.joinToken=the-token-of-all-members':
@@ -152,7 +149,7 @@ helmTest('the backup job has a deadline, even with values reused from an older c
   assert.equal(release.get('CronJob', 'quorate-backup').spec.jobTemplate.spec.activeDeadlineSeconds, 3600);
 });
 
-helmTest('members get a default memory limit unless the release configures memory', async (release) => {
+helmTest('members get a default memory limit unless the Helm values configure memory', async (release) => {
   const limits = {
     'replicaCount=3': '4352Mi',
     'resources.limits.cpu=2': '4352Mi',
@@ -169,7 +166,7 @@ helmTest('members get a default memory limit unless the release configures memor
   }
 });
 
-helmTest('the join addresses list every pod, and a single replica lists only itself', async (release) => {
+helmTest('the list of join addresses includes every pod', async (release) => {
   const addresses = {
     'replicaCount=7': /,quorate-6\.[^,]+,quorate:2379$/,
     'replicaCount=1': /^quorate-0\.quorate-headless:2379$/,
@@ -192,7 +189,7 @@ helmTest("the chart's web UI values are passed to the members as settings", asyn
   assert.deepEqual(settings(), ['on', 'prod', 'red', 'https://a.example,https://b.example']);
 });
 
-helmTest('continuous backup gives members and the verify job the same settings', async (release) => {
+helmTest('the members and the backup verification job get the same continuous backup settings', async (release) => {
   const values = 'url=s3://bucket/prefix keySecret=keys keep=30d interval=5s s3.endpoint=https://s3.example';
   const flags = `${values} s3.region=north s3.addressing=path s3.caSecret=ca s3.credentialsSecret=access`.split(' ');
   const on = ['--set', flags.map((value) => `continuousBackup.${value}`).join(',')];

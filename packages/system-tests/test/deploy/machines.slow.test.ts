@@ -172,32 +172,36 @@ for (const mode of MODES) {
   );
 }
 
-test('the backup and backup verification jobs work within the restrictions of their systemd units', ON_LINUX, async (t) => {
-  const python = toolFor(t, 'python3');
-  if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
-  const { cluster, network } = await threeHosts(t);
-  const user = serviceUser();
-  chmodSync(cluster.folder, 0o755);
-  const confined = (unit: string): string[] => {
-    const command = /^ExecStart=(.*)$/m.exec(systemdFile(unit))?.[1] ?? '';
-    return [python.file, CONFINED, systemdFile(unit), String(user), '', ...command.split(' ')];
-  };
-  const etc = settingsFolder(cluster);
-  mkdirSync(path.join(etc, 'backup'));
-  writeFileSync(path.join(etc, 'backup', 'keys'), randomBytes(32).toString('hex'));
-  const own = [...systemdFile('quorate.service').matchAll(/^Environment=(.*)$/gm)].map(([, line]) => line);
-  const alone = ['QUORATE_BOOTSTRAP_EXPECT=1', 'QUORATE_BACKUP_URL=file:///mnt/quorate-backup'];
-  const shipped = systemdFile('backup.env').replaceAll(/^QUORATE_BACKUP_S3.*/gm, '');
-  const env = parseEnv([...own, shipped, ...alone].join('\n').replaceAll('%H', 'node1')) as Env;
-  const owned = {
-    [STATE]: path.join(cluster.folder, 'node1'),
-    '/mnt/quorate-backup': path.join(cluster.folder, 'mnt'),
-  };
-  const place = new Place(network, 'node1', { ...owned, '/etc/quorate': etc }, env);
-  for (const folder of Object.values(owned)) chownSync(folder, user, -1);
-  const member = place.member(confined('quorate.service'), STATE, callerWith({}));
-  cluster.members.push(member);
-  member.start();
-  await cluster.waitFor(async () => (await member.status())?.backup?.state === 'ok', 'the backup has begun');
-  await place.run(confined('quorate-verify.service'));
-});
+test(
+  'the backup and backup verification jobs work within the restrictions of their systemd units',
+  ON_LINUX,
+  async (t) => {
+    const python = toolFor(t, 'python3');
+    if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
+    const { cluster, network } = await threeHosts(t);
+    const user = serviceUser();
+    chmodSync(cluster.folder, 0o755);
+    const confined = (unit: string): string[] => {
+      const command = /^ExecStart=(.*)$/m.exec(systemdFile(unit))?.[1] ?? '';
+      return [python.file, CONFINED, systemdFile(unit), String(user), '', ...command.split(' ')];
+    };
+    const etc = settingsFolder(cluster);
+    mkdirSync(path.join(etc, 'backup'));
+    writeFileSync(path.join(etc, 'backup', 'keys'), randomBytes(32).toString('hex'));
+    const own = [...systemdFile('quorate.service').matchAll(/^Environment=(.*)$/gm)].map(([, line]) => line);
+    const alone = ['QUORATE_BOOTSTRAP_EXPECT=1', 'QUORATE_BACKUP_URL=file:///mnt/quorate-backup'];
+    const shipped = systemdFile('backup.env').replaceAll(/^QUORATE_BACKUP_S3.*/gm, '');
+    const env = parseEnv([...own, shipped, ...alone].join('\n').replaceAll('%H', 'node1')) as Env;
+    const owned = {
+      [STATE]: path.join(cluster.folder, 'node1'),
+      '/mnt/quorate-backup': path.join(cluster.folder, 'mnt'),
+    };
+    const place = new Place(network, 'node1', { ...owned, '/etc/quorate': etc }, env);
+    for (const folder of Object.values(owned)) chownSync(folder, user, -1);
+    const member = place.member(confined('quorate.service'), STATE, callerWith({}));
+    cluster.members.push(member);
+    member.start();
+    await cluster.waitFor(async () => (await member.status())?.backup?.state === 'ok', 'the backup has begun');
+    await place.run(confined('quorate-verify.service'));
+  },
+);

@@ -89,12 +89,18 @@ test('a program that uses every kind of store', async (t) => {
   const application = await installApplication(t, 'bundlers');
   if (application === undefined) return;
   for (const [bundler, format, ...mode] of BUILDS) {
-    await t.test(`runs without node_modules when bundled with ${[bundler, format, ...mode].join(' ')}`, async (build) => {
-      const folder = mkdtempSync(path.join(tmpdir(), 'quorate-bundle-'));
-      build.after(() => rmSync(folder, { recursive: true, force: true }));
-      assert.equal(await application.node(['bundle.mjs', bundler, format, folder, ...mode]), '', 'warnings');
-      assert.equal(await run(process.execPath, [format === 'esm' ? 'tour.mjs' : 'tour.cjs'], folder, withServer), TOUR);
-    });
+    await t.test(
+      `runs without node_modules when bundled with ${[bundler, format, ...mode].join(' ')}`,
+      async (build) => {
+        const folder = mkdtempSync(path.join(tmpdir(), 'quorate-bundle-'));
+        build.after(() => rmSync(folder, { recursive: true, force: true }));
+        assert.equal(await application.node(['bundle.mjs', bundler, format, folder, ...mode]), '', 'warnings');
+        assert.equal(
+          await run(process.execPath, [format === 'esm' ? 'tour.mjs' : 'tour.cjs'], folder, withServer),
+          TOUR,
+        );
+      },
+    );
   }
   for (const [runtime, ...args] of [['deno', 'run', '--allow-all'], ['bun']] as const) {
     await t.test(`runs on ${runtime}`, { skip: skipWithout(runtime) }, async () => {

@@ -58,23 +58,20 @@ function script(name: string, code: string): string {
 }
 
 async function embed(day: TestContext, library: { readonly open: typeof open }): Promise<void> {
-  await day.test(
-    'the data directory lock blocks a second open() but does not block file watchers',
-    async (t) => {
-      const dir = at('données', 'deep '.repeat(30).trim(), 'deeper '.repeat(20).trim());
-      const store = await library.open({ dir });
-      t.after(() => store.close());
-      for (const file of readdirSync(dir, { withFileTypes: true }).filter((one) => one.name.startsWith('lock-'))) {
-        watch(path.join(dir, file.name)).close();
-        // Only newer versions of Node.js open the file that they watch.
-        if (file.isFile()) readFileSync(path.join(dir, file.name));
-      }
-      await assert.rejects(
-        library.open({ dir }),
-        WITHOUT_SOCKET_FILES ? /already open.*connect\(\)/ : /already open.*shared: true/,
-      );
-    },
-  );
+  await day.test('the data directory lock blocks a second open() but does not block file watchers', async (t) => {
+    const dir = at('données', 'deep '.repeat(30).trim(), 'deeper '.repeat(20).trim());
+    const store = await library.open({ dir });
+    t.after(() => store.close());
+    for (const file of readdirSync(dir, { withFileTypes: true }).filter((one) => one.name.startsWith('lock-'))) {
+      watch(path.join(dir, file.name)).close();
+      // Only newer versions of Node.js open the file that they watch.
+      if (file.isFile()) readFileSync(path.join(dir, file.name));
+    }
+    await assert.rejects(
+      library.open({ dir }),
+      WITHOUT_SOCKET_FILES ? /already open.*connect\(\)/ : /already open.*shared: true/,
+    );
+  });
 
   await day.test('acknowledged writes survive a process kill followed by a backup and restore', async (t) => {
     const counter = node(t, ['counter.mjs', 'counted']);
@@ -144,9 +141,13 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
     [['plain', '', 'two words', 'a&b|c>d^', '"&echo injected', 'my folder\\', '!PATH!'], false],
     [['%PATH%', '100%'], WITHOUT_LITERAL_PERCENT],
   ] as const) {
-    await day.test(`"quorate lock" passes the arguments ${words.join(' ')} to a script unchanged`, { skip }, async (t) => {
-      assert.equal(await outputOf(locked(t, echo, ...words), 7), JSON.stringify(words));
-    });
+    await day.test(
+      `"quorate lock" passes the arguments ${words.join(' ')} to a script unchanged`,
+      { skip },
+      async (t) => {
+        assert.equal(await outputOf(locked(t, echo, ...words), 7), JSON.stringify(words));
+      },
+    );
   }
 
   await day.test('"quorate lock" terminates its command or prints a warning when the lock is lost', async (t) => {

@@ -50,7 +50,9 @@ describe('a member listens', () => {
   }
 
   const twoAddresses = within('-rm', 'mount --bind "$HOSTS" /etc/hosts');
-  it('on both the IPv4 and IPv6 addresses of localhost', { skip: skipUnless(hasIpv6, within('-rm', 'true')) }, async () => {
+  it('on both the IPv4 and IPv6 addresses of localhost', {
+    skip: skipUnless(hasIpv6, within('-rm', 'true')),
+  }, async () => {
     const [clientPort = 0, peerPort = 0] = ports;
     const [client, peer] = [`http://localhost:${clientPort}`, `http://localhost:${peerPort}`];
     const flags = Object.entries({

@@ -53,15 +53,18 @@ test('the runbook for a diverged member can be followed using only the quorate C
     assert.equal(await afterRepair(4), '');
   });
 
-  await t.test('the cluster can be rebuilt from the intact member when all three members have different data', async () => {
-    await raiseAlarm();
-    assert.match(await alarmStep(3), /no majority agrees/);
-    assert.equal((await alarmStep(5)).match(/^< .*flipped/gm)?.length, 2);
-    await alarmStep(6);
-    await checkSays(2, 'has one member');
-    await alarmStep(7);
-    await areSound();
-    assert.equal((await cluster.ask(0, 'put', 'after', 'all')).code, 0);
-  });
+  await t.test(
+    'the cluster can be rebuilt from the intact member when all three members have different data',
+    async () => {
+      await raiseAlarm();
+      assert.match(await alarmStep(3), /no majority agrees/);
+      assert.equal((await alarmStep(5)).match(/^< .*flipped/gm)?.length, 2);
+      await alarmStep(6);
+      await checkSays(2, 'has one member');
+      await alarmStep(7);
+      await areSound();
+      assert.equal((await cluster.ask(0, 'put', 'after', 'all')).code, 0);
+    },
+  );
   assert.deepEqual(page.untried, []);
 });

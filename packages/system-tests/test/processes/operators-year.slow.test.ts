@@ -279,23 +279,27 @@ const YEAR = [
   ['all disks are lost', 'emergencies/everything-lost', everythingLost],
 ] as const;
 
-test('a cluster survives a simulated year of the documented maintenance and recovery procedures', WITH_SHELL, async (t) => {
-  const cluster = await ExampleCluster.empty(t);
-  const pages = new Map<string, Page>();
-  let isUnfinished = false;
-  for (const [title, name, step] of YEAR) {
-    const skip = step === fullDisk && !MAY_MOUNT && 'needs a mount namespace';
-    await t.test(title, { skip }, async () => {
-      isUnfinished = true;
-      const page = pages.get(name) ?? new Page(name);
-      pages.set(name, page);
-      await step(cluster, page);
-      await isAsExpected(cluster);
-      await put(cluster, `after ${step.name}`, 'written');
-      if (expected.members === 3) await cluster.untilWhole();
-      isUnfinished = false;
-    });
-    if (isUnfinished) return;
-  }
-  for (const [name, page] of pages) if (/^emergencies|^growing/.test(name)) assert.deepEqual(page.untried, [], name);
-});
+test(
+  'a cluster survives a simulated year of the documented maintenance and recovery procedures',
+  WITH_SHELL,
+  async (t) => {
+    const cluster = await ExampleCluster.empty(t);
+    const pages = new Map<string, Page>();
+    let isUnfinished = false;
+    for (const [title, name, step] of YEAR) {
+      const skip = step === fullDisk && !MAY_MOUNT && 'needs a mount namespace';
+      await t.test(title, { skip }, async () => {
+        isUnfinished = true;
+        const page = pages.get(name) ?? new Page(name);
+        pages.set(name, page);
+        await step(cluster, page);
+        await isAsExpected(cluster);
+        await put(cluster, `after ${step.name}`, 'written');
+        if (expected.members === 3) await cluster.untilWhole();
+        isUnfinished = false;
+      });
+      if (isUnfinished) return;
+    }
+    for (const [name, page] of pages) if (/^emergencies|^growing/.test(name)) assert.deepEqual(page.untried, [], name);
+  },
+);

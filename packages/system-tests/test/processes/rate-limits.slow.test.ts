@@ -60,17 +60,14 @@ async function requestsAt(address: string): Promise<number> {
 test('a server running the current release', async (t) => {
   const { old, ours, address } = await serve(t, 'present');
 
-  await t.test(
-    'receives exactly one request per rate limit check',
-    async () => {
-      await allowedOf([ours], 1, 'first', 1);
-      for (const count of [1, 10, 300]) {
-        const before = await requestsAt(address);
-        assert.equal(await allowedOf([ours], 2 * count, `of ${count}`, count), count);
-        assert.equal((await requestsAt(address)) - before, 2 * count);
-      }
-    },
-  );
+  await t.test('receives exactly one request per rate limit check', async () => {
+    await allowedOf([ours], 1, 'first', 1);
+    for (const count of [1, 10, 300]) {
+      const before = await requestsAt(address);
+      assert.equal(await allowedOf([ours], 2 * count, `of ${count}`, count), count);
+      assert.equal((await requestsAt(address)) - before, 2 * count);
+    }
+  });
 
   await t.test('enforces one shared rate limit across old and new clients', async () => {
     for (const [name, first, second] of [

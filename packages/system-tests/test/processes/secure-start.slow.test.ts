@@ -91,8 +91,9 @@ it('a member warns about a port only if other machines can reach it without cred
 });
 
 for (const [whose, commonName, outcome] of [
-  ['a new CA is root', undefined, /^root\n$/],
-  ['a 0.3.0 CA is anonymous, since programs may share that file', 'Quorate CA', /user name is empty/],
+  ['a new CA is authenticated as root', undefined, /^root\n$/],
+  // Several programs may share a client.crt from release 0.3.0, so it must not grant root.
+  ['a CA from release 0.3.0 is anonymous', 'Quorate CA', /user name is empty/],
 ] as const) {
   it(`a client that presents only a client.crt issued by ${whose}`, async (t) => {
     const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));

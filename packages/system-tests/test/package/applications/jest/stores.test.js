@@ -27,7 +27,7 @@ describe.each([
     expect(String((await store.kv.get('b')).value)).toBe('text');
   });
 
-  test('throws errors of the exported class', async () => {
+  test('throws errors that are instances of the exported error class', async () => {
     const error = await store.kv.put('a', 'b', { lease: 7n }).catch((thrown) => thrown);
     expect(error).toBeInstanceOf(StoreError);
     expect(error).toBeInstanceOf(Error);
@@ -58,7 +58,7 @@ test('open() recovers existing data and rejects a directory that is in use', asy
   await second.close();
 });
 
-test('createLog() loads its library on demand', () => {
+test('createLog() loads the logging library on demand', () => {
   const lines = [];
   createLog({ level: 'info', format: 'json', write: (line) => lines.push(JSON.parse(line).msg) }).info('hello');
   expect(lines).toEqual(['hello']);

@@ -15,7 +15,7 @@ async function entriesOf(keyv) {
 for (const options of [{}, { namespace: 'a' }]) {
   const place = options.namespace ? 'in a namespace' : 'without a namespace';
 
-  test(`all Keyv methods work and entries expire in the store, ${place}`, async () => {
+  test(`all Keyv methods and entry expiry work (${place})`, async () => {
     const store = testStore();
     const keyv = new Keyv(new KeyvStore(store), { ...options, checkExpired: false });
     assert.equal(await keyv.set('bytes', Buffer.of(0, 255), 3_600_000), true);
@@ -34,7 +34,7 @@ for (const options of [{}, { namespace: 'a' }]) {
     assert.equal((await store.kv.range({ prefix: 'keyv/' })).count, 0);
   });
 
-  test(`clear() leaves other namespaces alone, ${place}`, async () => {
+  test(`clear() does not affect other namespaces (${place})`, async () => {
     const store = testStore();
     const all = [options, { namespace: 'a/b' }, { namespace: 'a::b' }].map(
       (each) => new Keyv(new KeyvStore(store), each),
@@ -44,7 +44,7 @@ for (const options of [{}, { namespace: 'a' }]) {
     assert.deepEqual(await Promise.all(all.map(entriesOf)), [{}, { 'b::k': 1 }, { 'b::k': 1 }]);
   });
 
-  test(`Keyv 5 and 6 see each other's entries, ${place}`, async () => {
+  test(`Keyv 5 and 6 see each other's entries (${place})`, async () => {
     const store = testStore();
     const [older, newer] = [Keyv5, Keyv].map((Version) => new Version(new KeyvStore(store), options));
     await Promise.all([older.set('five', 5), newer.set('six', 6)]);
@@ -53,7 +53,7 @@ for (const options of [{}, { namespace: 'a' }]) {
     assert.deepEqual(await entriesOf(older), { six: 6 });
   });
 
-  test(`entries stored by release 0.8.0 remain usable, ${place}`, async () => {
+  test(`entries stored by release 0.8.0 remain usable (${place})`, async () => {
     const store = testStore();
     for (const key of ['x', 'y', 'z', 'a::x', 'a::y', 'a::z']) await store.kv.put(`keyv//${key}`, '{"value":1}');
     const keyv = new Keyv(new KeyvStore(store), options);
@@ -63,7 +63,7 @@ for (const options of [{}, { namespace: 'a' }]) {
     assert.deepEqual([await entriesOf(keyv), (await store.kv.range({ prefix: 'keyv/' })).count], [{}, 3]);
   });
 
-  test(`a Keyv can share its KeyvStore with other namespaces, ${place}`, async () => {
+  test(`Keyv instances with different namespaces can share one KeyvStore (${place})`, async () => {
     const store = testStore();
     const shared = new KeyvStore(store);
     const settings = [options, { namespace: 'b' }, { namespace: 'c' }];
@@ -77,7 +77,7 @@ for (const options of [{}, { namespace: 'a' }]) {
     assert.deepEqual(await Promise.all(separate.map(entriesOf)), [{ k: 0 }, {}, { k: 2 }]);
   });
 
-  test(`the methods of a subclass are called, ${place}`, async () => {
+  test(`methods overridden in a subclass are called (${place})`, async () => {
     const written = [];
     class LoggingStore extends KeyvStore {
       set(key, ...rest) {
@@ -92,7 +92,7 @@ for (const options of [{}, { namespace: 'a' }]) {
   });
 }
 
-test('a Keyv can change its namespace, and an ambiguous clear() on a shared store is rejected', async () => {
+test('clear() on a shared KeyvStore fails when the namespace to clear is ambiguous', async () => {
   const shared = new KeyvStore(testStore());
   const first = new Keyv(shared);
   first.namespace = 'first';
