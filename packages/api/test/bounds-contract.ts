@@ -22,7 +22,7 @@ export function testBounds(opened: () => Opened): void {
       .do(...operations)
       .commit();
 
-  test('an increment may reach its bound, but not pass it', async () => {
+  test('an increment can reach its min or max, but cannot go beyond it', async () => {
     const { kv } = opened().store;
     const key = 'app/bounds/größe';
     const message = `${key} would fall below its min, so nothing was written`;
@@ -67,7 +67,7 @@ export function testBounds(opened: () => Opened): void {
     assert.deepEqual([await text(full), await text(empty), await text(order)], ['0', undefined, '']);
   });
 
-  test('a rejected increment does not consume its once id, and retrying a successful one succeeds', async () => {
+  test('an out-of-bounds increment can be retried with the same `once` id, and is applied only once', async () => {
     const { store } = opened();
     const key = 'app/bounds/once';
     const take = (once: string) => store.kv.increment(key, { by: -1, min: 0, once });
@@ -83,7 +83,7 @@ export function testBounds(opened: () => Opened): void {
     assert.deepEqual([await take('a'), (await buy('b')).repeated, await text(key)], [1, true, '0']);
   });
 
-  test('a lost lock takes precedence over an out-of-bounds error', async () => {
+  test('a lock-lost error takes precedence over an out-of-bounds error', async () => {
     const { store } = opened();
     const lock = await store.lock('app/bounds/lock');
     const take = () => store.kv.increment('app/bounds/fenced', { by: -1, min: 0, fence: lock });
@@ -171,7 +171,7 @@ export function testBounds(opened: () => Opened): void {
     assert.equal(await text('app/shop/stock'), '0');
   });
 
-  test('a rate limit with resetAt counts in one expiring key, and rejected calls write nothing', async () => {
+  test('a rate limit with resetAt stores its count in a single expiring key', async () => {
     const { store, other, root } = opened();
     const resetAt = new Date(store.clock.dateMs() + HOUR_MS);
     const names = ['app/daily/a', 'app/daily/b'];

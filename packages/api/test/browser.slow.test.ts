@@ -58,7 +58,7 @@ async function bundled(): Promise<string> {
   return output[0].code;
 }
 
-test('a page in Chromium uses the store', { skip }, async () => {
+test('the store can be used from a web page in Chromium', { skip }, async () => {
   const client = await bundled();
   let endpoint = '';
   const page = new EventEmitter();

@@ -18,7 +18,7 @@ export function testChannels(kind: StoreKind, opened: () => Opened): void {
     return (count: number) => waitUntil(() => heard.length >= count, `${count} messages arrive`).then(() => heard);
   }
 
-  test('unawaited messages keep their order across channels, and leave no key', async (t) => {
+  test('messages published without awaiting are delivered in order across channels', async (t) => {
     const { store, root } = opened();
     await store.channel('app/news/1').publish('too early');
     const [all, one] = [await listen(t, 'app/news/', { prefix: true }), await listen(t, 'app/news/1')];
@@ -57,7 +57,7 @@ export function testChannels(kind: StoreKind, opened: () => Opened): void {
     assert.deepEqual(await heard(3), ['a', '', 'c']);
   });
 
-  test("a prepared message commits with a job's completion", async (t) => {
+  test('a prepared message can be published atomically when a job completes', async (t) => {
     const { store } = opened();
     const heard = await listen(t, 'app/sent');
     const [queue, stop] = [store.queue<string>('app/outbox'), new AbortController()];

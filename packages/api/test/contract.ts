@@ -64,7 +64,7 @@ export function testContract(kind: StoreKind): void {
       assert.equal(await opened.root.kv.get('app/nothing', { consistency: 'serializable' }), undefined);
     });
 
-    test('a transaction with only conditions sees every acknowledged write, and has no results', async () => {
+    test('a transaction that has only conditions sees every acknowledged write', async () => {
       for (const writer of [store, opened.root, store, opened.root]) {
         const { revision } = await writer.kv.put('app/condition', '');
         for (const relation of ['=', '<'] as const) {
@@ -129,7 +129,7 @@ export function testContract(kind: StoreKind): void {
       assert.deepEqual([put.revision, put.created, put.previous], [revision + 3, true, undefined]);
     });
 
-    test('the empty key does not exist and cannot be written, and no key sorts before it', async () => {
+    test('the empty key is never found and cannot be written', async () => {
       assert.equal(await store.kv.get(''), undefined);
       const code = 'execute' in store.kv ? 'key-empty' : 'invalid-argument';
       for (const write of [store.kv.put('', 'x'), store.kv.create('', 'x'), store.kv.delete('')]) {
@@ -164,7 +164,7 @@ export function testContract(kind: StoreKind): void {
       }
     });
 
-    test('a write is limited to 1.5 MiB, and a transaction on a server to 128 operations', async () => {
+    test('writes over 1.5 MiB are rejected, and a server rejects transactions over 128 operations', async () => {
       await assert.rejects(store.kv.put('app/large', 'x'.repeat(1_700_000)), { code: 'request-too-large' });
       const puts = Array.from({ length: 200 }, (_, index) => op.put(`app/many/${index}`, ''));
       const commit = (count: number): Promise<TxnResult> =>
@@ -233,7 +233,7 @@ export function testContract(kind: StoreKind): void {
       assert.equal((await store.kv.get('app/u/log'))?.value.toString(), 'abc');
     });
 
-    test('a transaction can compute values, and has no effect if one computation is rejected', async () => {
+    test('a transaction has no effect if one of its increments, appends or merges is rejected', async () => {
       const lease = await store.leases.grant({ ttlMs: 60_000 });
       await store.kv.put('app/v/n', '5', { lease: lease.id });
       const operations = [op.increment('app/v/n', 2), op.append('app/v/log', 'x'), op.put('app/v/plain', '1')];
@@ -274,7 +274,7 @@ export function testContract(kind: StoreKind): void {
       await waitUntil(async () => (await left()).length === 0, 'no other lease is left');
     });
 
-    test('a write with a once id is applied only once', async () => {
+    test('a write repeated with the same `once` id is applied only once', async () => {
       const first = await store.kv.put('app/once', 'a', { once: 'request-1' });
       await store.kv.put('app/once', 'b');
       assert.deepEqual(await store.kv.put('app/once', 'a', { once: 'request-1' }), first);
@@ -305,7 +305,7 @@ export function testContract(kind: StoreKind): void {
       assert.equal((await store.leases.timeToLive(kept?.lease ?? 0n)).grantedSeconds, 60);
     });
 
-    test('a lease is lost when a renewal finds it gone', async () => {
+    test("a lease's signal is aborted when a renewal finds that the lease was revoked", async () => {
       const lease = await store.leases.grant({ ttlMs: 60_000, keepAlive: false });
       await opened.other.leases.revoke(lease.id);
       assert.equal(await store.leases.keepAliveOnce(lease.id), 0);

@@ -32,7 +32,7 @@ test('increment(), merge() and TTLs work before and after a cluster version upgr
 
 for (const mode of MODES) {
   describe(`corner cases, ${mode}`, () => {
-    test('a once id is scoped to the keys that it writes', async () => {
+    test('writes to different keys can use the same `once` id', async () => {
       const { kv } = testStoreIn(mode);
       await kv.put('orders/7', 'o', { once: 'request' });
       await kv.put('invoices/7', 'i', { once: 'request' });
@@ -149,7 +149,7 @@ for (const mode of MODES) {
       await store.lock('a', { waitMs: 0 }, () => {});
     });
 
-    test("a lock's signal is aborted when the lock ends", async () => {
+    test("a lock's signal is aborted when the lock is no longer held", async () => {
       const store = testStoreIn(mode);
       const released = await store.lock('a');
       await released.release();
@@ -345,7 +345,7 @@ for (const mode of MODES) {
       }
     });
 
-    test('a job completes once even if it stalls its process until the claim expires', async () => {
+    test('a job runs only once even if its worker stalls for longer than the lease TTL', async () => {
       const store = testStoreIn(mode);
       const stopping = new AbortController();
       const queue = store.queue('work');
@@ -396,7 +396,7 @@ for (const mode of MODES) {
   });
 }
 
-test('every store rejects a write to the empty key with the same code as earlier releases', async (t) => {
+test('writing the empty key fails with the same error code as in earlier releases', async (t) => {
   const opened = await openClients(QUORATE_ETCD, MODES[0] ?? assert.fail());
   t.after(() => opened.close());
   await assert.rejects(opened.store.kv.put('', 'x'), { kind: 'invalid', code: 'invalid-argument' });

@@ -101,7 +101,7 @@ test('the example runs in three processes, each with an embedded member', async 
   await survivesItsLeader(together, [1, 2, 3]);
 });
 
-test('the example runs in two client processes, which see a settings change', async () => {
+test('the example runs in two client processes, and both use the stored settings', async () => {
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   const together = new Together({ STORE: servers.endpoints.join(',') });
   running.push(together);

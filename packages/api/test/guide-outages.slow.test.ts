@@ -19,7 +19,7 @@ async function variableOf<T>(file: string, name: string, store: Store): Promise<
   return (await run(...Object.values(scope))) as T;
 }
 
-test("a new leader continues its predecessor's import", async () => {
+test('a newly elected leader resumes the import that the previous leader started', async () => {
   await using store = testStore();
   await store.kv.put('import/page', '2');
   await variableOf('recipes/elections', 'importAll', store);
@@ -61,7 +61,7 @@ test("an application's metrics are served while the store is unavailable", async
   assert.match(await metrics(), /^app_queue_ready_jobs\{queue="mail"\} nan$/im);
 });
 
-test('the examples accept long and unusual names, and reject a charge without a request id', async () => {
+test("the guide's examples accept very long names and names with special characters", async () => {
   await using store = testStore();
   type Example = (...given: unknown[]) => Promise<{ succeeded?: boolean; allowed?: boolean }>;
   const charge = await variableOf<Example>('basics/retries', 'charge', store);

@@ -99,7 +99,7 @@ for (const kind of ['an embedded store', 'a client']) {
     }
 
     // The lease of `once` outlives its store, and keeps a signal and two timers.
-    test('is released by close(), even after a write with a once id', () =>
+    test('is released by close(), even after a write with a `once` id', () =>
       assertNoGrowth(3, 15_000, async (count) => {
         for (let done = 0; done < count; done++) {
           const brief = await another('brief');

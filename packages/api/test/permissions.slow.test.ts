@@ -31,7 +31,7 @@ describe('users who share a cluster', () => {
     await opened.close();
   });
 
-  test("a user cannot read, forge or delete the once markers of another user's keys", async () => {
+  test("a user cannot read, forge or delete the deduplication records for another user's keys", async () => {
     const write = (once: string): Promise<unknown> =>
       Promise.all([
         bob.kv.increment('pay/salary', { by: 512, once }),
@@ -62,7 +62,7 @@ describe('users who share a cluster', () => {
     assert.deepEqual(await keysBelow(bob, 'pay/'), ['pay/log', 'pay/salary']);
   });
 
-  test('a once id is shared by all writers of the same keys, even with special characters', async () => {
+  test('a write is deduplicated when another user repeats it with the same `once` id', async () => {
     const key = Buffer.from('app/a,b|c#d%2c/\xff', 'latin1');
     for (const [index, callers] of [
       [root, anna, bob],
@@ -76,7 +76,7 @@ describe('users who share a cluster', () => {
     assert.equal((await anna.txn().do(op.get('app/value')).commit({ once: 'r' })).results.length, 1);
   });
 
-  test("a user cannot block another user's writes by attaching a key to a shared marker's lease", async (t) => {
+  test("a user cannot block other users' writes by attaching a key to a deduplication record's lease", async (t) => {
     const eve = await connect({ ...opened.reach, ...(await addUser(root, 'eve', ['app/', 'eve/'])) });
     const payer = await connect({ ...opened.reach, ...(await addUser(root, 'payer', ['app/', 'bonus/'])) });
     t.after(() => Promise.all([eve.close(), payer.close()]));
@@ -120,7 +120,7 @@ const RELEASED = Object.entries(
   >,
 );
 
-test('once markers and rate limits written by release 0.3.0 still apply', async () => {
+test('deduplication records and rate limits written by release 0.3.0 still apply', async () => {
   const store = testStore();
   for (const [key, value] of RELEASED) await store.kv.put(key, value, { ttlMs: 60_000 });
   const { revision } = await store.kv.put('app/gone/later', '');
@@ -129,7 +129,7 @@ test('once markers and rate limits written by release 0.3.0 still apply', async 
   assert.equal((await store.kv.range({ countOnly: true })).revision, revision);
 });
 
-test('once markers are also written where release 0.3.0 looks for them', async () => {
+test('deduplication records are also written to the keys that release 0.3.0 reads', async () => {
   const store = testStore();
   await writeOnce(store);
   for (const [key, value] of RELEASED.filter(([name]) => name.startsWith('quorate/once/'))) {

@@ -90,7 +90,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       await assert.rejects(store.kv.delete('app/report/last', { fence: lost }), { kind: 'lock-lost' });
     });
 
-    test('one process becomes leader, and all processes see which one', async () => {
+    test('exactly one process is elected, and all processes agree on the leader', async () => {
       const [stopping, watching] = [new AbortController(), new AbortController()];
       const led: string[] = [];
       const leading = (from: Store, as: string): Promise<void> =>
@@ -195,7 +195,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       await Promise.all(places.map((place) => place.release()));
     });
 
-    test('a schedule runs in one process', async () => {
+    test('each scheduled run executes in only one process', async () => {
       const stopping = new AbortController();
       const runs: Run[] = [];
       const options = { signal: stopping.signal, timeZone: 'Europe/Berlin' };

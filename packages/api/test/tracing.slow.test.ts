@@ -48,7 +48,7 @@ test('a conditional put is traced and still uses the fast path', async (t) => {
   assert.deepEqual(calls, [{ operation: 'put', key: 'a', result: undefined }]);
 });
 
-test("a lock's trace covers only the wait, and a job's trace includes its attempt and error", async (t) => {
+test("a lock's trace covers only the time spent waiting, and a job's trace includes its attempt and error", async (t) => {
   const store = testStore();
   t.after(() => store.close());
   const [waits, jobs] = [listen(t, 'lock'), listen(t, 'job')];

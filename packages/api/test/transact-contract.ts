@@ -59,7 +59,7 @@ export function testTransactions(opened: () => Opened): void {
     await assert.rejects(kv.range({ prefix, after: 'a', sort: { by: 'mod' } }), { kind: 'invalid' });
   });
 
-  test('concurrent transactions sell each seat once and add its job atomically', async () => {
+  test('concurrent transactions sell each seat only once, and enqueue a job atomically with each sale', async () => {
     const { store, other } = opened();
     const sales = await Promise.allSettled(
       Array.from({ length: 12 }, (_, user) =>
@@ -119,7 +119,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.ok((await store.kv.get('app/own/a'))?.lease);
   });
 
-  test('a repeated once id returns the first result, and a lost lock prevents all writes', async () => {
+  test('transact() honours the `once` and `fence` options', async () => {
     const { store, other } = opened();
     const work = (tx: Tx): string => {
       const key = `app/orders/${store.random()}`;
@@ -136,7 +136,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal((await store.kv.range({ prefix: 'app/orders/' })).count, 2);
   });
 
-  test('a transaction stops after three conflicts with its own outside writes, which are kept', async () => {
+  test('a transaction fails after three conflicts with its own non-transactional writes', async () => {
     const { store } = opened();
     const [key, copy] = ['app/again/a', 'app/again-copy'];
     const count = store.value(key).json<number>();
@@ -158,7 +158,7 @@ export function testTransactions(opened: () => Opened): void {
     }
   });
 
-  test('writing a read key outside tx is allowed if the function throws, commits nothing or does it once', async () => {
+  test('a transaction can read a key and write it outside tx if that causes no repeated conflicts', async () => {
     const { store } = opened();
     const [failures, seed, copy] = ['app/meant/failures', 'app/meant/seed', 'app/meant/copy'];
     for (const expected of [/wrong/, /wrong/, /locked/]) {
@@ -178,7 +178,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal(texts(await store.kv.getMany([failures, seed, copy])), '2-s');
   });
 
-  test('a write outside tx commits independently if it cannot cause endless retries', async () => {
+  test('idempotent writes made outside tx do not prevent a transaction from committing', async () => {
     const { store, other } = opened();
     const keys = ['app/alone/early', 'app/alone/created', 'app/alone/once'] as const;
     let runs = 0;
@@ -195,7 +195,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.deepEqual([seen, runs], ['abc', 3]);
   });
 
-  test('parallel updates and increments of one key all count, and an update keeps the expiry', async () => {
+  test('parallel updates and increments of one key within a transaction are all applied', async () => {
     const { store } = opened();
     const sum = store.value('app/steps/sum').json<number>();
     await sum.put(0, { ttlMs: 600_000 });

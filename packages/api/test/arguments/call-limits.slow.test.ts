@@ -7,7 +7,7 @@ import { STORES } from '../stores.js';
 
 for (const kind of STORES.filter(({ mode }) => mode === 'plain')) {
   const { name, skip } = kind;
-  test(`${name}: supports TTLs on computed values, flags repeated commits, and closes cleanly`, { skip }, async () => {
+  test(`${name}: the store supports ttlMs on increments, reports duplicate commits, and closes cleanly`, { skip }, async () => {
     const opened = await kind.open();
     const { store } = opened;
     try {
@@ -41,7 +41,7 @@ for (const kind of STORES.filter(({ mode }) => mode === 'plain')) {
   });
 }
 
-test('deadlineMs limits only the start of watch and follow', async () => {
+test('deadlineMs applies only to starting watch() and follow(), not to waiting for changes', async () => {
   const store = testStore();
   const starts = (from: typeof store): readonly AsyncGenerator<unknown, void>[] => [
     from.watch({ key: 'v', deadlineMs: 500 }).batches(),

@@ -22,7 +22,7 @@ test('a type error reports the type without revealing the value', () => {
   }
 });
 
-test('a Uint8Array from any realm is accepted as bytes, but other views and lookalikes are not', () => {
+test('a Uint8Array from any JavaScript realm is accepted as bytes, but similar types are rejected', () => {
   const lookalike = { length: 1, [Symbol.toStringTag]: 'Uint8Array' };
   for (const check of BYTE_CHECKS) {
     for (const value of [Buffer.of(7), runInNewContext('Uint8Array.of(7)')]) assert.equal(check('value', value)[0], 7);

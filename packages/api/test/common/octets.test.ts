@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TextBytes } from '../../src/common/octets.js';
 
-test('bytes in browsers decode and compare as a Buffer does', () => {
+test("the browser's Buffer substitute decodes and compares bytes like a Node.js Buffer", () => {
   const samples = [Buffer.from(''), Buffer.from('\ufeffhé'), Buffer.from(Array.from({ length: 256 }, (_, at) => at))];
   const encodings = [undefined, ...'utf8 UTF-8 hex base64 base64url latin1 binary ascii utf16le ucs2'.split(' ')];
   for (const buffer of samples) {

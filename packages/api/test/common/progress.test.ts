@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { onlyNewProgress } from '../../src/common/progress.js';
 
-test('after three attempts, a download counts as progress only if it gets further than before', () => {
+test('a download that keeps restarting reports progress only when it gets further than before', () => {
   const seen: number[] = [];
   const onProgress = onlyNewProgress((bytes) => seen.push(bytes));
   for (const bytes of [1, 9, 1, 5, 1, 5, 1, 5, 1, 6]) onProgress(bytes);

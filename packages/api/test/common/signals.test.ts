@@ -4,7 +4,7 @@ import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
 import { checkOnRead, linkSignals, onAbort } from '../../src/common/signals.js';
 
-test('an on-read check can abort its signal even if abort() reads `aborted`, as on Deno', () => {
+test('checkOnRead() does not recurse endlessly when its callback reads signal.aborted', () => {
   const controller = new AbortController();
   let isDue = false;
   checkOnRead(controller.signal, () => {
@@ -36,7 +36,7 @@ test('abort callbacks share one event listener, which is removed with the last c
   assert.equal(getEventListeners(signal, 'abort').length, 0);
 });
 
-test('a linked signal adopts the reason of the first source that aborts, until end() is called', () => {
+test('a linked signal takes its abort reason from the first source signal that aborts', () => {
   const [one, other] = [new AbortController(), new AbortController()];
   const [kept, ended] = [linkSignals(one.signal, undefined, other.signal), linkSignals(other.signal)];
   ended.end();

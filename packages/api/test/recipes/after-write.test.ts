@@ -6,7 +6,7 @@ import { testStore } from '@quorate/replica/test-store';
 
 const away = (): Promise<never> => Promise.reject(new StoreError('unavailable', 'rejected', 'no endpoint'));
 
-test('update() with `once` returns the written value if it cannot read the key again', async (t) => {
+test('update() with a `once` id returns the written value even if rereading the key fails', async (t) => {
   const store = testStore();
   const stock = store.value('stock').json({ initial: 5 });
   const sell = (count: number): number => {

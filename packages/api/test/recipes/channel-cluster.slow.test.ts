@@ -92,7 +92,7 @@ test('subscribers get each message once, in the same order, despite crashes, fre
   }
 });
 
-test('a restore is reported as a gap, even if the cluster id is unchanged and the revision caught up', async (t) => {
+test('subscribers are notified of a gap after a restore, even if the cluster id is unchanged', async (t) => {
   const { servers, storeAt } = await startCluster(t);
   const [endpoint = ''] = servers.endpoints;
   const link = await Link.to(endpoint);

@@ -45,7 +45,7 @@ async function run(seed: number) {
   return { lists, outcomes };
 }
 
-test('subscribers get each message once and in the same order, or see a gap (200 seeds)', async () => {
+test('subscribers receive each message once and in order, unless a gap is reported (200 seeds)', async () => {
   let gaps = 0;
   for (let seed = 1; seed <= 200; seed++) {
     const {

@@ -11,7 +11,7 @@ import { quorate } from '@quorate/testkit/servers/command-line';
 import { addUser, openClients } from '../stores.js';
 import { listen } from './channel-listener.js';
 
-test('import and undo restore keys without redelivering old messages', async (t) => {
+test('the import and undo commands restore keys without redelivering old messages', async (t) => {
   const opened = await openClients(QUORATE_ETCD);
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-export-'));
   t.after(() => opened.close().finally(() => rmSync(dir, { recursive: true })));
@@ -90,7 +90,7 @@ for (const [name, command, skip] of [
   });
 }
 
-test('a subscriber is notified of a revoked permission, and of the gap once access is restored', async (t) => {
+test('a subscriber is notified when it loses access, and of missed messages when it regains access', async (t) => {
   const { root, userWho } = await startWithUsers(t, QUORATE_ETCD);
   const reader = await userWho('read', 'news#');
   const [news, heard] = [root.channel('news'), await listen(reader, 'news')];

@@ -39,7 +39,7 @@ function liveMib(): number {
   return Math.round((heapUsed + arrayBuffers) / MIB);
 }
 
-test('flooding 10,000 channels under a small quota breaks no lock and leaves no keys', {
+test('publishing to 10,000 channels under a small quota does not disrupt locks or leave keys behind', {
   timeout: 600_000,
 }, async (t) => {
   const opened = await openServer();
@@ -80,7 +80,7 @@ for (const [name, open, mibMax] of [
   ['a client', openServer, 32],
   ['embedded', () => openMember('plain', { quotaBytes: QUOTA_BYTES }), 128],
 ] as const) {
-  test(`a stalled subscriber uses bounded memory, and is later notified of the gap: ${name}`, async (t) => {
+  test(`a stalled subscriber uses bounded memory, and later learns that it missed messages: ${name}`, async (t) => {
     const opened = await open();
     t.after(() => opened.close());
     const [news, gate, heard] = [opened.store.channel('news'), new EventEmitter(), [] as unknown[]];

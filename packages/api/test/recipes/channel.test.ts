@@ -47,7 +47,7 @@ test('other programs can publish using the storage format, but a plain put is no
   assert.match(heard.join(), /^StoreError: a message must be written as .*5:hello,hello,ü$/);
 });
 
-test('a lagging subscriber is notified of the gap, whichever revision is compacted', async () => {
+test('a lagging subscriber is notified when a compaction makes it miss messages', async () => {
   for (let cut = 1; cut <= 30; cut++) {
     const store = testStore();
     const slow = store.another();
@@ -79,7 +79,7 @@ test('a listener can close its subscription, and gets no further message', async
   assert.equal(calls, 2);
 });
 
-test('a publisher in an outage fills its buffer, gets a clear error, and recovers', async () => {
+test('publish() fails clearly when its buffer fills up during an outage, and works again afterwards', async () => {
   const store = testStore();
   const news = store.channel('news');
   store.pause();
@@ -122,7 +122,7 @@ test('a message whose validation hangs blocks later messages only until its dead
   assert.deepEqual(heard, ['b']);
 });
 
-test('close() sends the messages that were not awaited', async () => {
+test('close() flushes messages that were published without awaiting', async () => {
   const store = testStore();
   const heard = await listen(store.another());
   for (const text of ['a', 'b', 'c']) void store.channel('news').publish(text);
@@ -148,7 +148,7 @@ test('an idle subscription writes nothing', async () => {
   assert.deepEqual([(await store.kv.range()).revision, await store.leases.list()], [1, []]);
 });
 
-test('errors for a misplaced schema or an object on a byte channel explain the fix', async () => {
+test('the error explains the fix when a schema or a message is passed incorrectly', async () => {
   const store = testStore();
   assert.throws(() => store.channel('news', z.string() as never), /channel\(name, \{ schema \}\)/);
   await assert.rejects(store.channel('news').publish({} as never), /channel\(name\)\.json\(\)/);

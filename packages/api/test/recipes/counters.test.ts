@@ -43,7 +43,7 @@ function warningsOf(t: TestContext): () => string[] {
   return () => mock.calls.map(({ arguments: [text] }) => String(text));
 }
 
-test('bounded decrements give a process with five times the latency a fair share, without conflicts', async () => {
+test('a high-latency process gets a fair share of the stock when all processes use bounded decrements', async () => {
   await using store = testStore();
   await store.kv.put('stock', '300');
   const sales = [10, 10, 10, 50].map((delayMs, process) => {
@@ -78,7 +78,7 @@ test("an out-of-bounds increment in a job's completion fails the attempt and wri
   assert.deepEqual([await queue.get(id), String((await store.kv.get('stock'))?.value)], [undefined, '0']);
 });
 
-test('on an older cluster, a bound is enforced even if the branch changes after the read', async () => {
+test("the fallback for older clusters enforces min even if a transaction's condition changes concurrently", async () => {
   await using store = testStore();
   const backend = BasicStore.backendOf(store);
   const older: Backend = {
@@ -114,7 +114,7 @@ test('a daily quota is independent of other limits with the same name, and reset
   assert.equal((await store.kv.range()).count, 0);
 });
 
-test('a call that arrives just after its resetAt neither starts a new count nor fails', async () => {
+test('a rateLimit() call with a resetAt that has just passed counts against the old window', async () => {
   await using store = testStore({ startDate: new Date(MIDNIGHT_MS - HOUR_MS) });
   const check = (own: Store) => own.rateLimit('shop', { count: 1, resetAt: MIDNIGHT_MS });
   await check(store);
@@ -127,7 +127,7 @@ test('a call that arrives just after its resetAt neither starts a new count nor 
   });
 });
 
-test('batched quota checks keep separate counts, and deleting a counter resets it immediately', async () => {
+test('concurrent rateLimit() calls with resetAt keep a separate count for each name', async () => {
   await using store = testStore();
   const resetAt = store.clock.dateMs() + HOUR_MS;
   const check = (name: string, count: number) => store.rateLimit(name, { count, resetAt });
@@ -155,7 +155,7 @@ test('the error for an invalid resetAt lists the allowed values', async () => {
   }
 });
 
-test('a period or a reset time that keeps changing causes one warning', async (t) => {
+test('rateLimit() warns once if perMs or resetAt keeps changing between calls', async (t) => {
   const warnings = warningsOf(t);
   await using store = testStore();
   for (let call = 0; call < 30; call++) {
@@ -206,7 +206,7 @@ test('a retried transaction can read different keys, and gets a fresh copy of ea
   assert.deepEqual([runs, seen], [2, 'c!-AA']);
 });
 
-test('a burst of updates without a deadline commits in full, without starving transactions', async () => {
+test('a burst of update() calls without a deadline succeeds and does not starve transactions', async () => {
   await using store = testStore({ delayMs: 80 });
   const stock = store.value('stock').json({ initial: 0 });
   const rush = offer(store, 150, 5_000, () => stock.update((old) => old + 1));

@@ -21,7 +21,7 @@ function cutOff(store: TestStore): TestStore {
   return store.another({ delayMs: 1e9 });
 }
 
-test('a barrier for each round keeps a fast and a slow participant in step', async () => {
+test('using one barrier per round keeps a fast and a slow participant in step', async () => {
   for (const isShared of [false, true]) {
     const store = testStore();
     const rounds: number[] = [];
@@ -37,14 +37,14 @@ test('a barrier for each round keeps a fast and a slow participant in step', asy
   }
 });
 
-test('a barrier with waitMs 0 rejects while closed, and admits a newcomer while open', async () => {
+test('barrier() with waitMs: 0 succeeds only if enough participants have already arrived', async () => {
   const store = testStore();
   assert.equal(await after(store, 200, store.barrier('b', { count: 2, waitMs: 0 })), 'conflict');
   await Promise.all([store, store.another()].map((from) => from.barrier('b', { count: 2 })));
   await store.another().barrier('b', { count: 2, waitMs: 0 });
 });
 
-test('a process that loses its lease at a barrier rejoins it', async () => {
+test('a process rejoins a barrier after losing its lease', async () => {
   const store = testStore();
   const first = store.another().barrier('b', { count: 2 });
   await store.clock.advance(10);
@@ -102,7 +102,7 @@ test('current() times out if the cache lags behind', async () => {
   assert.equal(await after(store, 600, cache.current({ deadlineMs: 500 })), 'timeout');
 });
 
-test("a leader campaigns again when its own fence is rejected, but not when another lock's is", async () => {
+test('lead() campaigns again when a fenced write reveals that leadership was lost', async () => {
   const store = testStore();
   const signals: AbortSignal[] = [];
   await store.lead('a', async (leadership) => {
@@ -121,7 +121,7 @@ test("a leader campaigns again when its own fence is rejected, but not when anot
   );
 });
 
-test('a worker and a schedule continue after their fence is refused', async () => {
+test('workers and schedules keep running after a fenced write is rejected', async () => {
   const store = testStore();
   const queue = store.queue('q');
   await queue.add(1);
@@ -153,7 +153,7 @@ test('a rate limit has millisecond resolution', async () => {
   assert.equal((await store.rateLimit('a', limit)).allowed, true);
 });
 
-test('a rate limit is exact for any count, and includes slots written by earlier releases', async () => {
+test('a rate limit counts calls exactly, including calls recorded by earlier releases', async () => {
   const store = testStore();
   assert.equal((await store.rateLimit('huge', { count: 1e12, perMs: 100 })).remaining, 1e12 - 1);
   await store.kv.put('quorate/limits/a/7', '', { lease: (await store.leases.grant(60)).id });

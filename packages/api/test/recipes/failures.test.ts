@@ -9,7 +9,7 @@ const HOOKS: Readonly<Record<string, () => unknown>> = {
 };
 
 for (const [fault, onError] of Object.entries(HOOKS)) {
-  test(`a schedule and follow() continue after an onError hook that ${fault}`, async (t) => {
+  test(`schedule() and follow() keep running when the onError hook ${fault}`, async (t) => {
     const { mock } = t.mock.method(process, 'emitWarning', () => {});
     const warnings = (): number => mock.calls.filter((call) => String(call.arguments[0]).includes('pager')).length;
     const store = testStore();
@@ -25,7 +25,7 @@ for (const [fault, onError] of Object.entries(HOOKS)) {
   });
 }
 
-test('a failed job stores its error with the causes, truncated to 500 characters', async () => {
+test('a failed job stores its error message and causes, truncated to 500 characters', async () => {
   const circle = new Error('circle');
   circle.cause = new Error('round', { cause: circle });
   const refused = new AggregateError([new Error('no IPv6'), new Error('no IPv4')]);

@@ -52,7 +52,7 @@ async function totalOf(store: Store, prefix: string): Promise<number> {
   return values.reduce((sum, value) => sum + Number(value), 0);
 }
 
-test('transfers keep the total, and overdraw no account', async () => {
+test('transfers preserve the total balance and never overdraw an account', async () => {
   const accounts = [...ACCOUNTS, ...ACCOUNTS, 'accounts/new', ''];
   await using store = await afterCalls('transfer.mjs', 'transfer', (pick) => [
     pick(accounts),
@@ -73,7 +73,7 @@ test('checkouts charge exactly the price of the items sold', async () => {
   assert.deepEqual([await totalOf(store, 'revenue'), await totalOf(store, 'accounts/')], [cost, 300 - cost]);
 });
 
-test('each order gets a number, both index keys and an email', async () => {
+test('each order is numbered, indexed by payment and by customer, and has an email queued', async () => {
   await using store = await afterCalls('orders.mts', 'place', (pick) => [
     { customer: pick(['ada', 'ada/0', 'bob', '']), payment: pick([...'abcdefghijklmnop'.split(''), '', -1, null]) },
   ]);

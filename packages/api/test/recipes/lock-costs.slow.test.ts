@@ -85,7 +85,7 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' || name.st
       await Promise.all(permits.map((permit) => permit.release()));
     });
 
-    test('a fence does not keep a lease from being reused', async (t) => {
+    test("a lock's lease can be reused after a fenced write", async (t) => {
       const { store } = opened;
       await store.lock('app/fenced', { ttlMs }, (fence) => store.kv.put('app/written', '', { fence }));
       const costs = costsOf(t, store);
@@ -94,7 +94,7 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' || name.st
     });
 
     for (const count of [1, 5]) {
-      test(`with ${count} holders, a release wakes one waiter, at a cost independent of the queue length`, async (t) => {
+      test(`releasing a permit wakes only one waiter, however many are waiting (permits: ${count})`, async (t) => {
         const { store, other } = opened;
         const name = `app/busy-${count}`;
         const waiters = 40;
@@ -113,7 +113,7 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' || name.st
       });
     }
 
-    test('trying a lock without waiting reads two keys', async (t) => {
+    test('lock() with waitMs: 0 reads only two keys, however many callers are waiting', async (t) => {
       const { store, other } = opened;
       const held = await store.lock('app/tried', { ttlMs });
       const waiting = Array.from({ length: 10 }, () => store.lock('app/tried', { ttlMs }, () => {}));

@@ -29,7 +29,7 @@ function delayNextWrite(t: TestContext, store: Store): () => Promise<unknown> {
   return () => send(delayed ?? assert.fail('nothing was written'), {});
 }
 
-test('lock() rejects if its callback outlives the store and another process may hold the lock', async () => {
+test('lock() rejects with lock-lost if its callback keeps running long after the store is closed', async () => {
   for (const [workMs, outcome] of [
     [1_000, 'done'],
     [20_000, 'lock-lost'],
@@ -75,7 +75,7 @@ test('a holder notices the deletion of its key after a compaction', async () => 
   assert.equal(held.signal.aborted, true);
 });
 
-test('lock() waits through an outage until its deadline, but fails fast with only waitMs: 0', async (t) => {
+test('lock() waits through an outage, unless waitMs is 0 and no deadline is set', async (t) => {
   const store = testStore();
   const down = t.mock.method(Store.backendOf(store).leases, 'grant', () =>
     Promise.reject(new StoreError('outcome-unknown', 'unknown', 'the connection was lost')),
@@ -96,7 +96,7 @@ test('lock() waits through an outage until its deadline, but fails fast with onl
   await Promise.all(waiting);
 });
 
-test('during an outage, lock() with waitMs 0 does not wait for its idle lease to expire', async (t) => {
+test('lock() with waitMs: 0 fails during an outage without waiting for a cached lease to expire', async (t) => {
   const store = testStore();
   const options = { ttlMs: 3_600_000, waitMs: 0 };
   await store.lock('a', options, () => {});
@@ -139,7 +139,7 @@ test('a lock acquired with a reused lease has its own fence, signal and release(
   assert.equal(copy.signal.aborted, true);
 });
 
-test('a lock key that the application has read is never reused, and its lease ends on release', async () => {
+test("a lock's key and lease are not reused once the application has read the key property", async () => {
   const store = testStore();
   const first = await store.lock('a');
   const { lease } = (await store.kv.get(first.key)) ?? assert.fail('the lock has no key');
@@ -157,7 +157,7 @@ test('a lock key that the application has read is never reused, and its lease en
   });
 });
 
-test("a lock key first read after release differs from the next holder's key", async () => {
+test('deleting the key of a released lock does not affect the next holder', async () => {
   const store = testStore();
   const first = await store.lock('a');
   await first.release();
@@ -196,7 +196,7 @@ test('a new waiter does not reuse or overwrite an existing lock key', async () =
   assert.equal(String((await store.kv.get(key))?.value), 'late');
 });
 
-test('a held lock survives a pause of half its TTL, however long its lease was idle', async () => {
+test('a lock that reuses an idle lease still survives a process pause of half the TTL', async () => {
   for (const idleMs of [0, 1_900, 2_900, 5_000]) {
     const store = testStore();
     await store.lock('a', { ttlMs: 6_000 }, () => {});
@@ -210,7 +210,7 @@ test('a held lock survives a pause of half its TTL, however long its lease was i
   }
 });
 
-test('idle leases are replaced if revoked, and revoked if unused', async () => {
+test('a revoked idle lease is replaced, and a lease that stays unused is revoked', async () => {
   const store = testStore();
   const options = { ttlMs: 3_600_000, waitMs: 0 };
   await store.lock('a', options, () => {});
@@ -234,7 +234,7 @@ test('idle leases are revoked to make room when the lease limit is reached', asy
   await assert.rejects(store.lock('b'), { message: 'too many leases' });
 });
 
-test('close() leaves no idle lease, and an idle lease keeps no process alive', async (t) => {
+test('idle leases are revoked by close() and do not keep the process alive', async (t) => {
   const opened = await openClients(QUORATE_ETCD);
   t.after(() => opened.close());
   const store = await connect(opened.endpoints);

@@ -123,7 +123,7 @@ for (const [name, call] of Object.entries(CALLS)) {
   }
 }
 
-test('sustained overload is shed early, and the rejected calls write nothing', async () => {
+test('under sustained overload, excess calls are rejected early and write nothing', async () => {
   await using store = testStore(NETWORK);
   const endings = await settled(
     store,
@@ -137,7 +137,7 @@ test('sustained overload is shed early, and the rejected calls write nothing', a
   assert.ok(unconfirmed >= 0 && unconfirmed <= ended('outcome-unknown'));
 });
 
-test('a burst that barely fits its deadline is fully served, even if one caller has a shorter one', async () => {
+test('one caller with a short deadline does not cause other calls in a burst to be rejected', async () => {
   await using store = testStore({ seed: 1, delayMs: 20 });
   const burst = offer([store], 225, 1_000, () => count(store, 'busy'));
   const impatient = pause(store.clock, 300).then(() =>
@@ -148,7 +148,7 @@ test('a burst that barely fits its deadline is fully served, even if one caller 
   assert.ok(endings.some(({ tookMs }) => tookMs > 0.9 * DEADLINE_MS));
 });
 
-test('a caller waiting for a hot key does not block its other keys', async () => {
+test('a transaction waiting for a hot key does not block access to the other keys that it uses', async () => {
   await using store = testStore({ seed: 1, delayMs: 20 });
   const payments = Promise.all(Array.from({ length: 100 }, (_, at) => count(store, `accounts/${at}`, 'shop')));
   let next = 0;
@@ -165,7 +165,7 @@ test('a caller that needs two hot keys is not starved', async () => {
   assert.ok(kind === 'ok' && tookMs < 3_000, `${kind} after ${tookMs} ms`);
 });
 
-test('a caller waiting for a second key is overtaken at most eight times', async () => {
+test('a caller that needs two keys is overtaken by at most eight later callers', async () => {
   await using store = testStore();
   const turns = new LocalLocks();
   const other = turns.join(turns.queueFor(['b'], DEADLINE_MS), ['b'], DEADLINE_MS);
@@ -205,7 +205,7 @@ test('one slow lock holder causes no load shedding', async () => {
   assert.ok(endings.every(({ kind, tookMs }) => kind === 'conflict' && tookMs >= DEADLINE_MS));
 });
 
-test('a timeout behind a slow lock holder does not cause a later burst to be shed', async () => {
+test('a timeout caused by a slow lock holder does not trigger load shedding for later calls', async () => {
   await using store = testStore({ seed: 1 });
   const hold = async (atMs: number, forMs: number): Promise<void> => {
     await pause(store.clock, atMs);
@@ -228,7 +228,7 @@ const TIMED_CALLS: Readonly<Record<string, (store: Store, work: () => Promise<vo
 };
 
 for (const [name, call] of Object.entries(TIMED_CALLS)) {
-  test(`${name} fully serves a burst that arrives just as a slowdown ends`, async () => {
+  test(`${name} serves every call in a burst that arrives just as a slowdown ends`, async () => {
     for (const slowForMs of [20_000, 20_300, 20_600]) {
       await using store = testStore({ seed: 1 });
       const work = (): Promise<void> => pause(store.clock, store.clock.nowMs() < slowForMs ? 900 : 5);
@@ -251,7 +251,7 @@ async function burstMs(seed: number, call: Call): Promise<number> {
   );
 }
 
-test('a burst that finishes one millisecond before its deadline is fully served', async () => {
+test('no call is rejected if a burst can finish one millisecond before its deadline', async () => {
   for (const seed of [1, 2, 3]) {
     const within = (deadlineMs: number): Promise<number> =>
       burstMs(seed, (store) => store.value('busy').text({ initial: '' }).update(String, { deadlineMs }));

@@ -12,7 +12,7 @@ import { openMember, STORES } from '../stores.js';
 
 const BUCKET = { count: 2, perMs: 6_000_000, algorithm: 'token-bucket' } as const;
 
-test('a full store still denies calls over the limit, and fails only calls that need a new slot', async (t) => {
+test('in a full store, rateLimit() still denies calls over the limit, but cannot record new calls', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
   t.after(() => opened.close());
   const { store } = opened;
@@ -56,7 +56,7 @@ test('rate limits run out of space before other writes do, and the error explain
   assert.equal(await store.lock('a', () => 'held'), 'held');
 });
 
-test('quotas leave room for other writes, and a full store still refuses a call beyond its quota', async (t) => {
+test('rate limits with resetAt cannot use up the space that other writes need', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
   t.after(() => opened.close());
   const { store } = opened;
@@ -79,7 +79,7 @@ test('quotas leave room for other writes, and a full store still refuses a call 
   await assert.rejects(check('known'), { kind: 'no-space' });
 });
 
-test('a limit with a long name is not refused while most of the quota is free', async (t) => {
+test('a rate limit with a long name works while most of the storage quota is free', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
   t.after(() => opened.close());
   const limit = { count: 5_000, perMs: 600_000 };
@@ -87,7 +87,7 @@ test('a limit with a long name is not refused while most of the quota is free', 
   assert.equal((await opened.store.rateLimit('x'.repeat(900), limit)).allowed, true);
 });
 
-test('a client switches to the token bucket once its server is upgraded, and shares it with new clients', async (t) => {
+test('a client switches to the server-side token bucket once the server is upgraded', async (t) => {
   const store = testStore();
   const backend = Store.backendOf(store);
   const refusal = new ClientError(GRPC_CODES.INVALID_ARGUMENT, 'invalid', 'etcdserver: change is 5; allowed: SET');
@@ -167,7 +167,7 @@ for (const kind of STORES) {
   });
 }
 
-test('a token bucket refills evenly, leaves no key when full, and is separate from a sliding window', async () => {
+test('a token bucket refills at a steady rate, and its key is deleted once the bucket is full', async () => {
   const store = testStore();
   const call = (count = 3) => store.rateLimit('a', { count, perMs: 1_000, algorithm: 'token-bucket' });
   assert.deepEqual([(await call()).remaining, (await call()).remaining, (await call()).remaining], [2, 1, 0]);
@@ -226,14 +226,14 @@ for (const kind of STORES) {
   });
 }
 
-test('a bucket stored by release 0.7.0 still applies alongside a limit with another period', async () => {
+test('a token bucket stored by release 0.7.0 still applies after a limit with another period is added', async () => {
   const store = testStore();
   await store.kv.put('quorate/limits/a/bucket', '2/6000000/0', { ttlMs: 6_000_000 });
   assert.equal((await store.rateLimit('a', { ...BUCKET, perMs: 1_000 })).allowed, true);
   assert.equal((await store.rateLimit('a', BUCKET)).retryAfterMs, 3_000_000);
 });
 
-test('a second period added to a busy limit keeps its own keys, even if the default slots change', async () => {
+test("a second limit with the same name keeps its count when the first limit's keys are overwritten", async () => {
   const store = testStore();
   const hourly = { count: 1, perMs: 3_600_000 };
   for (let call = 0; call < 20; call++) await store.rateLimit('a', { count: 100, perMs: 86_400_000 });
@@ -242,14 +242,14 @@ test('a second period added to a busy limit keeps its own keys, even if the defa
   assert.equal((await store.rateLimit('a', hourly)).retryAfterMs, 3_600_000);
 });
 
-test("a busy limit's default slots count towards the period currently stored in them", async () => {
+test('a recorded call counts towards the limit whose period is stored with the call', async () => {
   const store = testStore();
   for (let call = 0; call < 20; call++) await store.rateLimit('a', { count: 100, perMs: 86_400_000 });
   for (let slot = 0; slot < 20; slot++) await store.kv.put(`quorate/limits/a/${slot}`, '3600000', { ttlMs: 60_000 });
   assert.equal((await store.rateLimit('a', { count: 30, perMs: 3_600_000 })).remaining, 9);
 });
 
-test('periods are counted separately even if many longer names share the prefix', async () => {
+test('limits with different periods count separately even if their name is a prefix of many others', async () => {
   const store = testStore();
   const daily = { count: 2, perMs: 86_400_000 };
   await Promise.all(Array.from({ length: 200 }, (_, at) => store.rateLimit(`a/0${at}`, daily)));
@@ -259,7 +259,7 @@ test('periods are counted separately even if many longer names share the prefix'
   assert.deepEqual(await store.rateLimit('a', daily), { allowed: true, remaining: 0, retryAfterMs: 0 });
 });
 
-test('a period recomputed on every call is treated as a single limit', async () => {
+test('calls share one count when perMs is recomputed each time as the time until midnight', async () => {
   const store = testStore();
   const allowed: boolean[] = [];
   for (const perMs of [7_201_000, 7_200_000, 7_198_765]) {
@@ -278,7 +278,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     return { clock: store.clock, allows };
   };
 
-  test(`${way}: a period that counts down in whole units acts as one limit, even alongside a fixed limit`, async (t) => {
+  test(`calls share one count when perMs counts down in whole seconds or minutes (${way})`, async (t) => {
     for (const unitMs of [1_000, 60_000]) {
       const { clock, allows } = limited(t);
       for (let round = 0; round < 2; round++) {
@@ -300,7 +300,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     }
   });
 
-  test(`${way}: two fixed limits with the same count each allow that count, in either order`, async (t) => {
+  test(`two limits that differ only in perMs each allow their full number of calls (${way})`, async (t) => {
     const { allows } = limited(t);
     for (const seconds of [
       [120, 60],
@@ -316,7 +316,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     }
   });
 
-  test(`${way}: two fixed limits with the same count behave as if they had different names`, async (t) => {
+  test(`two limits that differ only in perMs behave as if they had different names (${way})`, async (t) => {
     for (const periods of [
       [60_000, 120_000],
       [120_000, 60_000],
@@ -334,7 +334,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     }
   });
 
-  test(`${way}: calls made right after a countdown restarts count towards the new period`, async (t) => {
+  test(`when perMs counts down to midnight, a call just after midnight counts for the new day (${way})`, async (t) => {
     const { clock, allows } = limited(t);
     assert.ok(await allows('daily', 1, 1_000));
     await clock.advance(400);
@@ -343,7 +343,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     assert.equal(await allows('daily', 1, 86_398_000), false);
   });
 
-  test(`${way}: a fixed limit is not mistaken for the countdown of a longer one`, async (t) => {
+  test(`a short fixed period is not mistaken for the time remaining in a longer period (${way})`, async (t) => {
     const { clock, allows } = limited(t);
     assert.ok((await allows('same count', 1, 60_000)) && (await allows('same count', 1, 1_000)));
     assert.ok(await allows('same end', 5, 60_000));
@@ -353,7 +353,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
 }
 
 for (const kind of STORES) {
-  test(`calls with a period that counts down share one count, even concurrently, on ${kind.name}`, {
+  test(`concurrent calls share one count when perMs counts down to a fixed time, on ${kind.name}`, {
     skip: kind.skip,
   }, async (t) => {
     const opened = await kind.open();

@@ -25,7 +25,7 @@ for (const [names, pattern, timeZone, cause] of [
   ['abc', '0 3 ? * 2 *', 'UTC', /"a" .* the year/],
   ['abc', DAILY, '', /"a" has an empty timeZone/],
 ] as const) {
-  test(`the schedules ${names} at "${pattern}" in "${timeZone}" cause one warning`, async (t) => {
+  test(`a misconfigured schedule warns once (names: ${names}, pattern: "${pattern}", time zone: "${timeZone}")`, async (t) => {
     const [store, warnings] = [testStore(), warningsOf(t)];
     for (const name of names) await start(store, name, pattern, { timeZone });
     assert.equal(warnings.length, 1);

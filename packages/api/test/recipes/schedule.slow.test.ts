@@ -50,7 +50,7 @@ test('a process started after the scheduled time retries the run of a crashed pr
   assert.deepEqual(all.finished, ['60/2', '120/1']);
 });
 
-test('an unfinished run waits for the next process, however late it starts', async () => {
+test('an interrupted run is retried by the next process, no matter how much later that process starts', async () => {
   const all = new Deployment();
   const first = all.start(20_000);
   await all.until(65);
@@ -74,7 +74,7 @@ test('a single process retries a run after losing its lock during a stall', asyn
   assert.deepEqual([all.finished, all.errors], [['60/2'], []]);
 });
 
-test('a run that loses its lock in a stall counts as complete, unless it used its abort signal', async () => {
+test('a run that loses its lock during a stall is retried only if it used its abort signal', async () => {
   for (const [readsSignal, expected] of [
     [false, [1]],
     [true, [1, 2]],
@@ -95,7 +95,7 @@ test('a run that loses its lock in a stall counts as complete, unless it used it
   }
 });
 
-test('a run that returns before being aborted counts as complete, even if an outage outlasts its lock', async (t) => {
+test('a finished run is not repeated if its lock expires in an outage before the result is recorded', async (t) => {
   const store = testStore();
   const attempts: number[] = [];
   void store.schedule('s', '* * * * *', ({ attempt, signal }) => {
@@ -114,7 +114,7 @@ test('a run that returns before being aborted counts as complete, even if an out
   await store.close();
 });
 
-test("a run that blocks every process beyond its lock's TTL counts as complete when it returns", async () => {
+test("a run that blocks its process for longer than the lock's TTL still counts as complete", async () => {
   const store = testStore();
   const attempts: number[] = [];
   const errors: unknown[] = [];
@@ -145,7 +145,7 @@ test('trigger() does not repeat a run already completed by a process with a fast
   assert.deepEqual(all.started, ['60/1', '45/1', '120/1']);
 });
 
-test('stopping a process while it claims a run consumes no attempt', async () => {
+test('a run loses no attempt if its process is stopped while claiming the run', async () => {
   const all = new Deployment();
   const stopping = new AbortController();
   all.start(0, { attempts: 1, signal: stopping.signal }, all.store.another({ delayMs: 500 }));
@@ -190,7 +190,7 @@ test('a run that keeps crashing its process is abandoned, and the schedule conti
   assert.equal((await all.schedule.status())?.runs[1]?.error, 'the process ended before the run did');
 });
 
-test('a stopping process hands over its run immediately without consuming an attempt', async () => {
+test('a process that shuts down hands over its run immediately without consuming an attempt', async () => {
   const all = new Deployment();
   for (const second of [61, 62, 63]) {
     const stopping = new AbortController();
@@ -203,7 +203,7 @@ test('a stopping process hands over its run immediately without consuming an att
   assert.deepEqual([all.finished, all.errors], [['60/4'], []]);
 });
 
-test('close() lets a run finish, and hands it over when the timeout is too short', async () => {
+test('close() waits for the current run, and hands it over to another process on timeout', async () => {
   for (const [timeoutMs, finished] of [
     [30_000, '60/1'],
     [5_000, '60/2'],
@@ -243,7 +243,7 @@ test('every run happens exactly once despite lost responses', async () => {
   );
 });
 
-test('triggers are merged into one run that starts when a process is free, even while paused', async () => {
+test('several trigger() calls during a run result in a single extra run', async () => {
   const all = new Deployment();
   assert.deepEqual([await all.schedule.trigger(), await all.schedule.pause()], [false, false]);
   const stopping = new AbortController();
@@ -300,7 +300,7 @@ test('status() reports the settings, the processes, the next run and the last te
   });
 });
 
-test('a schedule without processes reports its first missed run', async () => {
+test('a schedule that no process is running reports its first missed run', async () => {
   const all = new Deployment();
   const stopping = new AbortController();
   all.start(0, { signal: stopping.signal });
@@ -391,7 +391,7 @@ async function recorded({ schedule }: Deployment): Promise<string[]> {
 }
 
 for (const end of ['close', 'crash'] as const) {
-  test(`a run missed after ${end}() is recorded and reported once, even across further restarts`, async () => {
+  test(`a run missed after all processes ${end} is reported only once, even across restarts`, async () => {
     const all = await deserted(end);
     const brief = [all.start(0), all.start(0)];
     await all.until(64);
@@ -404,7 +404,7 @@ for (const end of ['close', 'crash'] as const) {
     ]);
   });
 
-  test(`catchUp replaces all runs missed after ${end}() with one late run`, async () => {
+  test(`catchUp makes up for missed runs with a single run after all processes ${end}`, async () => {
     const all = await deserted(end);
     await all.until(end === 'crash' ? 62 : 200);
     for (const _ of [1, 2]) all.start(1_000, { catchUp: true });
@@ -415,7 +415,7 @@ for (const end of ['close', 'crash'] as const) {
   });
 }
 
-test('a run is not missed if a process with a slower clock is about to start it', async (t) => {
+test('a run is not reported as missed if a process with a slower clock is about to start it', async (t) => {
   const all = new Deployment();
   const slow = all.store.another();
   await all.until(30);
@@ -427,7 +427,7 @@ test('a run is not missed if a process with a slower clock is about to start it'
   assert.deepEqual([await recorded(all), all.errors], [['60/1', '120/1'], []]);
 });
 
-test('runs due while paused or before a pattern change do not count as missed', async () => {
+test('runs that were due during a pause or before a pattern change are not reported as missed', async () => {
   const paused = new Deployment();
   const first = paused.start(0);
   await paused.until(1);

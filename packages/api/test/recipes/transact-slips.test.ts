@@ -47,7 +47,7 @@ const SLIPS: readonly (readonly [RegExp, Work])[] = [
   [/guard: false/, async (tx, _, sum) => tx.put(sum, await tx.get(sum, { guard: false }))],
 ];
 
-test('each kind of transaction mistake causes one warning', async () => {
+test('each kind of transact() misuse causes one warning', async () => {
   for (const [expected, work] of SLIPS) {
     const warnings = await warningsOf(work);
     assert.equal(warnings.filter((text) => expected.test(text)).length, 1, `${expected}: ${warnings.join('\n')}`);
@@ -91,13 +91,13 @@ test('work that outlives a transaction or runs concurrently is not treated as pa
   assert.equal(await store.value('a').json().get(), 2);
 });
 
-test('a mistake causes its warning after any number of correct calls', async () => {
+test('a read that bypasses tx causes a warning even after many correct transactions', async () => {
   let calls = 0;
   const warnings = await warningsOf((tx, _, sum) => (++calls < 120 ? tx.get(sum) : sum.get()), 120);
   assert.match(warnings.join(), /reads slips\/sum/);
 });
 
-test('a transaction that conflicts once with its own outside write commits, even after many calls', async () => {
+test('a transaction still commits after a single conflict with its own non-transactional write', async () => {
   await using store = testStore();
   const writers = [store.another(), store];
   for (let call = 0; call <= 120; call++) {
@@ -109,7 +109,7 @@ test('a transaction that conflicts once with its own outside write commits, even
   assert.equal(await store.value('copy').json().get(), 2);
 });
 
-test('a transaction retries conflicts with its nested writes, unless three occur in a row', async () => {
+test('a transaction is retried after up to two consecutive conflicts with its nested transactions', async () => {
   await using store = testStore();
   const other = store.another();
   const writers = [store, store, other, store, store];

@@ -32,7 +32,7 @@ test('a compaction restarts the transaction function, even if the function catch
   assert.deepEqual([runs, seen], [2, 'new']);
 });
 
-test('a transaction that hangs on retry blocks others for one second, and fails at its deadline', async () => {
+test('a transaction that hangs during a retry blocks other transactions for only one second', async () => {
   await using store = testStore();
   const add = (hangs: boolean) => {
     let runs = 0;
@@ -114,7 +114,7 @@ test("tx rejects values that do not match a typed value's schema", async () => {
   assert.deepEqual([typed?.owner, plain?.version], ['ada', 1]);
 });
 
-test('a failed unawaited tx.update(), or one nested in its own callback, fails the transaction', async () => {
+test('a transaction fails if a tx.update() throws without being awaited, or is called recursively', async () => {
   await using store = testStore();
   const [from, to] = [store.value('a').json({ initial: 0 }), store.value('b').json({ initial: 0 })];
   const unawaited = store.transact(async (tx) => {

@@ -35,7 +35,7 @@ test('callers cannot mutate an initial value or a default', async () => {
   }
 });
 
-test("a transform's constants and custom objects are not copied", async () => {
+test('frozen objects and custom objects returned by a schema transform are not copied', async () => {
   const store = testStore();
   await store.kv.put('v', '{}');
   const outputs = [
@@ -50,7 +50,7 @@ test("a transform's constants and custom objects are not copied", async () => {
   }
 });
 
-test('a constant returned by a transform keeps its identity, while a default is copied', async () => {
+test('a constant returned by a schema transform is not copied, but a schema default is', async () => {
   const store = testStore();
   await store.kv.put('v', '{"plans":["pro"]}');
   const plans = { pro: { features: ['mail'] } };
@@ -64,7 +64,7 @@ test('a constant returned by a transform keeps its identity, while a default is 
   assert.notEqual(read.wallet.cards, wallet.cards);
 });
 
-test('an initial value is treated as schema output', async () => {
+test('an initial value is validated by the schema but not transformed', async () => {
   const store = testStore();
   const schema = z.object({ n: n.min(1), d: n.default(1) });
   await assert.rejects(store.value('v', schema, { initial: { n: 0, d: 1 } }).get(), /initial value that is invalid/);
@@ -77,7 +77,7 @@ test('an initial value is treated as schema output', async () => {
   assert.deepEqual(await timed.update(({ t }) => ({ t: t / 1000, n: 1 })), { t: 5000, n: 1 });
 });
 
-test('update() refuses to transform a copied field twice, at any depth', async () => {
+test('update() fails if the schema would transform an already transformed field again', async () => {
   const schema = z.object({ list: z.array(z.object({ t: seconds })), n });
   const stored = { list: [{ t: 5 }], n: 0 };
   await assert.rejects(
@@ -95,7 +95,7 @@ test('update() refuses to transform a copied field twice, at any depth', async (
   assert.deepEqual(converted, { ...stored, n: 1 });
 });
 
-test('update stores what its callback returns, with schemas that fill in, derive or keep fields', async () => {
+test("update() stores its callback's result when the schema has default, derived or unknown fields", async () => {
   let reads = 0;
   const cases: readonly (readonly [Schema<unknown, object>, object])[] = [
     [z.object({ n, d: n.default(7) }), { d: 7 }],

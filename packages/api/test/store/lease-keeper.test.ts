@@ -32,7 +32,7 @@ async function kept(renew: () => Promise<number> = () => Promise.resolve(TTL_SEC
   return { clock, lease: await keeper.grant(TTL_SECONDS, { id: 0n, keepAlive: true }), renewals };
 }
 
-test('a lease that cannot be renewed is lost 1 % early, with the last failure as the cause', async () => {
+test('a lease that cannot be renewed is reported as lost after 99% of its TTL', async () => {
   const cause = new Error('no leader');
   const { clock, lease, renewals } = await kept(() => Promise.reject(cause));
   await clock.advance(29_699);
@@ -41,7 +41,7 @@ test('a lease that cannot be renewed is lost 1 % early, with the last failure as
   assert.throws(() => lease.signal.throwIfAborted(), { code: 'lock-lost', cause });
 });
 
-test('renewals resume on their schedule, unless one is already due', async () => {
+test('resumeKeepAlive() restarts lease renewals only if no renewal has been missed', async () => {
   const { clock, lease, renewals } = await kept();
   lease.stopKeepAlive();
   await clock.advance(9_000);
@@ -68,7 +68,7 @@ for (const isElsewhere of [true, false]) {
   });
 }
 
-test('a wall-clock jump expires a lease only if the uptime is unknown', {
+test('a wall-clock jump expires a lease only if the system uptime is unavailable', {
   skip: !process.getBuiltinModule,
 }, async (t) => {
   const { clock, leases } = testStore();
@@ -88,7 +88,7 @@ for (const [event, isElsewhere, uptimeSeconds, timerCount, abortCount] of [
   ['a wall-clock jump', () => true, 0, 1, 0],
   ['a pause of the virtual clock', undefined, 3_600, 0, 0],
 ] as const) {
-  test(`${event} expires ${abortCount} leases (idle timers: ${timerCount})`, {
+  test(`${event} expires ${abortCount} of 3 leases`, {
     skip: !process.getBuiltinModule,
   }, async (t) => {
     /** The pending timers of a second or less. */

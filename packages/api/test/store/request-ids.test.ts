@@ -13,7 +13,7 @@ function world(): { readonly numbering: RequestIdIssuer; readonly pass: (ms: num
   return { numbering, pass: (ms) => void (nowMs += ms) };
 }
 
-test('a write with an unknown outcome keeps its request id, and remains the lowest pending request', () => {
+test('a write with an unknown outcome is retried with the same request id', () => {
   const { numbering } = world();
   const first = numbering.begin();
   const { requestId: ticket } = first;
@@ -25,7 +25,7 @@ test('a write with an unknown outcome keeps its request id, and remains the lowe
   assert.equal(third.requestId?.lowest, 2);
 });
 
-test('after a lost response, any error except the recorded one leaves the outcome unknown', () => {
+test("a write's outcome stays unknown if its response is lost and the retry is refused", () => {
   const verdicts = [{ kind: 'final' }, { kind: 'refused', isTransient: false }, sessionLost(5), UNSUPPORTED] as const;
   const afterLoss = verdicts.map((setback) => {
     const write = world().numbering.begin();
@@ -35,7 +35,7 @@ test('after a lost response, any error except the recorded one leaves the outcom
   assert.deepEqual(afterLoss, ['fail', 'unknown', 'unknown', 'unknown']);
 });
 
-test('a write without a request id is never retried, and probes for request id support back off', () => {
+test('a write is not retried after a lost response if the server does not support request ids', () => {
   const { numbering, pass } = world();
   const write = numbering.begin();
   assert.deepEqual([write.failed(UNSUPPORTED), write.requestId, write.failed(LOST)], ['resend', undefined, 'unknown']);
@@ -52,7 +52,7 @@ test('a write without a request id is never retried, and probes for request id s
   assert.ok(numbering.begin().isDeduplicated);
 });
 
-test("a lost session is replaced using the cluster's time, and repeated losses drop the request id", () => {
+test('a write is resent with a new session when the cluster no longer knows the old session', () => {
   const { numbering, pass } = world();
   const [one, other] = [numbering.begin(), numbering.begin()];
   for (const write of [one, other]) assert.equal(write.failed(sessionLost(7_000_000)), 'resend');

@@ -49,7 +49,7 @@ class FakeMember {
   }
 }
 
-test('only the first read of a transaction, and the first page of a scan, need a quorum', async () => {
+test('only the first read of a transaction or a scan needs a quorum', async () => {
   const member = new FakeMember();
   const expected = ['quorum 1 at 0', 'local 1 at 7', 'local 1 at 7'];
   await transact(member.store, async (tx) => [await tx.get('a'), await tx.range({ prefix: 'b' }), await tx.get('c')]);
@@ -58,7 +58,7 @@ test('only the first read of a transaction, and the first page of a scan, need a
   assert.deepEqual(member.requests, expected);
 });
 
-test("parallel reads share a request, up to etcd's limit", async () => {
+test('parallel reads are batched into requests of at most 128 operations', async () => {
   const { store, requests } = new FakeMember();
   const keys = Array.from({ length: 130 }, (_, at) => `key ${at}`);
   const [range, ...found] = await transact(store, (tx) =>
@@ -83,13 +83,13 @@ test('a denied read does not fail other reads in its batch', async () => {
   );
 });
 
-test('a follow-up read is retried with a quorum if a different member served it', async () => {
+test("a transaction's second read is retried with a quorum if a different member served it", async () => {
   const member = new FakeMember();
   assert.deepEqual(await member.secondRead(() => (member.source = 'second member')), ['local 1 at 7', 'quorum 1 at 7']);
 });
 
 for (const code of ['future-revision', 'permission-denied'] as const) {
-  test(`a follow-up read is retried with a quorum after ${code}`, async () => {
+  test(`a transaction's second read is retried with a quorum after a ${code} error`, async () => {
     const member = new FakeMember();
     member.onRange = ({ serializable }) => {
       if (serializable) throw new StoreError(code, 'rejected', 'the member lags');
@@ -98,7 +98,7 @@ for (const code of ['future-revision', 'permission-denied'] as const) {
   });
 }
 
-test('a follow-up read needs a quorum after one second, or if the serving member is unknown', async () => {
+test("a transaction's next read needs a quorum if a second has passed or the serving member is unknown", async () => {
   const [slow, etcd] = [new FakeMember(), new FakeMember()];
   assert.deepEqual(await slow.secondRead(() => (slow.nowMs += 1_000)), ['quorum 1 at 7']);
   etcd.source = undefined;

@@ -6,7 +6,7 @@ import { testStore } from '@quorate/replica/test-store';
 
 const JOB = JSON.stringify({ value: 1, failures: 0 });
 
-test('a worker that sees a job become ready twice runs it once', async () => {
+test('a worker runs a job only once when notified twice that the job is ready', async () => {
   const store = testStore();
   let runs = 0;
   const handler = (): Promise<void> => {

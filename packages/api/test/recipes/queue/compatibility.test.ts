@@ -17,7 +17,7 @@ test("a handler's context can be passed as call options", async () => {
   await store.close();
 });
 
-test("a handler typed as work()'s parameter can be called with a context that has only a signal", () => {
+test('the job handler type accepts a context that contains only a signal', () => {
   const seen: number[] = [];
   const handler: Parameters<Queue<number>['work']>[0] = ({ value }) => seen.push(value);
   const job = { id: 'a', value: 7, attempt: 1, key: 'q/claims/a', revision: 1 };

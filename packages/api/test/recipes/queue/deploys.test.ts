@@ -6,7 +6,7 @@ import { testStore } from '@quorate/replica/test-store';
 
 const wait = (store: Store, ms: number) => new Promise<void>((resolve) => void store.clock.after(ms, resolve));
 
-test('deploys during a long job consume no attempts, and a late completion still counts', async () => {
+test("restarting workers during a long job does not use up the job's attempts", async () => {
   await using store = testStore();
   await store.queue('q').add(1);
   const attempts: number[] = [];
@@ -51,7 +51,7 @@ for (const lost of ['the request that refunds the attempt', "the response to ano
   });
 }
 
-test('stopping a worker refunds an attempt only if the abort caused the failure', async () => {
+test('an attempt is not counted if it failed only because the worker was stopped', async () => {
   const declined = new Error('declined');
   const cases: readonly (readonly [number, (context: { signal: AbortSignal }) => unknown, number])[] = [
     [5, ({ signal }) => new JobError('final', { retry: false, cause: signal.reason }), 0],
@@ -76,7 +76,7 @@ test('stopping a worker refunds an attempt only if the abort caused the failure'
   }
 });
 
-test('jobs from other queues run between jobs that must run in isolation', async () => {
+test('jobs that run in isolation after repeated crashes do not starve other queues', async () => {
   const store = testStore();
   await store.queue('exports').addMany([1, 2, 3].map((value) => ({ value })));
   for (const app of [store.another(), store.another()]) {
@@ -95,7 +95,7 @@ test('jobs from other queues run between jobs that must run in isolation', async
   await store.close();
 });
 
-test('an invalid completion fails immediately with its key, and a slow onFailure blocks no job', async () => {
+test('a job fails immediately if its completion transaction writes the same key twice', async () => {
   await using store = testStore();
   const queue = store.queue('q');
   await queue.addMany([{ value: 1 }, { value: 2 }]);
@@ -108,7 +108,7 @@ test('an invalid completion fails immediately with its key, and a slow onFailure
   assert.deepEqual(errors, [true, true]);
 });
 
-test('a once id deduplicates a transaction that adds a prepared job without an id', async () => {
+test('a transaction retried with the same `once` id adds its prepared job only once', async () => {
   await using store = testStore();
   const queue = store.queue('q');
   for (const _ of [1, 2]) {

@@ -6,7 +6,7 @@ import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { overrideRequests } from '@quorate/testkit/common/dispatch-requests';
 import { clientOf, PLACES, wait } from './fleet.js';
 
-test('sixteen idle workers take turns, and make two writes per job in total', async (t) => {
+test('sixteen idle workers take turns, so each job costs only two writes', async (t) => {
   const store = testStore();
   const clients = Array.from({ length: 16 }, () => clientOf(store));
   const runs: number[] = [];
@@ -40,7 +40,7 @@ test('a job offered to a frozen worker is soon reassigned without consuming an a
   assert.deepEqual(runs, ['sound 1', 'sound 1']);
 });
 
-test('a worker returns its prefetched job during a long job, so an urgent job runs next', async () => {
+test('an urgent job added during a long job runs before an already prefetched job', async () => {
   const store = testStore();
   const [client, queue, runs] = [clientOf(store), store.queue<string>('q'), [] as string[]];
   await queue.addMany(['a', 'b', 'long', 'c', 'd'].map((value) => ({ value })));
@@ -51,7 +51,7 @@ test('a worker returns its prefetched job during a long job, so an urgent job ru
   assert.deepEqual(runs, ['a', 'b', 'long', 'urgent', 'c', 'd']);
 });
 
-test("a worker dispatches locally while the member's dispatcher is unavailable, then retries it", async (t) => {
+test('a worker finds jobs by itself until the server-side dispatcher becomes available', async (t) => {
   for (const failure of [() => Promise.reject(new Error('unknown service')), () => Promise.resolve()]) {
     const store = testStore();
     const client = clientOf(store);
@@ -90,7 +90,7 @@ test("removing a running job aborts its handler's signal", async () => {
   );
 });
 
-test('an expired job offer does not return to the frozen worker while the healthy one is busy', async () => {
+test('a job taken away from a frozen worker is not offered to that worker again', async () => {
   const store = testStore();
   const [frozen, sound, runs] = [clientOf(store), clientOf(store), [] as unknown[]];
   void frozen.queue('q').work(() => {}, { parallel: 50 });
@@ -110,7 +110,7 @@ function olderClientOf(member: TestStore): TestStore {
 }
 
 for (const [place, processOf] of Object.entries({ ...PLACES, 'that is not told of declined offers': olderClientOf })) {
-  test(`a single worker keeps working after losing its claims, and reruns those jobs later, with a dispatcher ${place}`, async () => {
+  test(`a worker keeps running jobs after its lease expires, with a dispatcher ${place}`, async () => {
     for (const options of [{}, { rateLimit: { count: 1, perMs: 100 } }]) {
       const store = testStore();
       const [client, queue, runs] = [processOf(store), store.queue<string>('q'), [] as string[]];

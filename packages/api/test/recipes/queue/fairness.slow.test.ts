@@ -21,7 +21,7 @@ async function crashTwice(store: TestStore): Promise<void> {
 
 for (const [place, processOf] of Object.entries(PLACES)) {
   describe(`with a dispatcher ${place}`, () => {
-    it('groups take turns in the order that the job listing shows', async () => {
+    it('job groups take turns in the order in which their jobs are listed', async () => {
       const store = testStore();
       const [app, queue, runs] = [processOf(store), store.queue<string>('q'), [] as string[]];
       for (const group of 'cab') await queue.addMany(many(4, { value: group, group }));
@@ -113,7 +113,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       assert.equal(runs.join(''), 'abaa');
     });
 
-    it('only one process waits for a job that must run in isolation', async () => {
+    it('only one process stops taking new jobs to make room for a job that must run in isolation', async () => {
       const store = testStore();
       await store.queue('q').add('suspect');
       await crashTwice(store);
@@ -172,7 +172,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       }
     });
 
-    it('a removed job blocks its group until its handler returns or its worker stops', async () => {
+    it('a job removed while running blocks its group until the handler returns or the worker stops', async () => {
       for (const isKilled of [false, true]) {
         const store = testStore();
         const [app, queue, runs] = [processOf(store), store.queue('q'), [] as string[]];
@@ -193,7 +193,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
   });
 }
 
-test('a prefetched job moves to an idle worker immediately, or to a busy one after a few jobs', async () => {
+test('a job prefetched by a slow worker is reassigned to another worker', async () => {
   for (const others of [0, 100]) {
     const store = testStore();
     const [slow, quick, runs] = [clientOf(store), clientOf(store), [] as unknown[]];
@@ -226,7 +226,7 @@ test('an urgent job starts in the first free slot, whichever worker prefetched i
   }
 });
 
-test('groups that were filled while no worker was running start oldest first', async () => {
+test('job groups created while no worker was running start oldest first', async () => {
   const store = testStore();
   const [groups, runs] = [Array.from({ length: 300 }, (_, at) => String(999 - at)), [] as unknown[]];
   for (const group of groups) await store.queue('q').add(0, { group });

@@ -11,7 +11,7 @@ async function keysOf(store: Store, prefix: string, more: MessageInit<RangeReque
   return keyValues.map(({ key }) => key.toString());
 }
 
-test('the range filter omits keys that also exist under its prefix, before applying the limit', async () => {
+test('a filtered range read omits the excluded keys before applying the limit', async () => {
   const store = testStoreIn('plain');
   for (const key of ['jobs/a', 'jobs/b', 'jobs/c', 'jobsxa', 'delays/a', 'delays/b']) {
     await store.kv.put(`app/${key}`, '');
@@ -22,13 +22,13 @@ test('the range filter omits keys that also exist under its prefix, before apply
   assert.equal((await keysOf(store, 'app/delays/', { revision })).length, 4);
 });
 
-test('the range filter skips lookups for long keys, which would stall the member', async () => {
+test('a filtered range read skips lookups for very long keys to avoid stalling the member', async () => {
   const store = testStoreIn('plain');
   for (const folder of ['jobs', 'delays']) await store.kv.put(`app/${folder}/${'x'.repeat(3_000)}`, '');
   assert.equal((await keysOf(store, 'app/delays/')).length, 1);
 });
 
-test('the range filter requires read permission on its prefix', async () => {
+test("a filtered range read requires read permission on the filter's prefix", async () => {
   const store = testStoreIn('with users');
   await store.kv.put('app/jobs/a', '');
   assert.deepEqual(await keysOf(store, 'app/delays/'), ['app/jobs/a']);

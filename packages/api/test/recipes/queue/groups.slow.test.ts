@@ -45,7 +45,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
   });
 }
 
-test('delays and retries block a group, a failed job unblocks it, and retry() requeues at the back', async () => {
+test('a delayed or retrying job blocks its group, but a permanently failed job does not', async () => {
   await using store = testStore();
   const [queue, runs] = [store.queue('q', { attempts: 2, retryAfterMs: 1_000 }), [] as string[]];
   for (const id of ['bad', 'removed', 'late', 'last']) {
@@ -60,7 +60,7 @@ test('delays and retries block a group, a failed job unblocks it, and retry() re
   assert.deepEqual(runs, ['bad', 'bad', 'late', 'last', 'bad']);
 });
 
-test('a group continues after its first job is removed, even by a release without group support', async () => {
+test('a group continues after its first job is removed, even if an older client removed the job', async () => {
   await using store = testStore();
   const [queue, runs] = [store.queue('q'), [] as string[]];
   for (const id of ['a', 'b']) {
@@ -94,7 +94,7 @@ test('postponing a job neither consumes an attempt nor counts as a failure', asy
   assert.deepEqual([attempts, await queue.get('a')], [[1, 1, 1], undefined]);
 });
 
-test('a postponement reason is kept until the next error, and is deleted with its job', async () => {
+test('the reason for postponing a job is kept until the job fails or is deleted', async () => {
   await using store = testStore();
   const queue = store.queue('q');
   const errors = new Map(
@@ -125,7 +125,7 @@ test('a postponement reason is kept until the next error, and is deleted with it
   assert.equal((await store.kv.range({ prefix: 'q/.queue/postponed/' })).count, 0);
 });
 
-test('a worker deletes the postponement marker left by another worker, even while stopping', async () => {
+test('finishing a job that another worker postponed deletes the record of the postponement', async () => {
   for (const others of [0, 3]) {
     await using store = testStore();
     const [queue, first, second] = [store.queue('q'), new AbortController(), new AbortController()];
@@ -154,7 +154,7 @@ test('errors for invalid groups, limits and delays list the allowed values', asy
   assert.throws(() => new JobError('busy', { postponeMs: 1, retry: false }), /cannot combine/);
 });
 
-test('a rate limit with a shorter period applies immediately, even if the old one is exhausted', async () => {
+test("shortening a queue's rate limit period takes effect immediately, even if the limit was reached", async () => {
   await using store = testStore();
   await store.queue('q').addMany([1, 2, 3].map((value) => ({ value })));
   const periods: number[] = [];

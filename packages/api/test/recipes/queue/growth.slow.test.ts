@@ -13,7 +13,7 @@ async function sizeOf(store: Store): Promise<readonly [keys: number, leases: num
   return [(await store.kv.range({ prefix: 'q/', countOnly: true })).count, (await store.leases.list()).length];
 }
 
-test('jobs with random ids leave a few keys and leases, and none after ten minutes', async () => {
+test('finished jobs with generated ids leave no keys or leases behind after ten minutes', async () => {
   const store = testStore();
   const stopping = new AbortController();
   let done = 0;
@@ -39,7 +39,7 @@ test('add() still works after the lease of its deduplication keys is lost', asyn
   await store.close();
 });
 
-test('batched add() calls are written before the store closes, and leave few deduplication keys', async (t) => {
+test('close() flushes pending add() calls, which share a small number of deduplication keys', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-queue-'));
   let store = await open({ dir });
   t.after(async () => {
@@ -55,7 +55,7 @@ test('batched add() calls are written before the store closes, and leave few ded
   assert.ok((await store.kv.range({ prefix: 'q/.queue/added/' })).count <= 11);
 });
 
-test("a finished job's id expires even while the store is closed", async (t) => {
+test("the record of a finished job's id expires even while the store is closed", async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-queue-'));
   let store = await open({ dir });
   t.after(async () => {

@@ -6,7 +6,7 @@ import { testStore } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { openMember } from '../../stores.js';
 
-test('finished() waits through retries for a result or a failure, and a result expires', async () => {
+test('finished() waits across retries until the job succeeds or fails permanently', async () => {
   await using store = testStore();
   const queue = store.queue<number>('q', { keepDoneMs: 60_000, attempts: 2, retryAfterMs: 100 });
   const jobs = await queue.addMany([{ value: 1 }, { value: 2 }, { value: -1 }]);
@@ -76,7 +76,7 @@ test('a result too large for the store or the request does not block any job', a
   assert.match(String(warnings.calls[0]?.arguments[0]), /cannot retain a finished job/);
 });
 
-test('a job that fails does not show the result of an earlier job with its id', async () => {
+test('a failed job does not report the result of an earlier job with the same id', async () => {
   await using store = testStore();
   const queue = store.queue('q', { keepDoneMs: 60_000, keepFailedMs: 1_000, rememberMs: 1_000, attempts: 1 });
   void queue.work(({ value }) => assert.ok(value));
@@ -90,7 +90,7 @@ test('a job that fails does not show the result of an earlier job with its id', 
   }
 });
 
-test('finished() returns even if its watch misses the event, and a completion is not a result', async (t) => {
+test("finished() resolves even if its watch misses the job's completion", async (t) => {
   await using store = testStore();
   const [waiter, ends] = [store.another(), [] as unknown[]];
   const backend = Store.backendOf(waiter);
@@ -107,7 +107,7 @@ test('finished() returns even if its watch misses the event, and a completion is
   assert.deepEqual(ends, ['done', undefined]);
 });
 
-test('finished() calls on one queue share their requests, which stop with the last caller', async (t) => {
+test('concurrent finished() calls on one queue share their requests to the store', async (t) => {
   await using store = testStore();
   const jobs = await store.queue('q').addMany(Array.from({ length: 300 }, (_, value) => ({ value })));
   const waiter = store.another();
@@ -128,7 +128,7 @@ test('finished() calls on one queue share their requests, which stop with the la
   assert.equal(await requestsInMinute(), 0);
 });
 
-test('near the quota, the oldest results make room for new jobs', async (t) => {
+test('the oldest job results are evicted when the store is nearly full', async (t) => {
   const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
   const opened = await openMember('plain', { quotaBytes: 8 * 2 ** 20 });
   t.after(() => opened.close());
@@ -157,7 +157,7 @@ test('small results are kept when other data fills the store', async (t) => {
   assert.equal((await queue.counts()).done, 200);
 });
 
-test('near the quota, history is compacted before any results are evicted', async (t) => {
+test('history is compacted before any job results are evicted from a nearly full store', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 8 * 2 ** 20 });
   t.after(() => opened.close());
   const { store } = opened;

@@ -38,7 +38,7 @@ const BACKLOGS: Readonly<Record<string, (job: number, jobs: number) => { priorit
 };
 
 for (const [shape, optionsOf] of Object.entries(BACKLOGS)) {
-  test(`a worker reads a constant number of keys before its first job, with any number of ${shape}`, async (t) => {
+  test(`the number of keys that a worker reads at startup does not grow with the number of ${shape}`, async (t) => {
     const counts: number[] = [];
     for (const jobs of [300, 1_500]) {
       const store = testStore();
@@ -83,7 +83,7 @@ const SHAPES: Readonly<Record<string, (job: number, random: number) => { priorit
 
 for (const [shape, optionsOf] of Object.entries(SHAPES)) {
   for (const start of ['before', 'after', 'without the range filter after']) {
-    test(`jobs with ${shape} start in order, if the worker starts ${start} they are added`, async (t) => {
+    test(`jobs run in order in a queue with ${shape} (worker started ${start})`, async (t) => {
       const store = testStore();
       const queue = store.queue<number>('q');
       const started: number[] = [];
@@ -107,7 +107,7 @@ for (const [shape, optionsOf] of Object.entries(SHAPES)) {
   }
 }
 
-test('a large blocked group is skipped without reading its jobs or hiding other groups', async (t) => {
+test('a worker skips a large blocked group without reading its jobs, and still finds other groups', async (t) => {
   const store = testStore();
   await store.queue('q').addMany(Array.from({ length: 1_500 }, (_, value) => ({ value, group: 'a' })));
   await store.queue('q').addMany([{ value: 'other', group: 'b' }, { value: 'plain' }]);
@@ -148,7 +148,7 @@ test('in a long queue, a job whose delay ends goes to the back of its priority l
   await store.close();
 });
 
-test('a job keeps its priority if its delay ends while a worker reads a page', async (t) => {
+test('a job keeps its priority if its delay ends while a worker is reading a page of jobs', async (t) => {
   const store = testStore();
   const queue = store.queue<string>('q');
   for (let job = 0; job < 30; job += 1) {
@@ -170,7 +170,7 @@ test('a job keeps its priority if its delay ends while a worker reads a page', a
   assert.deepEqual(started.toSorted(), ['plain', 'urgent']);
 });
 
-test('one transaction can add more than a page of jobs and unrelated keys', async (t) => {
+test('a worker runs every job when a single transaction adds several pages of jobs', async (t) => {
   t.mock.method(process, 'emitWarning', () => {});
   const store = testStore();
   const ids = Array.from({ length: 5 * PAGE_JOBS }, (_, job) => String(job).padStart(3, '0'));
@@ -190,7 +190,7 @@ test('one transaction can add more than a page of jobs and unrelated keys', asyn
   await store.close();
 });
 
-test('a worker skips many delayed jobs even if history is compacted faster than it reads them', async (t) => {
+test('a worker gets past many delayed jobs despite frequent history compactions', async (t) => {
   const store = testStore();
   const queue = store.queue<number>('q');
   for (let job = 0; job < 190; job += 1) await queue.add(job, { delayMs: job < 150 ? 3_600_000 : 0 });
@@ -251,7 +251,7 @@ test('an urgent job does not wait for newly due jobs to be loaded', async () => 
   assert.ok(started.slice(0, 5).includes('urgent'), started.join());
 });
 
-test('groups with backlogs take turns with the unread jobs of a long queue', async () => {
+test('groups with many jobs do not starve the ungrouped jobs in a long queue', async () => {
   const store = testStore();
   const [queue, started] = [store.queue<string>('q'), [] as string[]];
   for (const group of 'abcdefghijkl') await queue.addMany(Array.from({ length: 10 }, () => ({ value: group, group })));
@@ -262,7 +262,7 @@ test('groups with backlogs take turns with the unread jobs of a long queue', asy
   assert.deepEqual([round(0, 52), round(52, 64)], [`${'.'.repeat(40)}abcdefghijkl`, 'abcdefghijkl']);
 });
 
-test('a new dispatcher of a long queue finds a postponed job at the back', async () => {
+test('a postponed job stays at the back of a long queue after the worker restarts', async () => {
   await using store = testStore();
   const [queue, runs] = [store.queue<number>('q'), [] as number[]];
   for (let job = 0; job < 2 * PAGE_JOBS; job += 1) await queue.add(job);

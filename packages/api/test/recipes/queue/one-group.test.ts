@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import type { JobState } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 
-test('failed jobs report their group, and retrying them as failed() lists them preserves order', async () => {
+test('retrying jobs in the order returned by failed() preserves their order within the group', async () => {
   await using store = testStore();
   const queue = store.queue('q', { attempts: 1, keepDoneMs: 60_000 });
   const listed = async (options: { group: string; state?: JobState }): Promise<string> =>

@@ -39,7 +39,7 @@ test('add() reports an unknown outcome and the job id if its retry cannot reach 
   assert.deepEqual([error.kind, error.message.includes(job.id)], ['outcome-unknown', true]);
 });
 
-test('a retried add() distinguishes its own job from a duplicate, whether waiting, failed or done', async (t) => {
+test('add() correctly reports whether the job was new when it retries after a lost response', async (t) => {
   for (const handler of [undefined, () => assert.fail('declined'), () => {}]) {
     const store = testStore();
     const [faults, queue] = [faultsOf(t, store), store.queue('q')];
@@ -109,7 +109,7 @@ test('batched add() calls keep their order, and each can be retried with its own
   assert.deepEqual(runs, [0, 1, 2, 0, 1, 2, 3]);
 });
 
-test('add() does not retry a job with a random id once its deduplication key may have expired', async (t) => {
+test("add() stops retrying once the job's deduplication key may have expired", async (t) => {
   const store = testStore();
   let runs = 0;
   void store
@@ -160,7 +160,7 @@ test('addMany() adds each job once after a lost response, and reports its progre
   });
 });
 
-test('the writes of each job commit once, despite lost responses, pauses and crashes', async () => {
+test("each job's writes commit exactly once despite lost responses, pauses and crashes", async () => {
   const store = testStore({ seed: 3 });
   const queue = store.queue('q');
   await queue.addMany(Array.from({ length: 100 }, (_, value) => ({ value })));
@@ -234,7 +234,7 @@ test('close() waits for the result of a job to be recorded, and warns if that ne
   }
 });
 
-test("a job's only attempt is consumed when its lease expires, even if the claim is still stored", async () => {
+test('a single-attempt job is not rerun after its worker stalls for longer than the lease TTL', async () => {
   const store = testStore();
   const queue = store.queue('q', { attempts: 1 });
   await queue.add(1, { id: 'a' });
@@ -257,7 +257,7 @@ test("a job's only attempt is consumed when its lease expires, even if the claim
   assert.deepEqual([starts, (await queue.get('a'))?.state], [1, 'failed']);
 });
 
-test('retrying a batched add() adds nothing, even if its first job was removed meanwhile', async (t) => {
+test('retrying a batch of add() calls creates no duplicates, even if the first job has been removed', async (t) => {
   const store = testStore();
   const [faults, queue, other] = [faultsOf(t, store), store.queue<number>('q'), store.another().queue<number>('q')];
   const runs: number[] = [];
@@ -273,7 +273,7 @@ test('retrying a batched add() adds nothing, even if its first job was removed m
   assert.deepEqual(runs, [-1, 0, 2]);
 });
 
-test('an automatic retry does not restore a removed job, but callers can reuse its id', async (t) => {
+test('an automatic retry of addMany() does not bring back a job that has since been removed', async (t) => {
   const store = testStore();
   const [faults, queue, other] = [faultsOf(t, store), store.queue<string>('q'), store.another().queue<string>('q')];
   const runs: string[] = [];

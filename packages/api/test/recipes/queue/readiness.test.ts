@@ -54,7 +54,7 @@ function postpone(): never {
 for (const hasDates of [true, false]) {
   const how = hasDates ? 'with revision timestamps' : 'without revision timestamps';
 
-  test(`job age starts at add(), even after compaction, and a paused queue has no ready jobs, ${how}`, async (t) => {
+  test(`a job's age is measured from add(), even after a compaction (${how})`, async (t) => {
     const { store, queue, figures } = sceneOf(t, hasDates);
     assert.deepEqual(await figures(), [0, undefined]);
     await queue.add(1);
@@ -69,7 +69,7 @@ for (const hasDates of [true, false]) {
     assert.deepEqual(await figures(), [2, 303]);
   });
 
-  test(`job age starts when a delay ends, even if the start of the delay was compacted, ${how}`, async (t) => {
+  test(`a delayed job's age is measured from the end of its delay (${how})`, async (t) => {
     const { store, queue, figures } = sceneOf(t, hasDates);
     await queue.add(1, { delayMs: 5 * HOUR_MS });
     await store.clock.advance(4 * HOUR_MS);
@@ -85,7 +85,7 @@ for (const hasDates of [true, false]) {
     assert.deepEqual(await figures(), [1, 2]);
   });
 
-  test(`a postponed job blocks its group, and its age restarts when it becomes ready, ${how}`, async (t) => {
+  test(`a postponed job's age is measured from when it becomes ready again (${how})`, async (t) => {
     const { store, queue, figures, work } = sceneOf(t, hasDates);
     await queue.addMany(many(3, () => ({ group: 'g' })));
     await work(1, postpone);
@@ -95,7 +95,7 @@ for (const hasDates of [true, false]) {
     assert.deepEqual(await figures(), [1, 2]);
   });
 
-  test(`a group's first job is ready without a worker, and the next job's age starts at zero, ${how}`, async (t) => {
+  test(`a grouped job's age is measured from when it reaches the front of its group (${how})`, async (t) => {
     const { store, queue, figures, work } = sceneOf(t, hasDates);
     await queue.addMany(many(3, () => ({ group: 'g' })));
     await queue.addMany([
@@ -111,7 +111,7 @@ for (const hasDates of [true, false]) {
     assert.deepEqual(await figures(), [1, 2]);
   });
 
-  test(`retry() and promote() reset a job's age, ${how}`, async (t) => {
+  test(`retry() and promote() reset a job's age (${how})`, async (t) => {
     const { store, queue, figures, work } = sceneOf(t, hasDates);
     await queue.add(1, { id: 'failed' });
     await queue.add(2, { id: 'delayed', delayMs: 9 * HOUR_MS });
@@ -125,7 +125,7 @@ for (const hasDates of [true, false]) {
   });
 }
 
-test("a crashed job's age starts when its claim ends", async (t) => {
+test("after a worker crashes, a job's age is measured from when the worker's claim expires", async (t) => {
   const { store, queue, figures } = sceneOf(t);
   const other = store.another();
   await queue.add(1);
@@ -136,7 +136,7 @@ test("a crashed job's age starts when its claim ends", async (t) => {
   assert.deepEqual(await figures(), [1, 2]);
 });
 
-test('counts() finds a ready job behind a large postponed group while reading few keys', async (t) => {
+test('counts() reads few keys to find a ready job behind a large postponed group', async (t) => {
   const { store, queue, figures, work } = sceneOf(t);
   await queue.addMany(many(5_000, (at) => ({ id: `order-2026-${at}`, group: 'g' })));
   await work(1, postpone);
@@ -154,14 +154,14 @@ test('counts() finds a ready job behind a large postponed group while reading fe
   assert.ok(keys < 1_500, `${keys} keys`);
 });
 
-test('counts() includes every ready job of a long queue, and each group only once', async (t) => {
+test('counts() reports all ready jobs in a long queue, but at most one per group', async (t) => {
   const { queue, figures } = sceneOf(t);
   await queue.addMany(many(900, (at) => (at % 3 === 0 ? { delayMs: HOUR_MS } : {})));
   await queue.addMany(many(600, (at) => ({ group: `g${at % 100}` })));
   assert.deepEqual(await figures(), [700, 0]);
 });
 
-test('counts() succeeds if its deadline leaves time only for counting the job states', async (t) => {
+test('counts() returns the basic counts if its deadline is too short to compute job ages', async (t) => {
   const store = testStore({ delayMs: 40 });
   t.after(() => store.close());
   const queue = store.queue('q');
@@ -170,7 +170,7 @@ test('counts() succeeds if its deadline leaves time only for counting the job st
   assert.deepEqual(counts, { running: 0, waiting: 1, delayed: 0, failed: 0, workers: 0, paused: false, ready: 1 });
 });
 
-test('2,000 groups without a worker are counted in a dozen requests', async (t) => {
+test('counts() needs at most 12 requests for a queue with 2,000 groups', async (t) => {
   const { store, queue, figures } = sceneOf(t);
   await queue.addMany(many(4_000, (at) => ({ group: `g${at % 2_000}` })));
   const { mock } = t.mock.method(Store.backendOf(store), 'txn');
@@ -178,7 +178,7 @@ test('2,000 groups without a worker are counted in a dozen requests', async (t) 
   assert.ok(mock.callCount() <= 12, `${mock.callCount()} requests`);
 });
 
-test('a producer that calls counts() before each add() samples a long queue once a second', async (t) => {
+test('frequent counts() calls recount the ready jobs of a long queue at most once per second', async (t) => {
   const { store, queue, figures } = sceneOf(t);
   await queue.addMany(many(300, (at) => ({ group: `g${at}` })));
   assert.deepEqual(await figures(), [300, 0]);
@@ -198,7 +198,7 @@ test('a producer that calls counts() before each add() samples a long queue once
   assert.equal((await queue.counts()).ready, 321);
 });
 
-test("another worker's postponements do not keep a worker from batching its results", async (t) => {
+test('a worker batches its result writes even for jobs that another worker postponed', async (t) => {
   const { store, work } = sceneOf(t);
   const queue = store.queue<number>('q', { keepDoneMs: HOUR_MS });
   await queue.addMany(many(200, () => ({})));

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { type Completion, JobError, op, type StoreError } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 
-test('a handler that ignores its time limit loses its slot and can no longer write', async () => {
+test('a handler that exceeds its time limit loses its concurrency slot and can no longer write', async () => {
   const store = testStore();
   const queue = store.queue<number>('q', { timeoutMs: 1_000, attempts: 1 });
   await queue.add(5_000, { id: 'late' });
@@ -42,7 +42,7 @@ test("a stopping worker waits for a hung handler only until the job's time limit
   assert.equal((await queue.get('a'))?.failures, 1);
 });
 
-test("a JobError's retryAfterMs overrides the queue's, and still consumes an attempt", async () => {
+test("a JobError with retryAfterMs overrides the queue's retry delay and consumes an attempt", async () => {
   const store = testStore();
   const queue = store.queue('q', { attempts: 3, retryAfterMs: 10 });
   await queue.add(1);
@@ -57,7 +57,7 @@ test("a JobError's retryAfterMs overrides the queue's, and still consumes an att
   await store.close();
 });
 
-test('a worker that has lost its claim commits its writes only if no other worker has started the job', async () => {
+test('a worker whose lease expired can still complete its job unless another worker has started it', async () => {
   for (const hasRival of [false, true]) {
     const store = testStore();
     const slow = store.another();
@@ -81,7 +81,7 @@ test('a worker that has lost its claim commits its writes only if no other worke
   }
 });
 
-test("a job's completion writes are discarded if it throws or is removed while running", async () => {
+test("a job's completion writes are discarded if the handler throws or the job is removed", async () => {
   const store = testStore();
   const queue = store.queue('q', { attempts: 1 });
   for (const id of ['throws', 'removed']) await queue.add(1, { id });
@@ -129,7 +129,7 @@ test('a job keeps its addedAt through a delay, a postponement, a failure and ret
   await store.close();
 });
 
-test('a rate limit applies to claims, so a late response narrows the gap between jobs by at most its delay', async () => {
+test("a queue's rate limit applies to when jobs are claimed, not to when their handlers start", async () => {
   const [perMs, delayMs, frozenMs] = [2_000, 20, 500];
   const store = testStore({ seed: 1 });
   const worker = store.another({ delayMs });
@@ -148,7 +148,7 @@ test('a rate limit applies to claims, so a late response narrows the gap between
   assert.ok(secondMs - firstMs < perMs && secondMs - firstMs >= perMs - frozenMs - delayMs, starts.join());
 });
 
-test('with rememberMs: 0, an id is in use only until its job is done', async () => {
+test('with rememberMs: 0, a job id can be reused as soon as the job is done', async () => {
   await using store = testStore();
   const queue = store.queue<number>('q', { rememberMs: 0 });
   await queue.add(1, { id: 'page' });

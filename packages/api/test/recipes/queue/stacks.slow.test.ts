@@ -8,7 +8,7 @@ function render(message: string): never {
   throw new TypeError(message);
 }
 
-test('a stored stack is at most 2 KB, and keeps the location of a cause with a long message', async () => {
+test("a stored stack trace is limited to 2 KB but still shows where the error's cause was thrown", async () => {
   await using store = testStore();
   const queue = store.queue('q', { attempts: 1 });
   void queue.work(() => {
@@ -38,7 +38,7 @@ test('a success or a timeout clears the stack trace of an earlier attempt', asyn
   assert.equal(await stacks(), 0);
 });
 
-test('a job near the size limit keeps its error without the stack', async () => {
+test("a job's error is stored without its stack trace if the job is near the size limit", async () => {
   await using store = testStore();
   const queue = store.queue('q', { attempts: 1 });
   const { id } = await queue.add('x'.repeat(1.5 * 2 ** 20 - 1_000), { id: 'a' });
@@ -48,7 +48,7 @@ test('a job near the size limit keeps its error without the stack', async () => 
   assert.deepEqual([job?.error, job?.stack], ['bug', undefined]);
 });
 
-test('a job in a full store keeps its error without the stack', async (t) => {
+test("a job's error is stored without its stack trace if the store is full", async (t) => {
   const opened = await openMember('plain', { quotaBytes: 2 ** 21 });
   t.after(() => opened.close());
   const queue = opened.store.queue('q', { attempts: 1 });

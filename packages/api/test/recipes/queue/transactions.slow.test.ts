@@ -106,7 +106,7 @@ for (const kind of STORES) {
   });
 }
 
-test('addMany() adapts to a lower operation limit, and reports its progress if a job is too large', async (t) => {
+test('addMany() adapts its batches to a server that allows fewer operations per transaction', async (t) => {
   const opened = await openClients(QUORATE_ETCD, 'plain', { 'max-txn-ops': '16' });
   t.after(() => opened.close());
   const queue = opened.store.queue<string>('q');
@@ -119,7 +119,7 @@ test('addMany() adapts to a lower operation limit, and reports its progress if a
   assert.equal((await queue.counts()).waiting, 60);
 });
 
-test("a completion's puts fail in a full store, leaving the reserved space for other jobs", async (t) => {
+test('in a full store, a job that puts keys on completion fails, while other jobs still finish', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 2 ** 21 });
   t.after(() => opened.close());
   const { store } = opened;

@@ -6,7 +6,7 @@ import { testStore } from '@quorate/replica/test-store';
 import { QueueKeys } from '../../../src/recipes/queue/keys.js';
 import { windowOf } from '../../../src/recipes/queue/windows.js';
 
-test('listing jobs by state returns each job once for any window size', async () => {
+test('listing jobs by state returns each job exactly once for any page size', async () => {
   const store = testStore();
   const keys = new QueueKeys('q');
   const ids = ['a', 'a/b', 'b', 'c', 'd', 'e', 'é'];

@@ -137,7 +137,7 @@ test('a job that crashes its process does not fail jobs from another queue in th
   assert.deepEqual([(await store.queue('good').counts()).failed, (await store.queue('bad').counts()).failed], [0, 1]);
 });
 
-test('crashes of parallel jobs consume no attempts, and an isolated job can wait for another job', async () => {
+test("a crash does not count against a job's attempt limit if the worker runs jobs in parallel", async () => {
   const store = testStore();
   const options = { attempts: 3, retryAfterMs: 0 };
   await store.queue('q').add(1, { id: 'parent' });
@@ -250,7 +250,7 @@ test('each job runs once, on its first attempt, despite lost responses', async (
 });
 
 for (const owner of ['queue', 'job']) {
-  test(`a job that crashes in a parallel worker is not retried if the ${owner} allows one attempt`, async () => {
+  test(`a job is not retried after its worker crashes if the ${owner} is limited to one attempt`, async () => {
     const store = testStore();
     const options = { attempts: owner === 'queue' ? 1 : 5 };
     await store.queue('q').add(1, { id: 'charge', ...(owner === 'job' && { attempts: 1 }) });
@@ -270,7 +270,7 @@ for (const owner of ['queue', 'job']) {
   });
 }
 
-test('a job reports a crash as its error, even after a worker releases the job', async () => {
+test('a job still reports an earlier crash as its error after the next worker shuts down', async () => {
   const store = testStore();
   const queue = store.queue('q');
   await queue.add(1, { id: 'a' });
@@ -336,7 +336,7 @@ test("a warning escapes the control characters of a job's key", async (t) => {
   await store.close();
 });
 
-test('stopping after a lost response consumes no attempt of a job that has not started', async (t) => {
+test('a job loses no attempt if its worker stops after the response to the claim is lost', async (t) => {
   const store = testStore();
   const [queue, lossy, stopping] = [store.queue('q'), store.another(), new AbortController()];
   const working = lossy.queue('q').work(() => assert.fail('the job has started'), { signal: stopping.signal });
