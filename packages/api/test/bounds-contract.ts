@@ -45,7 +45,7 @@ export function testBounds(opened: () => Opened): void {
         message: /^min is .*; allowed: an integer/,
       });
     }
-    await assert.rejects(kv.increment('app/bounds/wrong', { min: 0 }), { kind: 'invalid', message: /by is missing/ });
+    await assert.rejects(kv.increment('app/bounds/wrong', { min: 0 }), { kind: 'invalid', message: /"by" is missing/ });
     const crossed = { kind: 'invalid', message: /min \(2\) must not be greater than max \(1\)/ };
     await assert.rejects(kv.increment('app/bounds/wrong', { min: 2, max: 1 }), crossed);
     assert.throws(() => op.increment('app/bounds/wrong', 1, { min: 2, max: 1 }), crossed);

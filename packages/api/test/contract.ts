@@ -145,7 +145,7 @@ export function testContract(kind: StoreKind): void {
       }
       await assert.rejects(store.kv.deleteRange({ from: 'app/e', to: '' }), {
         kind: 'invalid',
-        message: /to is empty/,
+        message: /"to" is empty/,
       });
     });
 
@@ -371,7 +371,7 @@ export function testContract(kind: StoreKind): void {
         [() => store.watch({ from: 'app/b', to: 'app/a' }).batches().next(), /range.* is empty/],
         [() => store.kv.put('app/a', 'b', { ttlMs: 5, lease: 1n } as never), /ttlMs/],
         [() => store.kv.range({ prefix: undefined } as never), /prefix.* must not be undefined/],
-        [() => store.kv.deleteRange({} as never), /requires a key/],
+        [() => store.kv.deleteRange({} as never), /requires "key"/],
         [() => store.leases.grant(0), /ttlSeconds/],
         [() => store.lock('a', { waitMs: -1 }), /waitMs/],
       ];

@@ -265,8 +265,8 @@ export function testTransactions(opened: () => Opened): void {
           return tx.range({ prefix: 'app/n/' });
         },
       ],
-      [/only one of them/, (tx) => tx.do(op.delete({ prefix: 'app/mis' }))],
-      [/only one of them/, (tx) => tx.do(op.txn([when.exists('app/misused')], []))],
+      [/cannot use tx\.do\(\) together with/, (tx) => tx.do(op.delete({ prefix: 'app/mis' }))],
+      [/cannot use tx\.do\(\) together with/, (tx) => tx.do(op.txn([when.exists('app/misused')], []))],
       [/only one operation may write app\/x$/, (tx) => tx.do(op.put('app/x', ''), op.increment('app/x'))],
       [/only one operation may write app\/x$/, (tx) => tx.do(op.put('app/x', ''), op.delete({ prefix: 'app/x' }))],
       [/keepLease requires an existing key.*app\/new$/, (tx) => tx.put('app/new', '', { keepLease: true })],

@@ -104,13 +104,13 @@ export function rangeOf(method: string, options: SelectionOptions, withoutFields
   const named = given.filter((field) => options[field] !== undefined);
   if (given.length === 0 && withoutFields === 'every key') return EVERY_KEY;
   if (given.length === 0) {
-    throw invalid(`${method} requires a key, a prefix, or from and to; use { prefix: '' } to select all keys`);
+    throw invalid(`${method} requires "key", "prefix", or a "from"/"to" range; use { prefix: '' } to select all keys`);
   }
   if (named.length === 0) throw invalid(`${method}: ${given.join(', ')} must not be undefined`);
 
   const { key, prefix, from, to } = options as { readonly [Name in Field]?: Uint8Array };
   if (key !== undefined || prefix !== undefined) {
-    if (named.length > 1) throw invalid(`${method} accepts only one of: a key, a prefix, or from and to`);
+    if (named.length > 1) throw invalid(`${method} accepts only one of "key", "prefix", or a "from"/"to" range`);
     return key === undefined
       ? prefixRange(prefix ?? EMPTY_BYTES)
       : { key: checks.sharedKey('key', key), rangeEnd: EMPTY_BYTES };
@@ -119,9 +119,9 @@ export function rangeOf(method: string, options: SelectionOptions, withoutFields
   const missing = given.find((field) => (field === 'from' || field === 'to') && options[field] === undefined);
   if (missing !== undefined) {
     const meaning = missing === 'to' ? 'continue to the last key' : 'start at the first key';
-    throw invalid(`${method}: ${missing} is undefined; omit it to ${meaning}`);
+    throw invalid(`${method}: option "${missing}" is undefined; omit it to ${meaning}`);
   }
-  if (to?.length === 0) throw invalid(`${method}: to is empty; omit it to continue to the last key`);
+  if (to?.length === 0) throw invalid(`${method}: option "to" is empty; omit it to continue to the last key`);
   return { key: from === undefined || from.length === 0 ? ZERO_BYTE : from, rangeEnd: to ?? ZERO_BYTE };
 }
 

@@ -24,7 +24,7 @@ export interface BarrierOptions extends HoldOptions {
 }
 
 const BARRIER_CHECKS: OptionChecks<BarrierOptions> = { ...HOLD_CHECKS, count: checks.integer(1) };
-const NOT_ARRIVED_MESSAGE = 'others have not arrived';
+const NOT_ARRIVED_MESSAGE = 'still waiting for other participants';
 
 /** Resolves when `count` processes are at the barrier. To leave the barrier, call release() on the result. */
 export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<WaitQueueEntry> {

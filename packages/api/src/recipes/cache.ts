@@ -275,6 +275,6 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   #closedError(): unknown {
-    return this.#error ?? new StoreError('stopped', 'rejected', 'the cache has ended');
+    return this.#error ?? new StoreError('stopped', 'rejected', 'the cache was closed');
   }
 }

@@ -15,9 +15,9 @@ export function parseCron(pattern: string, timeZone: string): Cron {
     // Call nextRun() inside the try block: for an unknown time zone, nextRun() throws but the constructor does not.
     if (times.nextRun() !== null) return times;
   } catch (error) {
-    throw invalid(`the schedule "${pattern}": ${messageOf(error)}`, error);
+    throw invalid(`invalid schedule "${pattern}": ${messageOf(error)}`, error);
   }
-  throw invalid(`the schedule "${pattern}" has no future run`);
+  throw invalid(`the schedule "${pattern}" does not match any future time`);
 }
 
 /**

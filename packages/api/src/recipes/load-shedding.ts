@@ -53,7 +53,7 @@ export async function withLoadShedding<Result>(
     throw new StoreError(
       'conflict',
       'rejected',
-      `${name}: too many callers are waiting to acquire it within ${limitMs} ms`,
+      `cannot acquire ${name} within ${limitMs} ms: too many callers are waiting`,
     );
   }
 

@@ -215,7 +215,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       return (await this.get({ revision, ...left() })) as Output;
     } catch (error) {
       if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
-      const message = `this update was already applied, but ${textOf(this.#key)} was deleted since: do not repeat it`;
+      const message = `this update was already applied, but ${textOf(this.#key)} has since been deleted: do not retry the update`;
       throw new StoreError('compacted', 'invalid', message, { cause: error });
     }
   }

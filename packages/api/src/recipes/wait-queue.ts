@@ -235,7 +235,7 @@ async function writeEntry(
     // An existing key would keep its create revision, and so overtake the waiters that joined since.
     const request = BasicStore.backendOf(store).txn({ compare: [when.absent(keyBytes)], success }, call);
     const { revision, succeeded, results } = await lease.unlessLost(request);
-    if (!succeeded) throw new StoreError('lock-lost', 'rejected', `${key} exists already`);
+    if (!succeeded) throw new StoreError('lock-lost', 'rejected', `${key} already exists`);
 
     const keysAhead = results[0]?.kind === 'range' ? results[0].count : Infinity;
     return { entry: new WaitQueueEntry(store, { name, key, revision, keyBytes, lease }), keysAhead };

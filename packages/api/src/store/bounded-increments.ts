@@ -29,7 +29,9 @@ export function boundsFor(by: number, { min, max }: IncrementBounds): IncrementB
  */
 export function amountFor(by: number | undefined, { min, max }: IncrementBounds): number {
   if (by === undefined && min !== undefined && max === undefined) {
-    throw invalid('min applies only to a decrement, but by is missing; pass a negative by, such as -1');
+    throw invalid(
+      'option "min" applies only to a decrement, but "by" is missing; set "by" to a negative number, such as -1',
+    );
   }
   return by ?? 1;
 }

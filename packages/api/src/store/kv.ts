@@ -315,9 +315,9 @@ function keysOf(name: string, keys: unknown): readonly Uint8Array[] {
 
 function checkSortOptions(method: string, { sort, descending, after }: RangeOptions): void {
   if (sort === undefined) return;
-  if (descending !== undefined) throw invalid(`${method} accepts descending or sort, not both`);
+  if (descending !== undefined) throw invalid(`${method} accepts "descending" or "sort", not both`);
   if (after !== undefined && sort.by !== 'key') {
-    throw invalid(`${method} accepts the after option only when sorting by key`);
+    throw invalid(`${method} accepts the "after" option only when sorting by key`);
   }
 }
 

@@ -7,7 +7,9 @@ import { STORES } from '../stores.js';
 
 for (const kind of STORES.filter(({ mode }) => mode === 'plain')) {
   const { name, skip } = kind;
-  test(`${name}: the store supports ttlMs on increments, reports duplicate commits, and closes cleanly`, { skip }, async () => {
+  test(`${name}: the store supports ttlMs on increments, reports duplicate commits, and closes cleanly`, {
+    skip,
+  }, async () => {
     const opened = await kind.open();
     const { store } = opened;
     try {

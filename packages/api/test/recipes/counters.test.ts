@@ -123,7 +123,7 @@ test('a rateLimit() call with a resetAt that has just passed counts against the 
   await store.clock.advance(1);
   await assert.rejects(check(store), {
     kind: 'invalid',
-    message: /resetAt is 2030-01-02T00:00:00.000Z, and it is now/,
+    message: /resetAt is 2030-01-02T00:00:00.000Z, which is in the past \(now: /,
   });
 });
 
@@ -150,7 +150,7 @@ test('the error for an invalid resetAt lists the allowed values', async () => {
   for (const other of [{ perMs: 1 }, { algorithm: 'token-bucket' }]) {
     await assert.rejects(
       store.rateLimit('a', { count: 1, resetAt: nowMs, ...other } as never),
-      /cannot combine resetAt with perMs/,
+      /cannot combine "resetAt" with "perMs"/,
     );
   }
 });
@@ -229,7 +229,7 @@ test('updates without a deadline do not make earlier transactions time out', asy
 test('op.increment() accepts its amount as an argument or an option, but not both', () => {
   assert.deepEqual(op.increment('n', { by: -2, min: 0, ttlMs: 5 }), op.increment('n', -2, { min: 0, ttlMs: 5 }));
   assert.deepEqual(op.increment('n', { max: 3 }), op.increment('n', undefined, { max: 3 }));
-  assert.throws(() => op.increment('n', { min: 0 }), /by is missing/);
+  assert.throws(() => op.increment('n', { min: 0 }), /"by" is missing/);
   for (const wrong of [
     { by: 0.5 },
     { amount: 2 },

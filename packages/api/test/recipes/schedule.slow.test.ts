@@ -186,7 +186,7 @@ test('a run that keeps crashing its process is abandoned, and the schedule conti
   all.start(0, { attempts: 2 });
   await all.until(121);
   assert.deepEqual(all.started, ['60/1', '60/2', '120/1']);
-  assert.match(all.errors.join('\n'), /^Error: the process ended before the run did; .* after 2 attempts$/);
+  assert.match(all.errors.join('\n'), /^Error: .* after 2 attempts: the process ended before the run did$/);
   assert.equal((await all.schedule.status())?.runs[1]?.error, 'the process ended before the run did');
 });
 
@@ -400,7 +400,7 @@ for (const end of ['close', 'crash'] as const) {
     await all.until(125);
     assert.deepEqual([all.started, await recorded(all)], [['120/1'], ['60/0', '120/1']]);
     assert.deepEqual(all.errors, [
-      'Error: no process was up when the run was due; s has missed its run of 2030-01-01T00:01:00.000Z',
+      'Error: schedule s missed its run at 2030-01-01T00:01:00.000Z: no process was up when the run was due',
     ]);
   });
 

@@ -57,7 +57,7 @@ export function unpack(value: Uint8Array): readonly Uint8Array[] {
       length = 10 * length + byte - ZERO;
     }
     if (value[at++] !== COLON || at + length > value.length) {
-      throw invalid('a message must be written as its length in bytes, a colon and its bytes, such as 5:hello');
+      throw invalid('a message must be written as LENGTH:DATA, with the length in bytes, such as 5:hello');
     }
 
     messages.push(value.subarray(at, at + length));

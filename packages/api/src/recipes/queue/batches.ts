@@ -60,7 +60,7 @@ function batchOf(jobs: readonly PreparedJob[]): readonly PreparedJob[] {
  */
 function withProgress(error: unknown, done: number, sent: number, all: number): unknown {
   if (!(error instanceof StoreError) || (done === 0 && error.outcome !== 'unknown')) return error;
-  const doubt = error.outcome === 'unknown' ? `, the next ${sent} may be` : '';
-  const progress = `the first ${done} of ${all} jobs are in the queue${doubt}, and the others are not`;
+  const doubt = error.outcome === 'unknown' ? `, the next ${sent} may have been added` : '';
+  const progress = `the first ${done} of ${all} jobs were added${doubt}, and the rest were not`;
   return new StoreError(error.code, 'unknown', `${error.message}; ${progress}`, { cause: error });
 }

@@ -55,7 +55,7 @@ export class CompletionWrites implements Completion {
   }
 
   #checkOpen(): void {
-    if (this.#isClosed) throw invalid("the handler has ended; add to a job's completion before the handler returns");
+    if (this.#isClosed) throw invalid("cannot change a job's completion after its handler has returned");
   }
 }
 

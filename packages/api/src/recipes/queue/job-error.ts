@@ -39,10 +39,10 @@ export class JobError extends Error {
   constructor(message: string, options?: JobErrorOptions) {
     const { retry = true, retryAfterMs, postponeMs, cause } = checks.optionsOf('JobError', options, JOB_ERROR_CHECKS);
     if (!retry && retryAfterMs !== undefined) {
-      throw invalid('a JobError accepts retry: false or retryAfterMs, not both');
+      throw invalid('a JobError accepts "retry: false" or "retryAfterMs", not both');
     }
     if (postponeMs !== undefined && (!retry || retryAfterMs !== undefined)) {
-      throw invalid('a JobError cannot combine postponeMs with retry: false or retryAfterMs');
+      throw invalid('a JobError cannot combine "postponeMs" with "retry: false" or "retryAfterMs"');
     }
     super(message, cause === undefined ? undefined : { cause });
     this.name = 'JobError';

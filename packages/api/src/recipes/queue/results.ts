@@ -73,11 +73,7 @@ export async function waitUntilFinished<Type>(
     );
     if (ended !== undefined) return ended.job;
     if (!deadline.isMissed()) throw signal?.aborted ? cancelledError(signal) : STORE_CLOSED;
-    throw new StoreError(
-      'timeout',
-      'rejected',
-      `the job ${describeValue(id)} has not finished within ${deadlineMs} ms`,
-    );
+    throw new StoreError('timeout', 'rejected', `the job ${describeValue(id)} did not finish within ${deadlineMs} ms`);
   } finally {
     deadline.clear();
     controller.end();

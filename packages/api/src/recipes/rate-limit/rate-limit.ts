@@ -100,7 +100,7 @@ export async function rateLimit(
   } = checks.optionsOf('rateLimit', options, RATE_LIMIT_CHECKS);
   const count = RATE_LIMIT_CHECKS.count('count', calls);
   if (resetAt !== undefined && (perMs ?? algorithm) !== undefined) {
-    throw invalid('a rate limit cannot combine resetAt with perMs or algorithm');
+    throw invalid('a rate limit cannot combine "resetAt" with "perMs" or "algorithm"');
   }
   const ttlMs = resetAt === undefined ? Math.ceil(RATE_LIMIT_CHECKS.perMs('perMs', perMs)) : undefined;
   const name = checks.name('name', given);

@@ -102,6 +102,8 @@ export class SchedulePlan {
 
   #warn(lastMs: number): void {
     const date = new Date(lastMs).toISOString();
-    globalThis.process?.emitWarning(`the schedule ${this.#name} was run by a process whose clock says ${date}`);
+    globalThis.process?.emitWarning(
+      `the last run of schedule ${this.#name} is dated ${date}, which is in the future: check the system clocks`,
+    );
   }
 }

@@ -106,7 +106,7 @@ export class Runner {
     const run = { plannedAt, startedAt: untilMs, process: store.processName, attempt: 0, triggered: false };
     const runs = encodeRunHistory({ ...run, error: MISSED_MESSAGE }, state);
     if (await this.#commitRuns(state.unchanged, [op.put(keys.runs, runs)], runs, signal)) {
-      onError(new Error(`${MISSED_MESSAGE}; ${name} has missed its run of ${new Date(plannedAt).toISOString()}`));
+      onError(new Error(`schedule ${name} missed its run at ${new Date(plannedAt).toISOString()}: ${MISSED_MESSAGE}`));
     }
   }
 
@@ -259,7 +259,7 @@ export class Runner {
     const writes = this.#endRunWrites(state, begun, runs);
     const record = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [], { signal });
     if ((await retryUntilAborted(store, signal, record, isRetryable))?.succeeded !== true) return;
-    onError(new Error(`${CRASHED_MESSAGE}; ${name} abandons the run after ${begun.attempt} attempts`));
+    onError(new Error(`schedule ${name} abandoned a run after ${begun.attempt} attempts: ${CRASHED_MESSAGE}`));
   }
 
   /**

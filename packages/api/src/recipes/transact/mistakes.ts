@@ -15,9 +15,9 @@ const MISTAKES = {
   write: (key: string) =>
     `writes ${key} outside the transaction. That write is never rolled back, and runs again on each retry: use tx.put() or tx.do() (for a job or a message, with prepare()), and pass tx to helpers`,
   overwritten: (key: string) =>
-    `reads ${key} twice and then writes it twice, so the first write is lost: use tx.update(), also in Promise.all()`,
+    `reads ${key} twice and then writes it twice, so the first write is lost: use tx.update(), which is safe even in Promise.all()`,
   permanent: (key: string) =>
-    `puts ${key} back without its lease, so the key no longer expires: use tx.update(), or pass ttlMs or keepLease`,
+    `overwrites ${key} without its lease, so the key no longer expires: use tx.update(), or pass ttlMs or keepLease`,
   unguarded: (key: string) =>
     `writes ${key} after reading it with guard: false, so it may overwrite another write: use tx.update()`,
 } as const;

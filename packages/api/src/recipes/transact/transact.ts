@@ -53,7 +53,7 @@ export async function transact<Result>(
     return await BasicStore.writesOf(store).contention.run(call);
   } catch (cause) {
     if (!isOutOfTime(cause, call.remaining()) || (cause as StoreError).outcome === 'unknown') throw cause;
-    const message = `the transaction has not committed within ${deadlineMs} ms, so nothing was written through tx`;
+    const message = `the transaction did not commit within ${deadlineMs} ms, so nothing was written through tx`;
     throw new StoreError('timeout', 'rejected', message, { cause });
   }
 }
@@ -112,7 +112,9 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     if (success.length === 0) return result;
     if (!mayCommit(reads.contendedKeys((span) => writes.changes(span)))) return this.#conflict(reads);
 
-    const note = this.#onceScope && { text: result === undefined ? '' : jsonOf('with once, the result', result) };
+    const note = this.#onceScope && {
+      text: result === undefined ? '' : jsonOf('the result of a transaction with a "once" id', result),
+    };
     const commit = await this.#commit({
       compare: reads.conditions,
       success,
@@ -167,7 +169,7 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     } catch (cause) {
       if (!(cause instanceof StoreError) || cause.code !== 'permission-denied') throw cause;
       const advice =
-        'the once id of a transaction counts as a key, so begin it with a prefix that this user may read and write';
+        'the "once" id of a transaction is treated as a key, so it must start with a prefix that this user can read and write';
       throw new StoreError(cause.code, cause.outcome, `${cause.message}: ${advice}`, { cause });
     }
   }
@@ -180,9 +182,9 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
         throw withDetail(cause, OUTCOME_UNKNOWN_ADVICE);
       }
       if (!isTooLarge(cause)) throw withRefusedKey(cause, transaction.success);
-      const size = `it has read ${transaction.compare.length} keys and ranges, and has ${transaction.success.length} writes`;
+      const size = `it has ${transaction.compare.length} reads and ${transaction.success.length} writes`;
       const allowed =
-        'by default 1.5 MiB, and 1,024 of each at a server, 128 at etcd and quorate-etcd, or 16,384 embedded';
+        'by default 1.5 MiB, 1,024 reads and 1,024 writes (128 each on etcd and quorate-etcd, 16,384 each when embedded)';
       const message = `the transaction is too large (${messageOf(cause)}): ${size}; allowed: ${allowed}`;
       throw new StoreError('request-too-large', 'invalid', message, { cause });
     }

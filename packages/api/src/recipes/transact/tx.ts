@@ -339,5 +339,7 @@ function rangeThrough({ key, rangeEnd }: KeyRange, last: Uint8Array, isDescendin
 }
 
 function refuseCount(): never {
-  throw invalid('count is unavailable when tx.range() exceeds its limit: use `more`, or read without a limit');
+  throw invalid(
+    '`count` is unavailable when tx.range() matches more keys than its limit: use `more`, or read without a limit',
+  );
 }

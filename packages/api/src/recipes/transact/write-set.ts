@@ -110,7 +110,5 @@ function conditionsOf({ requestTxn }: Operation): readonly Condition[] {
 }
 
 function mixedWriteError(key: Uint8Array): Error {
-  return invalid(
-    `${textOf(key)} is used by tx.do(), and also written by tx.put() or tx.delete(): use only one of them for a key`,
-  );
+  return invalid(`cannot use tx.do() together with tx.put() or tx.delete() on the same key: ${textOf(key)}`);
 }

@@ -76,24 +76,24 @@ test('a busy worker keeps only a few newly added jobs in memory', async (t) => {
 const SHAPES: Readonly<Record<string, (job: number, random: number) => { priority?: number; delayMs?: number }>> = {
   'few priorities': (_, random) => ({ priority: [-10, -1, 0, 0, 9, 10][Math.floor(random * 6)] ?? 0 }),
   'a priority for each job': (_, random) => ({ priority: Math.floor(random * 2_000) - 1_000 }),
-  'many old delays': (job) => ({ delayMs: job < 150 || job % 7 === 0 ? 60_000 : 0 }),
-  'many old delays with a priority': (job) => ({ priority: job < 180 ? 5 : 0, delayMs: job < 150 ? 60_000 : 0 }),
+  'many delayed jobs': (job) => ({ delayMs: job < 150 || job % 7 === 0 ? 60_000 : 0 }),
+  'many delayed high-priority jobs': (job) => ({ priority: job < 180 ? 5 : 0, delayMs: job < 150 ? 60_000 : 0 }),
   'many old jobs with low priorities': (job) => ({ priority: job < 150 ? -1 - (job % 2) : 0 }),
 };
 
 for (const [shape, optionsOf] of Object.entries(SHAPES)) {
-  for (const start of ['before', 'after', 'without the range filter after']) {
+  for (const start of ['first', 'last', 'last, without server-side filtering']) {
     test(`jobs run in order in a queue with ${shape} (worker started ${start})`, async (t) => {
       const store = testStore();
       const queue = store.queue<number>('q');
       const started: number[] = [];
-      const worker = start === 'without the range filter after' ? withoutFilter(t, store.another()) : store;
+      const worker = start === 'last, without server-side filtering' ? withoutFilter(t, store.another()) : store;
       const work = (): void => void worker.queue<number>('q').work(({ value }) => started.push(value));
       await queue.pause();
-      if (start === 'before') work();
+      if (start === 'first') work();
       const jobs = Array.from({ length: 200 }, (_, job) => ({ job, ...optionsOf(job, store.random()) }));
       for (const { job, ...options } of jobs) await queue.add(job, options);
-      if (start !== 'before') work();
+      if (start !== 'first') work();
       await queue.resume();
       await store.clock.advance(1_000);
       const ranked = jobs.toSorted((one, other) => (other.priority ?? 0) - (one.priority ?? 0));

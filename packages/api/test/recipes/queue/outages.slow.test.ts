@@ -156,7 +156,7 @@ test('addMany() adds each job once after a lost response, and reports its progre
   faults.beforeLoss = () => (faults.isAway = true);
   await assert.rejects(queue.addMany(Array.from({ length: 150 }, (_, value) => ({ value }))), {
     kind: 'outcome-unknown',
-    message: /the first 0 of 150 jobs are in the queue, the next 100 may be, and the others are not/,
+    message: /the first 0 of 150 jobs were added, the next 100 may have been added, and the rest were not/,
   });
 });
 

@@ -92,7 +92,7 @@ test("a job's completion writes are discarded if the handler throws or the job i
   });
   await store.clock.advance(10);
   assert.deepEqual([await store.kv.get('effect'), (await queue.counts()).failed], [undefined, 1]);
-  assert.throws(() => late?.do(op.put('effect', '')), /the handler has ended/);
+  assert.throws(() => late?.do(op.put('effect', '')), /after its handler has returned/);
   await store.close();
 });
 

@@ -114,7 +114,7 @@ test('addMany() adapts its batches to a server that allows fewer operations per 
   await assert.rejects(queue.addMany([...jobs, { value: 'x'.repeat(1.6 * 2 ** 20) }, { value: '' }]), {
     code: 'request-too-large',
     outcome: 'unknown',
-    message: /the first 60 of 62 jobs are in the queue, and the others are not/,
+    message: /the first 60 of 62 jobs were added, and the rest were not/,
   });
   assert.equal((await queue.counts()).waiting, 60);
 });
