@@ -74,12 +74,12 @@ describe('a member process', () => {
     assert.deepEqual(await patient, { kind: 'answer', status: 200, body: 'here' });
   });
 
-  it('distinguishes refused from lost calls', async () => {
+  it('reports a call as "refused" when the process is not running', async () => {
     const member = await standIn(STAND_IN);
     assert.equal((await member.call({ method: 'GET', path: '/' })).kind, 'refused');
   });
 
-  it('fails immediately with its last log lines if it exits before becoming ready', async () => {
+  it('fails fast and reports its last log lines if it exits during startup', async () => {
     const member = await standIn(`console.error('no luck today'); process.exit(3);`);
     member.start();
     await assert.rejects(member.waitReady(), /ended before it was ready[^]*no luck today[^]*exit code 3/);
@@ -88,7 +88,7 @@ describe('a member process', () => {
 });
 
 describe('waiting for a condition', () => {
-  it('times out with an error that includes the condition, diagnostics and the last error', async () => {
+  it('reports the condition, diagnostics and the last failure when it times out', async () => {
     const vain = waitUntil(() => Promise.reject(new Error('not there')), 'the impossible', {
       timeoutMs: 20,
       evidence: () => 'what the members said',
@@ -103,7 +103,7 @@ describe('waiting for a condition', () => {
 });
 
 describe('a cluster of processes', () => {
-  it('leaves no files or processes if its members do not start', async () => {
+  it('leaves no files or processes behind if its members fail to start', async () => {
     const cluster = await ProcessCluster.create({ size: 2, command: () => [process.execPath, '-e', ''] });
     assert.equal(existsSync(path.join(cluster.folder, 'node1.env')), true);
     for (const member of cluster.members) member.start();
@@ -112,7 +112,7 @@ describe('a cluster of processes', () => {
     assert.equal(existsSync(cluster.folder), false);
   });
 
-  it('assigns its members ports that no other process uses', async () => {
+  it('gives each member ports that no other process is using', async () => {
     const ports = [...(await freePorts(20)), ...(await freePorts(20))];
     assert.equal(new Set(ports).size, 40);
     // Simulate another test process that looks for free ports at the same time, starting from the same port.
@@ -134,7 +134,7 @@ const ETCD_STAND_IN = `
     .listen(Number(new URL(url).port), '127.0.0.1');
 `;
 
-it('etcd members accept a list of flags and are controlled by index', async () => {
+it('EtcdServers passes flags to its members and can kill, restart and signal each member', async () => {
   const servers = await EtcdServers.start({
     command: [process.execPath, '-e', ETCD_STAND_IN, '--'],
     flags: ['--quota-backend-bytes', '1000'],

@@ -44,7 +44,7 @@ function machine(t: TestContext, scripts: Readonly<Record<string, string>>): Mac
 }
 
 describe('external test tools', { skip: process.platform !== 'linux' && 'the installer is for Linux' }, () => {
-  test('without a network, the installer reports what is missing and succeeds', (t) => {
+  test('the installer lists the missing tools and exits successfully when the network is unavailable', (t) => {
     // The first two arguments name the private configuration.
     const { run, checkout, home } = machine(t, { 'apt-get': 'echo "$3"; exit 100', 'apt-cache': 'exit 100' });
     const message = 'install-test-tools: no etcd etcdctl nghttp h2load ip, see .tools/logs/debian.log\n';
@@ -61,7 +61,7 @@ describe('external test tools', { skip: process.platform !== 'linux' && 'the ins
     ]);
   });
 
-  test('a missing tool skips its test, unless CI could have installed the tool', (t) => {
+  test('a test is skipped when its tool is missing, except in CI when the tool is installable', (t) => {
     const { run, checkout } = machine(t, { 'apt-get': '' });
     mkdirSync(path.join(checkout, '.tools/bin'), { recursive: true });
     writeFileSync(path.join(checkout, '.tools/bin/hadolint'), '', { mode: 0o755 });
