@@ -13,7 +13,7 @@ const CLOCK_READS = 1000;
 
 export function clockContract(name: string, open: () => ContractClock): void {
   describe(`clock contract: ${name}`, () => {
-    test('returns finite milliseconds that never decrease', () => {
+    test('returns a finite time in milliseconds that never decreases', () => {
       const { clock } = open();
       let before = clock.nowMs();
       for (let i = 0; i < CLOCK_READS; i += 1) {

@@ -38,7 +38,7 @@ function hasCode(code: DiskErrorCode): (error: unknown) => boolean {
 type Case = (disk: Disk) => Promise<void>;
 
 const CASES: Readonly<Record<string, Case>> = {
-  'a missing directory lists as empty, and names are sorted': async (disk) => {
+  'list() returns sorted names, or an empty list for a missing directory': async (disk) => {
     assert.deepEqual(disk.list('a'), []);
     await succeed((done) => disk.makeDirectory('a/deep', done));
     await succeed((done) => disk.makeDirectory('a', done));
@@ -68,7 +68,7 @@ const CASES: Readonly<Record<string, Case>> = {
     await succeed((done) => disk.write('f', 0, many, done));
     assert.deepEqual(disk.read('f', 0, 10_000), Uint8Array.from(many.flatMap((chunk) => [...chunk])));
   },
-  'a synced write works alone, after other writes, and beyond the end of the file': async (disk) => {
+  'a synced write stores its data, even after other writes or beyond the end of the file': async (disk) => {
     await succeed((done) => disk.create('f', 6, done));
     await succeed((done) => disk.writeSynced('f', 0, [bytes(1, 2), bytes(3)], done));
     await succeed((done) => disk.writeSynced('f', 1, [bytes(4)], done));

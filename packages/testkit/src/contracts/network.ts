@@ -106,7 +106,7 @@ const CASES: Readonly<Record<string, Case>> = {
     }, 'the restarted member is reached');
   },
 
-  'setPeers disconnects members that left': async (cluster) => {
+  'setPeers() disconnects members that are no longer listed': async (cluster) => {
     const [one, two] = await startConnectedPair(cluster);
     one.network.send(2, 'control', [bytesOf('before')]);
     await cluster.until(() => two.received.length > 0, 'the first frame has arrived');

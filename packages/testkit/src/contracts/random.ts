@@ -11,7 +11,7 @@ const FACES = 6;
 
 export function randomContract(name: string, open: () => Random): void {
   describe(`random contract: ${name}`, () => {
-    test('the same name produces the same stream', () => {
+    test('streams with the same name produce the same values', () => {
       const random = open();
       assert.equal(random.stream('a'), random.stream('a'));
     });
@@ -32,7 +32,7 @@ export function randomContract(name: string, open: () => Random): void {
       assert.equal(drawn.size, FACES);
     });
 
-    test('a bound above 32 bits produces values above 32 bits', () => {
+    test('values can exceed 32 bits when the bound is large enough', () => {
       const stream = open().stream('a');
       const drawn = Array.from({ length: DICE_ROLLS }, () => stream.integer(Number.MAX_SAFE_INTEGER));
       assert.ok(drawn.some((number) => number > 2 ** 52));
