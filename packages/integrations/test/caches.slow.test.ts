@@ -74,7 +74,7 @@ test('a KeyvStore shared by two namespaces keeps their keys separate and rejects
   assert.deepEqual([await pages.get('a'), await tokens.get('a')], [1, 2]);
 });
 
-test('a store promise that rejects before the first call causes a warning, and fails only the calls', async (t) => {
+test('an adapter warns and fails its calls if its store promise rejects', async (t) => {
   const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
   const store = new KeyvStore(Promise.reject(new Error('no cluster')));
   await waitUntil(() => warnings.callCount() > 0);

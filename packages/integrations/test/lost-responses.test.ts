@@ -18,7 +18,7 @@ function lose(): never {
   throw LOST;
 }
 
-test('a session is saved, extended and destroyed even if each first attempt is lost', async (t) => {
+test('saving, extending and destroying a session each succeed even if the first request is lost', async (t) => {
   const store = storeForUser(t, 'sessions/');
   await store.kv.put('sessions/a', '{}');
   for (const call of ['put', 'delete'] as const) t.mock.method(store.kv, call, lose, { times: 1 });
@@ -63,13 +63,13 @@ test('a retried write is stored even if another process extends the session mean
   assert.equal((await get('sessions/a'))?.value.toString(), JSON.stringify(SESSION));
 });
 
-test('a request is counted even if the first attempt is lost', async (t) => {
+test('the rate limiter counts a request even if its first write to the store is lost', async (t) => {
   const store = storeForUser(t, 'rate-limit/');
   t.mock.method(store, 'txn', lose, { times: 1 });
   assert.equal((await new RateLimitStore(store).increment('a')).totalHits, 1);
 });
 
-test('a write is retried only once, and not after its deadline', async (t) => {
+test('a write is retried at most once, and never after its deadline', async (t) => {
   const store = storeForUser(t, 'keyv/');
   const { mock } = t.mock.method(store.kv, 'put', lose);
   await assert.rejects(new KeyvStore(store).set('a', 'b'), LOST);

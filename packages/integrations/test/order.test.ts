@@ -71,7 +71,7 @@ test('64 writes of one key take two requests, and close() waits for them', async
   assert.deepEqual([String(found?.value), found?.version], ['63', 2]);
 });
 
-test('an oversized value fails only its own write, and causes one warning that names its key', async (t) => {
+test('an oversized value causes one warning that names its key, and does not fail other writes', async (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => {});
   const cache = new KeyvStore(testStore());
   const large = 'x'.repeat(1_700_000);

@@ -27,7 +27,7 @@ testAtBoth('two processes count each request once, and report the same reset tim
   assert.equal((await store.kv.range()).count, 0);
 });
 
-test('later requests do not extend the window, and no key outlives it', async (t) => {
+test('later requests do not extend the rate limit window, and its keys expire when the window ends', async (t) => {
   const store = storeForUser(t, 'rate-limit/');
   const limiter = new RateLimitStore(store);
   limiter.init({ windowMs: 10_000 });

@@ -58,7 +58,7 @@ test("touch() extends a session without undoing another request's change or dest
   assert.equal(await sessions.user('a'), undefined);
 });
 
-test("clear() deletes only the store's own prefix", async (t) => {
+test("clear() deletes only the keys under the session store's prefix", async (t) => {
   const store = storeForUser(t, 'app/');
   const [one, two] = ['app/1/', 'app/2/'].map((prefix) =>
     promised(new SessionStore(Promise.resolve(store), { prefix })),
@@ -113,7 +113,7 @@ testAtBoth('@fastify/session keeps a session, and a slow request cannot undo a l
   assert.equal((await store.kv.range({ prefix: 'sessions/' })).count, 0);
 });
 
-test('a request does not restore a session that ended while it ran, but new sessions are stored', async (t) => {
+test('a slow request does not bring back a session that ended in the meantime', async (t) => {
   const store = storeForUser(t, 'sessions/');
   const adapter = new SessionStore(store);
   const sessions = promised(adapter);

@@ -99,7 +99,7 @@ test('room changes, local broadcasts and disconnections apply in call order', as
   assert.deepEqual([a.heard, b.heard], [['inside', 'local', 'direct'], ['inside']]);
 });
 
-test('acknowledgements, fetchSockets() and serverSideEmit() cover the other server', async (t) => {
+test('acknowledgements, fetchSockets() and serverSideEmit() work across servers', async (t) => {
   const { a, b } = await twoSites(t);
   a.socket.on('ask', (reply) => reply('a'));
   b.socket.on('ask', (reply) => reply(Buffer.from('b')));
@@ -138,7 +138,7 @@ test('applications with different prefixes are isolated', async (t) => {
   await met(other);
 });
 
-test('a server that starts, broadcasts and closes at once loses nothing', async (t) => {
+test('a broadcast is delivered even if its server has just started and closes immediately', async (t) => {
   const { store, a, b } = await twoSites(t);
   const own = store.another();
   const io = new Server(createServer(), { adapter: createAdapter(own) });
@@ -159,7 +159,7 @@ test('a missing permission causes one warning for sending and one for receiving'
   assert.deepEqual([count(/could not send.*permission/i), count(/could not receive.*permission/i)], [1, 1]);
 });
 
-test('a gap calls onGap, and broadcasts continue', async (t) => {
+test('onGap is called when broadcasts may have been missed, and later broadcasts still arrive', async (t) => {
   const store = testStore();
   const onGap = t.mock.fn();
   const [a, b] = [await site(t, store), await site(t, store, { onGap })];
@@ -203,7 +203,7 @@ for (const [fault, signal] of [
   ['killed', 'SIGKILL'],
   ['frozen', 'SIGSTOP'],
 ] as const) {
-  test(`clients on two servers miss no broadcast despite a ${fault} leader`, async (t) => {
+  test(`clients on two servers miss no broadcast when the leader is ${fault}`, async (t) => {
     const servers = await EtcdServers.start({ command: QUORATE_ETCD, members: 3 });
     const stores: ClientStore[] = [];
     t.after(() => Promise.all(stores.map((store) => store.close())));
