@@ -78,7 +78,7 @@ export class KeyvStore {
       if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large' && !this.#hasWarnedOfSize) {
         this.#hasWarnedOfSize = true;
         const problem = `the value of ${JSON.stringify(key)} is too large to store (${Buffer.byteLength(value)} bytes)`;
-        process.emitWarning(`${problem}, so the key keeps any older value: compress or split it`, {
+        process.emitWarning(`${problem}, so any previous value remains: compress or split the new value`, {
           code: 'QUORATE_KEYV',
         });
       }
@@ -151,7 +151,9 @@ export class KeyvStore {
    */
   #firstNamespace(): Namespace {
     if (this.#keyv6Count > 1 && this.namespace) {
-      throw invalid(`this KeyvStore cannot tell which Keyv wants to clear or list ${this.namespace}; ${ADVICE}`);
+      throw invalid(
+        `cannot clear or list namespace ${this.namespace}: several Keyv instances share this KeyvStore; ${ADVICE}`,
+      );
     }
     return new Namespace(this.#keys, this.namespace);
   }

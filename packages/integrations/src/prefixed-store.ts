@@ -114,7 +114,7 @@ function sendTo<Result>(
 
 function warnOfRejection(prefix: string, error: unknown): void {
   process.emitWarning(
-    `the adapter for ${prefix} has no store, so all its calls fail: ${String(error)}; to try again at each call, pass a function that returns the store`,
+    `the adapter for ${prefix} failed to open its store, so all its calls will fail: ${String(error)}; to retry on each call, pass a function that returns the store`,
     { code: 'QUORATE_BACKGROUND' },
   );
 }
