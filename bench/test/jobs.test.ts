@@ -4,12 +4,12 @@ import { test } from 'node:test';
 import { sectionWithRows } from '../etcd/report.js';
 import { steadyRate } from '../jobs/rows.js';
 
-test('steadyRate() warms up until the rate stops rising, for at most eight runs', async () => {
+test('steadyRate() stops warming up when the rate levels off or after eight runs', async () => {
   assert.equal(await steadyRate((turn) => Promise.resolve([10, 20, 30, 31, 29, 99][turn] ?? 0)), 29);
   assert.equal(await steadyRate((turn) => Promise.resolve(2 ** turn)), 256);
 });
 
-test('a partial run replaces only its own rows, and rejects an unknown row', () => {
+test('sectionWithRows() replaces only the given table rows, and rejects an unknown row', () => {
   const page = '| a | 0 |\n<!-- measured: jobs -->\n\n| a b | 1 |\n| a | 2 |\n\n<!-- /measured -->';
   assert.equal(sectionWithRows(page, 'jobs', '| a | 3 |'), '| a b | 1 |\n| a | 3 |');
   assert.throws(() => sectionWithRows(page, 'jobs', '| c | 3 |'), /has no row/);

@@ -41,12 +41,12 @@ const TREE: CallTree = callTree(
 `),
 );
 
-test('idle time is counted separately', () => {
+test('idle time is excluded from the total of a CPU profile', () => {
   assert.equal(TREE.idle, 50);
   assert.equal(TREE.root.total, 100);
 });
 
-test('samples are attributed by source file, native code to its caller, and socket calls separately', () => {
+test('areaShares() reports the share of CPU time spent in each area of the code', () => {
   const shares = [...areaShares(TREE)].filter(([, share]) => share > 0);
   assert.deepEqual(Object.fromEntries(shares), {
     grpc: 0.03,
@@ -61,7 +61,7 @@ test('samples are attributed by source file, native code to its caller, and sock
   });
 });
 
-test('the text chart nests calls under their callers, largest first, and omits small ones', () => {
+test('the text chart nests functions under their callers and sorts them by CPU time', () => {
   const lines = textChart(TREE.root, 10, 0.05).split('\n');
   assert.deepEqual(lines, [
     '100.0 %    10.00 µs  (all but idle)',

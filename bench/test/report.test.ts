@@ -41,13 +41,13 @@ function assertLine(section: string, line: string): void {
   assert.ok(TEXTS[section]?.split('\n').includes(line), `${line} is not in\n${TEXTS[section]}`);
 }
 
-test('the README and the benchmarks page show the same medians, and ratios are computed per round', () => {
+test('the README and the benchmarks page show the same median throughput', () => {
   const rates = '2,000 (1,000-4,000) | 4,000 (4,000-12,000)';
   assertLine('summary', `| puts a second, 64 at once | ${rates} |`);
   assertLine('throughput', `| put of random keys, 64 in flight | ${rates} | 3.0 (2.0-4.0) | 3 |`);
 });
 
-test('the README compares failover times using the same client, even if connect() is faster', () => {
+test('the README compares failover times that were measured with the same client', () => {
   assertLine('summary', '| longest wait, leader killed, ms | 800 (700-900) | 55 (50-60) |');
   assertLine('failover', `| leader killed | ${GO} | 800 (700-900) | 55 (50-60) | 2 (2-2) | 1 (1-1) |`);
   assertLine('failover', '| leader killed | `connect()` |  | 20 (10-30) |  | 0 (0-0) |');
@@ -58,7 +58,7 @@ test('a measurement that failed is shown as missing', () => {
   assertLine('summary', '| a lone put, one a second, ms | not measured | not measured |');
 });
 
-test('only the text between the markers is replaced', () => {
+test('updating a page replaces only the text between the marker comments', () => {
   assert.equal(withSections(pageWith('old').repeat(2), { setup: '$1 new' }), pageWith('$1 new').repeat(2));
   assert.throws(() => withSections(pageWith('old'), { list: '' }), /no markers .* for list/);
   assert.throws(() => withSections('a', TEXTS), /no markers/);
