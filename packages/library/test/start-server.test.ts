@@ -35,7 +35,7 @@ test('startServer() uses the modules that it is given', async () => {
   await assert.rejects(startServer(await configOf({ raftStoreDir: 'unused' }), { openMember }), /my own/);
 });
 
-test('startServer() rejects an argument that is not a configuration with a helpful error', async () => {
+test('startServer() gives a helpful error if its argument is not a configuration', async () => {
   for (const given of [undefined, { ok: true, config: {} }]) {
     await assert.rejects(startServer(given as never), { kind: 'invalid', message: /`config` property of the result/ });
   }

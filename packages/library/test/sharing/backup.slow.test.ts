@@ -8,7 +8,7 @@ import { ContinuousBackup } from '@quorate/backup';
 import { waitUntil } from '@quorate/testkit';
 import { Scene } from './support.js';
 
-test('the next host continues the backup timeline, and a store without the backup option warns', async (t) => {
+test('a process that takes over as host continues the same backup timeline', async (t) => {
   const scene = new Scene(t);
   const backup = { url: pathToFileURL(path.join(scene.root, 'bucket')).href, intervalMs: 100 };
   const [host, guest] = [await scene.open({ backup }), await scene.open({ backup })];
@@ -26,7 +26,7 @@ test('the next host continues the backup timeline, and a store without the backu
   );
 });
 
-test('an abort stops the wait for an unreadable bucket, and the next host restores the backup', async (t) => {
+test('open() can be aborted while it waits to restore from an unreadable bucket', async (t) => {
   const scene = new Scene(t);
   const bucket = path.join(scene.root, 'bucket');
   const backup = { url: pathToFileURL(bucket).href, intervalMs: 100 };
@@ -53,7 +53,7 @@ test('an abort stops the wait for an unreadable bucket, and the next host restor
   assert.equal(String((await restored.kv.get('a'))?.value), 'b');
 });
 
-test('a closing host leaves overdue backup work to a guest, and the last process finishes it', async (t) => {
+test('only the last process to close a shared store waits for the backup to catch up', async (t) => {
   const { mock } = t.mock.method(ContinuousBackup.prototype, 'catchUp');
   const scene = new Scene(t);
   const backup = { url: pathToFileURL(path.join(scene.root, 'bucket')).href };

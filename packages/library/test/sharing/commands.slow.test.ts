@@ -24,7 +24,7 @@ async function mounted(t: TestContext, store: SharedStore, options?: PageOptions
   return new PageClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
 }
 
-test('CLI commands accept the directory or its socket, and report unsupported operations', async (t) => {
+test("CLI commands accept a shared store's directory or socket, and report unsupported operations", async (t) => {
   const scene = new Scene(t);
   const { dir } = scene;
   const store = await scene.open();
@@ -57,7 +57,7 @@ test('CLI commands accept the directory or its socket, and report unsupported op
   assert.deepEqual(readdirSync(empty), []);
 });
 
-test('CLI commands time out on the socket of a killed host', { timeout: 20_000 }, async (t) => {
+test('CLI commands time out if the host process was killed and left its socket behind', { timeout: 20_000 }, async (t) => {
   const scene = new Scene(t);
   const { child, exited } = await scene.run('console.log(); setInterval(() => {}, 1000);');
   child.kill('SIGKILL');
@@ -69,7 +69,7 @@ test('CLI commands time out on the socket of a killed host', { timeout: 20_000 }
   }
 });
 
-test('a CLI command continues on the next host, even if the directory path is long', async (t) => {
+test('a CLI command continues after another process takes over as host, even with a long directory path', async (t) => {
   const scene = new Scene(t);
   const dir = path.join(scene.root, process.platform === 'linux' ? 'long'.repeat(30) : 'data');
   const [host, guest] = [await scene.open({ dir }), await scene.open({ dir })];
@@ -81,7 +81,7 @@ test('a CLI command continues on the next host, even if the directory path is lo
   assert.equal((await ran).code, 0, (await ran).err);
 });
 
-test('a web UI mounted by a guest enforces authorization and survives the host closing', async (t) => {
+test('a web UI served by a non-host process enforces authorization and still works after the host closes', async (t) => {
   const scene = new Scene(t);
   const alone = await open({ dir: scene.dir });
   await addUsers(alone);

@@ -10,7 +10,7 @@ import { open } from '../../src/sharing/open.js';
 import { SocketFile } from '../../src/sharing/socket-file.js';
 import { Scene, textAt } from './support.js';
 
-test('[D2] when many stores open an empty directory at once, one becomes host and all share its keys', async (t) => {
+test('[D2] exactly one store becomes the host when many open the same empty directory at once', async (t) => {
   const scene = new Scene(t);
   const stores = await Promise.all(Array.from({ length: 12 }, () => scene.open()));
   assert.equal(stores.filter(({ isHost }) => isHost).length, 1);
@@ -19,7 +19,7 @@ test('[D2] when many stores open an empty directory at once, one becomes host an
   assert.deepEqual(scene.warnings, []);
 });
 
-test('the last close() leaves an ordinary data directory', async (t) => {
+test('a shared directory is an ordinary data directory again after the last store closes', async (t) => {
   const scene = new Scene(t);
   const stores = [await scene.open(), await scene.open(), await scene.open()];
   await stores[2]?.kv.put('a', 'b');
@@ -34,7 +34,7 @@ test('the last close() leaves an ordinary data directory', async (t) => {
   await alone.close();
 });
 
-test('a second open() without shared fails with a non-retryable error that explains the fix', async (t) => {
+test('a second open() without `shared: true` fails with a non-retryable error that explains the fix', async (t) => {
   const scene = new Scene(t);
   const alone = await open({ dir: scene.dir });
   const refusal = { name: 'QuorateError', code: 'data-folder', kind: 'invalid' };
@@ -60,7 +60,7 @@ test('only the owner can access the socket directory, regardless of umask or ear
   assert.ok(statSync(path.join(folder, 'socket'), { bigint: true }).isSocket());
 });
 
-test('an unrelated file in the socket directory is kept, and open() fails', async (t) => {
+test('open() fails rather than delete an unrelated file in the socket directory', async (t) => {
   const scene = new Scene(t);
   const file = path.join(scene.dir, 'host', 'notes');
   mkdirSync(path.dirname(file), { recursive: true });
@@ -70,7 +70,7 @@ test('an unrelated file in the socket directory is kept, and open() fails', asyn
   await (await open({ dir: scene.dir })).close();
 });
 
-test('a path that is too long for a socket address works on Linux', {
+test('on Linux, a directory can be shared even if its path exceeds the socket address limit', {
   skip: WITHOUT_PROC,
 }, async (t) => {
   const scene = new Scene(t);
@@ -107,7 +107,7 @@ test('invalid options are rejected before the directory is created', async (t) =
   assert.ok(!existsSync(dir));
 });
 
-test("the host's options apply: a different name is rejected, and a different quota causes a warning", async (t) => {
+test("open() fails if its name option differs from the host's, but only warns if its quota differs", async (t) => {
   const scene = new Scene(t);
   await scene.open({ quotaBytes: 100_000_000, historyBytesMax: 0 });
   await assert.rejects(scene.open({ name: 'b' }), { code: 'data-folder', message: /member "default".*as "b"/ });
@@ -116,7 +116,7 @@ test("the host's options apply: a different name is rejected, and a different qu
   assert.match(scene.warnings.join('\n'), /^[^;]*: quotaBytes is 100000000 in the host but 200000000 in this process$/);
 });
 
-test('every store has the permissions and the limits of an embedded member', async (t) => {
+test('a non-host store has the same permissions and limits as an embedded member', async (t) => {
   const scene = new Scene(t);
   await (await open({ dir: scene.dir, auth: { rootPassword: 'a good password' } })).close();
   await scene.open();
@@ -149,7 +149,7 @@ test('the types exclude features that a shared store does not support', async (t
   await alone.close();
 });
 
-test('the socket check does not interfere with a slow startup', async (t) => {
+test('the periodic check of the socket file does not interfere with a slow startup', async (t) => {
   // Every periodic check is due at once, as if the start took seconds.
   const repeat = setInterval;
   t.mock.method(globalThis, 'setInterval', (check: () => void, ms: number) => {
@@ -159,7 +159,7 @@ test('the socket check does not interfere with a slow startup', async (t) => {
   assert.equal((await new Scene(t).open()).isHost, true);
 });
 
-test('open() warns about the data directory only if it is inside build output', async (t) => {
+test('open() warns only if the data directory is inside a build output directory', async (t) => {
   const { root, warnings } = new Scene(t);
   for (const folder of ['app/.next', 'volume']) mkdirSync(path.join(root, folder), { recursive: true });
   writeFileSync(path.join(root, 'app/package.json'), '{}');

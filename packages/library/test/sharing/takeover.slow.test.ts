@@ -13,14 +13,14 @@ import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint
 import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { programOf, Scene, textAt } from './support.js';
 
-test('the first write to a new directory has a request id, so that it can be retried', async (t) => {
+test('the first write to a new directory can be retried safely because it has a request id', async (t) => {
   const refusals = t.mock.method(RequestIdIssuer.prototype, 'markUnsupported');
   const store = await new Scene(t).open();
   await store.kv.put('a', 'b');
   assert.equal(refusals.mock.callCount(), 0);
 });
 
-test('no call fails while one host after another closes', async (t) => {
+test('no call fails while successive hosts close and other stores take over', async (t) => {
   // A closing host gives the calls in progress one second, and a sync on a busy machine can take longer.
   // oxlint-disable-next-line unbound-method -- the replacement passes `this` on
   const { close } = TrustedEndpoint.prototype;
@@ -56,7 +56,7 @@ test('no call fails while one host after another closes', async (t) => {
   assert.deepEqual(scene.warnings, []);
 });
 
-test('after a host is killed, each write applies once, and watches, locks and workers continue', async (t) => {
+test('writes apply exactly once, and watches, locks and workers continue when the host is killed', async (t) => {
   const scene = new Scene(t);
   const host = await scene.run(`await store.lock('of-host', { ttlMs: 2000 }); console.log(store.isHost);`);
   assert.deepEqual(host.lines(), ['true']);
@@ -128,7 +128,7 @@ test('[D2] a paused host is not replaced: calls and open() wait for it until the
   assert.deepEqual([guest.isHost, (await opening).isHost], [false, false]);
 });
 
-test('a write waits for the next host if the last one closed while this process was busy', async (t) => {
+test("a write waits for a new host if the previous host closed while the writer's event loop was blocked", async (t) => {
   const scene = new Scene(t);
   const { child } = await scene.run(`process.on('SIGTERM', () => store.close()); console.log();`);
   const guest = await scene.open();
@@ -140,7 +140,7 @@ test('a write waits for the next host if the last one closed while this process 
   assert.equal(await guest.kv.increment('count'), 2);
 });
 
-test('a watch on idle keys survives a compaction followed by a takeover', async (t) => {
+test('a watch on unchanged keys survives a compaction followed by a change of host', async (t) => {
   const scene = new Scene(t);
   const [host, guest] = [await scene.open(), await scene.open()];
   const watch = guest.watch({ prefix: 'quiet/' });
@@ -159,7 +159,7 @@ test('a watch on idle keys survives a compaction followed by a takeover', async 
   assert.equal(await firstKey, 'quiet/a');
 });
 
-test('a host recreates its socket if it is deleted', async (t) => {
+test('the host recreates a deleted socket file', async (t) => {
   const scene = new Scene(t);
   const host = await scene.open();
   for (const name of ['host/socket', 'host']) {
@@ -170,7 +170,7 @@ test('a host recreates its socket if it is deleted', async (t) => {
   assert.equal(statSync(path.join(scene.dir, 'host')).mode & 0o777, 0o700);
 });
 
-test('a store takes over from a worker thread that is terminated', async (t) => {
+test('another store takes over when the worker thread that runs the host is terminated', async (t) => {
   const scene = new Scene(t);
   const body = `await store.kv.put('a', 'b'); (await import('node:worker_threads')).parentPort.postMessage(store.isHost);`;
   const worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(programOf(scene.dir, body))}`));
@@ -182,7 +182,7 @@ test('a store takes over from a worker thread that is terminated', async (t) => 
   await waitUntil(() => guest.isHost);
 });
 
-test('a process exits after close(), both as a host with guests and as a guest', async (t) => {
+test('a process exits after close(), whether or not it is the host', async (t) => {
   const scene = new Scene(t);
   const host = await scene.run(`console.log(); await store.barrier('both', { count: 2 }); await store.close();`);
   const guest = await scene.open();
@@ -207,7 +207,7 @@ test('a full store can fail over to a new host and then be emptied', async (t) =
   await waitUntil(() => guest.kv.put('a', 'b'));
 });
 
-test('a member that stops by itself is reported and replaced', async (t) => {
+test("a shared store warns and recovers when the host's embedded member stops unexpectedly", async (t) => {
   const scene = new Scene(t);
   const [first, second] = [await scene.open(), await scene.open()];
   await first.kv.put('a', 'b');
@@ -218,7 +218,7 @@ test('a member that stops by itself is reported and replaced', async (t) => {
   await waitUntil(() => first.isHost !== second.isHost);
 });
 
-test('a store that cannot take over reports why, and recovers as soon as it can', async (t) => {
+test('a store that cannot take over as host reports why, and recovers once the cause is fixed', async (t) => {
   const scene = new Scene(t);
   const host = await scene.run(`await store.kv.put('a', 'b'); console.log();`);
   const guest = await scene.open();
@@ -238,7 +238,7 @@ test('a store that cannot take over reports why, and recovers as soon as it can'
   assert.equal(await textAt(guest, 'a'), 'b');
 });
 
-test('every store is notified that a removed directory has a backup, and resumes after the restore', async (t) => {
+test('all stores resume after their deleted data directory is restored from a snapshot', async (t) => {
   const scene = new Scene(t);
   const stores = [await scene.open(), await scene.open()];
   await stores[1]?.kv.put('a', 'b');
@@ -262,7 +262,7 @@ test('another OS user cannot attach to a shared store', {
   assert.match(lines().join(''), /^denied .*belongs to another user/);
 });
 
-test('open() waits beyond the default timeout for a starting host, unless a timeout is set', async (t) => {
+test('open() keeps waiting for a host that is still starting, unless requestTimeoutMs is set', async (t) => {
   const scene = new Scene(t);
   mkdirSync(scene.dir);
   const starting = await lockDirectory(scene.dir, { mayAttach: true });
