@@ -54,7 +54,7 @@ export type Greeting = {
 export function sharedOptions(given: ClusterOptions): OpenOptions {
   for (const [option, reason] of Object.entries(REFUSED_OPTIONS)) {
     if (given[option as keyof typeof REFUSED_OPTIONS] === undefined) continue;
-    throw invalidArgument(`${option} cannot be combined with shared: ${reason}`);
+    throw invalidArgument(`option "${option}" cannot be combined with "shared": ${reason}`);
   }
   const options = openOptions(given as OpenOptions);
   return { ...options, dir: absolutePath(options.dir) };
@@ -76,7 +76,7 @@ export function compareWithHost(options: OpenOptions, host: Greeting): void {
     const [owner, given] = [host.name, own.name].map((name) => JSON.stringify(name));
     throw unusableDirectoryError(
       new Error(
-        `it belongs to member ${owner}, and cannot be opened as ${given}: use the same name option in every process`,
+        `it belongs to member ${owner}, and cannot be opened as ${given}: use the same "name" option in every process`,
       ),
     );
   }

@@ -35,12 +35,13 @@ export class SocketFile {
     const { hasSocketFiles, hasProc } = operatingSystem(platform);
     // Windows has named pipes instead. Node.js cannot stop another user from taking the name of a pipe while no host
     // runs.
-    if (!hasSocketFiles) throw invalidArgument('shared does not work on Windows: run a server, and use connect()');
+    if (!hasSocketFiles)
+      throw invalidArgument('option "shared" does not work on Windows: run a server and use connect()');
 
     const bytes = Buffer.byteLength(dir);
     if (bytes > DIR_BYTES_MAX && !hasProc) {
       throw invalidArgument(
-        `with shared, the absolute path of dir must be at most ${DIR_BYTES_MAX} bytes on this system, but is ${bytes}: pass a symbolic link to ${dir}`,
+        `the absolute path of a shared directory must be at most ${DIR_BYTES_MAX} bytes on this system, but is ${bytes}: pass a shorter symbolic link to ${dir}`,
       );
     }
 

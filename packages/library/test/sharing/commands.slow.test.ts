@@ -57,7 +57,9 @@ test("CLI commands accept a shared store's directory or socket, and report unsup
   assert.deepEqual(readdirSync(empty), []);
 });
 
-test('CLI commands time out if the host process was killed and left its socket behind', { timeout: 20_000 }, async (t) => {
+test('CLI commands time out if the host process was killed and left its socket behind', {
+  timeout: 20_000,
+}, async (t) => {
   const scene = new Scene(t);
   const { child, exited } = await scene.run('console.log(); setInterval(() => {}, 1000);');
   child.kill('SIGKILL');

@@ -96,9 +96,9 @@ test('invalid options are rejected before the directory is created', async (t) =
     [{ dir: '' }, /^dir /],
     [{ quotaByte: 1 }, /quotaByte/],
     [{ heartbeatMs: 1_000 }, /^electionMs /],
-    [{ auth: { rootPassword: 'a good password' } }, /^auth cannot be combined with shared: .*run a server/],
-    [{ peer: { listen: 'localhost:0' } }, /^peer cannot be combined with shared/],
-    [{ cluster: ['localhost:1'] }, /^cluster cannot be combined with shared/],
+    [{ auth: { rootPassword: 'a good password' } }, /^option "auth" cannot be combined with "shared": .*run a server/],
+    [{ peer: { listen: 'localhost:0' } }, /^option "peer" cannot be combined with "shared"/],
+    [{ cluster: ['localhost:1'] }, /^option "cluster" cannot be combined with "shared"/],
   ];
   for (const [options, message] of refusals) {
     await assert.rejects(open({ dir, shared: true, ...options }), { code: 'invalid-argument', message });
