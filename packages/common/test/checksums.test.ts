@@ -15,7 +15,7 @@ test('a seed can be added to or removed from a checksum without rereading the da
   }
 });
 
-test('data followed by its own checksum has a constant checksum', () => {
+test('the checksum of any data followed by its own checksum is a constant', () => {
   const bytes = Buffer.from('some bytes....');
   bytes.writeUInt32LE(crc32(bytes.subarray(0, -4)), bytes.length - 4);
   assert.equal(crc32(bytes), CRC_RESIDUE);
