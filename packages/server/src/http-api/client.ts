@@ -78,7 +78,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
   const at = parseAddress(socketPath === undefined ? address : 'localhost:80');
   if (at === undefined || /\p{Cc}/u.test(address)) {
     return Promise.reject(
-      new RequestFailure('unreachable', `${address} is not an address of the form host:port or [IPv6]:port`),
+      new RequestFailure('unreachable', `invalid address ${address}: expected host:port or [IPv6]:port`),
     );
   }
 
@@ -149,7 +149,7 @@ const NEEDS_TLS = 'this server requires TLS: set QUORATE_TLS_DIR, pass --cacert,
 
 /** Replacements for OpenSSL's unhelpful error messages. */
 const TLS_REASONS: ReadonlyMap<string, string> = new Map([
-  ['ERR_SSL_WRONG_VERSION_NUMBER', 'it does not speak TLS'],
+  ['ERR_SSL_WRONG_VERSION_NUMBER', 'the server does not speak TLS'],
   ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', 'the server requires a client certificate'],
   ['INVALID_PURPOSE', 'the certificate is not valid for a server: its extended key usage lacks serverAuth'],
   ['SELF_SIGNED_CERT_IN_CHAIN', 'its certificate is signed by an unknown CA'],

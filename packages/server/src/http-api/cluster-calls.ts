@@ -120,17 +120,21 @@ export class ClusterRoutes {
 
   async add(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = decodeObject(body);
-    if (fields === undefined) return badRequest(bodyLimitMessage(body) ?? 'the body is not a JSON object in UTF-8');
+    if (fields === undefined) {
+      return badRequest(bodyLimitMessage(body) ?? 'the request body must be a UTF-8 encoded JSON object');
+    }
 
     const { name, peerAddress, clientAddress, promoteWhenCaughtUp } = fields;
     if (fields['peerUrls'] !== undefined) return this.#addByUrls(fields['peerUrls'], fields['isLearner']);
-    if (typeof name !== 'string' || name === '') return badRequest('name must be a non-empty string');
-    if (typeof peerAddress !== 'string' || peerAddress === '') return badRequest('peerAddress must be host:port');
+    if (typeof name !== 'string' || name === '') return badRequest('"name" must be a non-empty string');
+    if (typeof peerAddress !== 'string' || peerAddress === '') {
+      return badRequest('"peerAddress" must have the form host:port');
+    }
     if (clientAddress !== undefined && typeof clientAddress !== 'string') {
-      return badRequest('clientAddress must be host:port');
+      return badRequest('"clientAddress" must have the form host:port');
     }
     if (promoteWhenCaughtUp !== undefined && typeof promoteWhenCaughtUp !== 'boolean') {
-      return badRequest('promoteWhenCaughtUp must be true or false');
+      return badRequest('"promoteWhenCaughtUp" must be true or false');
     }
 
     try {
@@ -149,9 +153,11 @@ export class ClusterRoutes {
   /** Adds an unnamed member by its peer URLs, like etcd's `member add`. */
   async #addByUrls(peerUrls: unknown, isLearner: unknown): Promise<HttpResponse> {
     if (!Array.isArray(peerUrls) || peerUrls.some((url) => typeof url !== 'string')) {
-      return badRequest('peerUrls must be a list of URLs');
+      return badRequest('"peerUrls" must be a list of URLs');
     }
-    if (isLearner !== undefined && typeof isLearner !== 'boolean') return badRequest('isLearner must be true or false');
+    if (isLearner !== undefined && typeof isLearner !== 'boolean') {
+      return badRequest('"isLearner" must be true or false');
+    }
     try {
       const request = { peerUrls: peerUrls as string[], isLearner: isLearner === true };
       return responses.jsonOfState(await this.#cluster.add(request));
@@ -162,7 +168,7 @@ export class ClusterRoutes {
 
   async remove(idOrName: string, query: string): Promise<HttpResponse> {
     const rejoin = new URLSearchParams(query).get('rejoin') ?? 'false';
-    if (rejoin !== 'true' && rejoin !== 'false') return badRequest('rejoin must be true or false');
+    if (rejoin !== 'true' && rejoin !== 'false') return badRequest('"rejoin" must be true or false');
     return this.#withMember(idOrName, async (member) => {
       await this.#cluster.remove(member.id, { mayRejoin: rejoin === 'true' });
       return responses.jsonOfState({ removed: member });
@@ -178,7 +184,9 @@ export class ClusterRoutes {
 
   async transferLeadership(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = body === undefined || body.length === 0 ? {} : decodeObject(body);
-    if (fields === undefined) return badRequest(bodyLimitMessage(body) ?? 'the body is not a JSON object in UTF-8');
+    if (fields === undefined) {
+      return badRequest(bodyLimitMessage(body) ?? 'the request body must be a UTF-8 encoded JSON object');
+    }
 
     const { target } = fields;
     const transfer = async (id?: number): Promise<HttpResponse> => {
@@ -189,7 +197,7 @@ export class ClusterRoutes {
     if (typeof target === 'number' || typeof target === 'string') {
       return this.#withMember(String(target), (member) => transfer(member.id));
     }
-    if (target !== undefined && target !== null) return badRequest("target must be a member's id or name");
+    if (target !== undefined && target !== null) return badRequest('"target" must be a member id or name');
     try {
       return await transfer();
     } catch (error) {
@@ -226,7 +234,7 @@ export class ClusterRoutes {
 
       const reason = response.kind === 'error' ? response.code : response.kind;
       if (DENIALS.has(reason)) return responses.jsonError(403, 'permission-denied', 'permission denied');
-      return responses.jsonError(409, reason, `the revision cannot be raised above ${above}: ${reason}`);
+      return responses.jsonError(409, reason, `cannot raise the revision above ${above}: ${reason}`);
     } catch (error) {
       return this.#errorResponse(error);
     }

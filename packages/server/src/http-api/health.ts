@@ -62,7 +62,7 @@ const linearizableRead: Check = (member) =>
     };
     const [oldest] = waitingProbes;
     if (waitingProbes.size >= WAITING_PROBES_MAX) {
-      oldest?.(`too many probes: at most ${WAITING_PROBES_MAX} may wait for the leader`);
+      oldest?.(`too many probes: at most ${WAITING_PROBES_MAX} can wait for the leader at once`);
     }
     waitingProbes.add(end);
     void leaderRead(member).then(end);

@@ -26,6 +26,6 @@ export async function rotateTokenKey(door: ServedDoor): Promise<HttpResponse> {
   return responses.jsonError(
     409,
     'configuration-refused',
-    'cannot rotate the token key: authentication is disabled, and enabling it creates a new key',
+    'cannot rotate the token key while authentication is disabled (enabling authentication creates a new key)',
   );
 }

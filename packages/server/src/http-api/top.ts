@@ -26,16 +26,20 @@ export async function top(reports: LoadSource | undefined, query: string): Promi
     return responses.jsonError(
       400,
       'invalid-argument',
-      `seconds must be a number from ${SECONDS_MIN} to ${secondsMax}`,
+      `"seconds" must be a number from ${SECONDS_MIN} to ${secondsMax}`,
     );
   }
   if (!(Number.isInteger(depth) && depth >= 1 && depth <= DEPTH_MAX)) {
-    return responses.jsonError(400, 'invalid-argument', `depth must be an integer from 1 to ${DEPTH_MAX}`);
+    return responses.jsonError(400, 'invalid-argument', `"depth" must be an integer from 1 to ${DEPTH_MAX}`);
   }
 
   const count = activeMeasurements.get(reports) ?? 0;
   if (count >= MEASUREMENTS_MAX) {
-    return responses.jsonError(503, 'busy', `this member is already running ${MEASUREMENTS_MAX} measurements`);
+    return responses.jsonError(
+      503,
+      'busy',
+      `too many load measurements: this member is already running ${MEASUREMENTS_MAX}`,
+    );
   }
 
   activeMeasurements.set(reports, count + 1);

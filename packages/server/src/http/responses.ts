@@ -77,7 +77,7 @@ export const REGISTRATION_FAILED: HttpResponse = textError(500, 'Registration of
 export const KEY_NOT_FOUND: HttpResponse = textError(404, 'key not found');
 export const BAD_KEY_ENCODING: HttpResponse = textError(400, 'key has invalid percent-encoding');
 export const BAD_CONSISTENCY: HttpResponse = textError(400, 'consistency must be linearizable or serializable');
-export const BAD_HISTORY: HttpResponse = textError(400, 'history must be true or false');
+export const BAD_HISTORY: HttpResponse = textError(400, '"history" must be true or false');
 /** The response to an unknown path, with the text of Go's http.NotFound. */
 export const PAGE_NOT_FOUND: HttpResponse = textError(404, '404 page not found');
 export const HTTPS_ONLY: HttpResponse = textError(400, HTTPS_ONLY_TEXT, {

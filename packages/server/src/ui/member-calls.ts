@@ -94,7 +94,7 @@ export class MemberCalls {
     const { callers } = this.#options;
     const member = this.#options.member();
     if (member === undefined) {
-      throw new CallError(503, 'starting', 'this member is starting, or looking for its cluster');
+      throw new CallError(503, 'starting', 'this member is starting or is still looking for its cluster');
     }
 
     const door = servedDoor(member.door);

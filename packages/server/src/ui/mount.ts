@@ -48,7 +48,9 @@ function mount<Request>(
   store: Embedded,
   given: PageOptions<Request> | undefined,
 ): Mount<Request> {
-  if (store instanceof Promise) throw invalid(`${functionName} got a promise: await open() first`);
+  if (store instanceof Promise) {
+    throw invalid(`${functionName} received a promise instead of a store: await open() first`);
+  }
   if (!isPageStore(store)) throw invalid(`${functionName} ${NO_MEMBER}`);
   const { onError = warn, ...options } = checks.optionsOf(functionName, given, OPTIONS) as PageOptions<Request>;
 

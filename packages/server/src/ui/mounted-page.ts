@@ -18,8 +18,8 @@ import { Relay } from './relay.js';
 
 const READ_ONLY_BY_APPLICATION = 'this page is read-only: the application does not allow changes';
 const READ_ONLY_BY_DEFAULT =
-  'this page is read-only until the application passes the option `authorize`, or the store has users';
-const REFUSED = new CallError(403, 'permission-denied', 'the application does not let you use this page');
+  'this page is read-only: to allow changes, pass the option `authorize` or open the store with users';
+const REFUSED = new CallError(403, 'permission-denied', 'the application has denied you access to this page');
 const ACCESS_NOT_CONFIGURED = new CallError(
   403,
   'permission-denied',

@@ -20,7 +20,7 @@ export interface ServerPageDependencies {
   readonly onFault: (error: unknown) => void;
 }
 
-const READ_ONLY_BY_SETTING = 'this page is read-only: QUORATE_UI is read-only';
+const READ_ONLY_BY_SETTING = 'this page is read-only because QUORATE_UI=read-only is set';
 const READ_ONLY_BY_DEFAULT =
   'this page is read-only, because other machines can reach it without a login: enable authentication, or set QUORATE_UI=on';
 

@@ -86,7 +86,7 @@ async function logIn(
   const about = callers.hasUser(name) ? { name } : undefined;
   if (login.outcome === 'ok') {
     if (login.token === undefined) {
-      throw invalid('this member has no key to sign tokens: QUORATE_AUTH_TOKEN lacks priv-key');
+      throw invalid('this member cannot sign tokens: QUORATE_AUTH_TOKEN has no "priv-key" option');
     }
     auditor?.record('ok', about);
     return { token: login.token };

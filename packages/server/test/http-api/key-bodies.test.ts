@@ -16,7 +16,7 @@ test('a body with invalid UTF-8 is rejected, but a literal replacement character
   }
   assert.equal(await member.kv.get('city'), undefined);
   const added = await send('POST', '/cluster/members', Buffer.from('{"name":"Zürich","peerAddress":"p:1"}', 'latin1'));
-  assert.match(String(added), /^400,.*not a JSON object in UTF-8/);
+  assert.match(String(added), /^400,.*must be a UTF-8 encoded JSON object/);
   await send('POST', '/key', Buffer.from('{"key":"city","value":"Zürich \ufffd"}'));
   assert.equal((await member.kv.get('city'))?.value.toString(), 'Zürich \ufffd');
 });

@@ -76,6 +76,6 @@ test('every web UI endpoint rejects unknown arguments and bodies that are not JS
   const { page } = await runPage(t);
   await assertAll(page, NAMES, '400 invalid-argument', { noSuchArgument: 1 });
   await assertAll(page, NAMES, '400 invalid-argument', 7);
-  assert.equal((await page.fetch('POST', 'api/1/session', '{')).body.error.message, 'the body is not JSON');
+  assert.equal((await page.fetch('POST', 'api/1/session', '{')).body.error.message, 'the body is not valid JSON');
   await assertAll(page, ['constructor', '__proto__', 'sample-data'], '404 unknown-call');
 });

@@ -212,8 +212,8 @@ test('the error for an invalid argument explains what is wrong', async (t) => {
     ['keys/children', { prefix: '', separators: [], revision: 9 }, /does not exist yet; the latest is 1/],
     ['keys/sizes', { prefixes: ['a', 'ab'] }, /overlap/],
     ['keys/search', { prefix: '', text: 'ä'.repeat(129), in: 'keys' }, /256 bytes/],
-    ['keys/changes', {}, /either prefix or key/],
-    ['keys/restore', { revision: 1, seenRevision: 1 }, /either prefix or keys/],
+    ['keys/changes', {}, /either "prefix" or "key"/],
+    ['keys/restore', { revision: 1, seenRevision: 1 }, /either "prefix" or "keys"/],
     ['keys/delete-prefix', { prefix: '', seenRevision: 1 }, /prefix is empty/],
   ];
   for (const [name, request, message] of wrong) {

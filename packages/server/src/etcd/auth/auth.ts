@@ -31,7 +31,7 @@ const CANNOT_SIGN_TOKENS: RpcFailure = {
 };
 
 /** The error for a request with only `hashedPassword`. Ignoring that field would silently set the empty password. */
-const HASHED_PASSWORD_UNSUPPORTED = 'hashedPassword is not supported: send password instead';
+const HASHED_PASSWORD_UNSUPPORTED = 'the "hashedPassword" field is not supported: send "password" instead';
 
 type Header = ReturnType<EtcdDependencies['headers']['now']>;
 type LoginReply = Pick<Reply<{ header: Header; token: string }>, 'ok' | 'fail'>;

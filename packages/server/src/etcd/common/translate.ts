@@ -80,7 +80,9 @@ export function standaloneRangeOperation(request: RangeRequest): RangeOperation 
 export function putOperation(request: PutRequest, leaseIds?: LeaseIdGenerator): PutOperation {
   requireKey(request.key);
   if ((request.min !== '' || request.max !== '') && request.change !== 'BOUNDED_INCREMENT') {
-    throw new InvalidRequestError(invalidArgument('min and max require change to be BOUNDED_INCREMENT'));
+    throw new InvalidRequestError(
+      invalidArgument('"min" and "max" can be used only when "change" is BOUNDED_INCREMENT'),
+    );
   }
   if (request.change !== 'SET' || request.ttlMs !== 0) return extendedPutOperation(request, leaseIds);
   if (request.ignoreValue && request.value.length > 0) throw new InvalidRequestError(etcdFailure('ValueProvided'));
@@ -92,13 +94,13 @@ export function putOperation(request: PutRequest, leaseIds?: LeaseIdGenerator): 
 function extendedPutOperation(request: PutRequest, leaseIds: LeaseIdGenerator | undefined): PutOperation {
   const { change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) {
-    throw new InvalidRequestError(invalidArgument('ignore_value cannot be combined with change or ttl_ms'));
+    throw new InvalidRequestError(invalidArgument('"ignore_value" cannot be combined with "change" or "ttl_ms"'));
   }
   // Allow `lease` together with `ignore_lease`, although etcd rejects that combination. Quorate's clients set both
   // fields to provoke etcd's rejection. Without it, etcd would accept the put and silently ignore `change` and
   // `ttl_ms`.
   if (lease !== 0n && !ignoreLease) {
-    throw new InvalidRequestError(invalidArgument('lease cannot be combined with change or ttl_ms'));
+    throw new InvalidRequestError(invalidArgument('"lease" cannot be combined with "change" or "ttl_ms"'));
   }
   if (ttlMs < 0) {
     throw new InvalidRequestError(invalidArgument(`invalid ttl_ms ${ttlMs}: expected 0 or more milliseconds`));
@@ -109,17 +111,17 @@ function extendedPutOperation(request: PutRequest, leaseIds: LeaseIdGenerator | 
 
   if (change === 'BOUNDED_INCREMENT') {
     throw new InvalidRequestError(
-      invalidArgument('min and max must be empty, or integers between -2^53 and 2^53 written as text'),
+      invalidArgument('"min" and "max" must be empty or decimal integers between -2^53 and 2^53'),
     );
   }
   if (change === 'TAKE_SLOT') {
     throw new InvalidRequestError(
-      invalidArgument('TAKE_SLOT requires ttl_ms, and a slot count of at least 1 as the value'),
+      invalidArgument('TAKE_SLOT requires "ttl_ms" and a "value" of at least 1 (the number of slots)'),
     );
   }
   if (change === 'TAKE_TOKEN') {
     throw new InvalidRequestError(
-      invalidArgument('TAKE_TOKEN requires ttl_ms, and a token count of at least 1 as the value'),
+      invalidArgument('TAKE_TOKEN requires "ttl_ms" and a "value" of at least 1 (the number of tokens)'),
     );
   }
   throw new InvalidRequestError(
@@ -244,7 +246,7 @@ export function txnMessage(response: StoreTxnResponse, header?: ResponseHeader):
 export function responseOp(response: Response): ResponseOp {
   const { kind } = response;
   if (kind !== 'range' && kind !== 'put' && kind !== 'delete' && kind !== 'txn') {
-    throw new Error(`a transaction cannot hold a response of kind ${kind}`);
+    throw new Error(`unexpected response kind in a transaction: ${kind}`);
   }
   const header = { clusterId: 0n, memberId: 0n, revision: response.revision, raftTerm: 0 };
   return {

@@ -159,7 +159,7 @@ export class KvService {
     hasWaited = true;
 
     if (fits) return;
-    const message = `etcdserver: this member's heap allows sorting at most ${lists.keysMax} keys per request: request fewer keys`;
+    const message = `etcdserver: too many keys to sort: this member has memory for at most ${lists.keysMax} keys per request`;
     reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message });
   }
 

@@ -23,6 +23,6 @@ export function scannedKeys(door: ServedDoor, txn: TxnOperation): number {
     return weight * counted.count + DELETED_WEIGHT * (countEntries(tree.root, versions, range) - counted.count);
   });
   if (total !== undefined) return total;
-  const message = `etcdserver: the transaction's ranges cover too many keys; allowed: ${SCANNED_KEYS_MAX} in addition to the largest range`;
+  const message = `etcdserver: the transaction's ranges cover too many keys: the limit is ${SCANNED_KEYS_MAX}, not counting the largest range`;
   throw new InvalidRequestError({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message });
 }

@@ -44,7 +44,7 @@ export class QueueService {
       if (queue === '' || queue.length > NAME_LENGTH_MAX || permits < 0) {
         return end(
           invalidArgument(
-            `the queue name must be 1 to ${NAME_LENGTH_MAX} characters long, and permits must not be negative`,
+            `the queue name must be 1 to ${NAME_LENGTH_MAX} characters long, and "permits" must not be negative`,
           ),
         );
       }

@@ -92,7 +92,7 @@ function lostQuorum({ members }: PollRound): Problem {
   const best = bestSurvivor(members.flatMap(({ report }) => report?.status ?? []));
   return {
     level: 'bad',
-    title: 'writes and linearizable reads fail until a majority is back',
+    title: 'writes and linearizable reads will fail until a majority of members is reachable',
     remedy: `${LOST_MAJORITY_REMEDY}\n${survivorAdvice(best, running?.info.name)}`,
   };
 }

@@ -12,6 +12,6 @@ export function parsedJson(what: string, text: string, partsMax: number, advice 
   try {
     return JSON.parse(text) as unknown;
   } catch {
-    throw invalid(`${what} is not JSON${advice}`);
+    throw invalid(`${what} is not valid JSON${advice}`);
   }
 }

@@ -22,7 +22,7 @@ export interface AccessRules {
 }
 
 export const READ_ONLY_ERROR: CallError = new CallError(403, 'read-only', 'this call is read-only');
-const AUDIT_FULL = failure('busy', 'rejected', 'the audit log has no space for this change');
+const AUDIT_FULL = failure('busy', 'rejected', 'change rejected: the audit log has no space to record it');
 
 export class PageDoor extends UserDoor {
   readonly #rules: AccessRules;

@@ -21,7 +21,9 @@ export class PageCallLimiter {
     const isOverShare = (this.#runningByCaller.get(caller) ?? 0) >= this.#perCaller;
     if (isOverShare || this.#count >= this.#total) {
       const limit = isOverShare ? `${this.#perCaller} ${this.#label} per caller` : `${this.#total} ${this.#label}`;
-      throw new CallError(429, 'too-many-requests', `a member serves at most ${limit} at once`, { retryAfterMs: 1000 });
+      throw new CallError(429, 'too-many-requests', `too many requests: a member serves at most ${limit} at once`, {
+        retryAfterMs: 1000,
+      });
     }
     this.#add(caller, 1);
     await work().finally(() => this.#add(caller, -1));

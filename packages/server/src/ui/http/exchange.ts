@@ -109,7 +109,7 @@ export class PageExchange {
     return new Promise((resolve, reject) => {
       const stopReading = readBody(incoming, this.#outgoing, { bytesMax }, (body) => {
         if (typeof body === 'string') {
-          reject(new CallError(413, 'request-too-large', `the request is longer than ${bytesMax} bytes`));
+          reject(new CallError(413, 'request-too-large', `the request body exceeds the limit of ${bytesMax} bytes`));
           return;
         }
         reservationOf(incoming)?.enter('working');

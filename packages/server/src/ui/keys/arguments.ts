@@ -52,5 +52,5 @@ export function intervalsOf(scope: Scope): readonly Interval[] {
   if (scope.keys !== undefined && scope.prefix === undefined) {
     return [...new Set(scope.keys)].toSorted().map(keyInterval);
   }
-  throw invalid('specify either prefix or keys');
+  throw invalid('specify either "prefix" or "keys"');
 }

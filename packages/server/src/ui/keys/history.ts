@@ -36,7 +36,7 @@ export const HISTORY_CALLS: PageCallTable<Pick<KeysCalls, 'keys/changes' | 'keys
       limit,
     }),
     (given, context) => {
-      if ((given.key === undefined) === (given.prefix === undefined)) throw invalid('specify either prefix or key');
+      if ((given.key === undefined) === (given.prefix === undefined)) throw invalid('specify either "prefix" or "key"');
       if (given.key !== undefined) context.requirePermission(rangeOf(given.key, undefined));
 
       return browse(context, function* (view) {

@@ -29,7 +29,7 @@ const prefixes: Check<readonly string[]> = (name, value) => {
   const isWrong = (one: string, at: number): boolean =>
     one <= (list[at] as string) || one.startsWith(list[at] as string);
   if (list.slice(1).some(isWrong)) {
-    throw invalid(`${name} overlap or are out of order: expected folders from a single listing`);
+    throw invalid(`the entries in "${name}" must be sorted and must not overlap`);
   }
   return list;
 };

@@ -54,7 +54,7 @@ export class RestoreSteps {
     throw new CallError(
       409,
       'history-full',
-      `the history is too full: these writes could compact revision ${revision} before all keys are restored; ` +
+      `the history is nearly full, so revision ${revision} could be compacted before all keys are restored; ` +
         `use "quorate undo --prefix PREFIX --revision ${revision}", which reads all old values first`,
     );
   }

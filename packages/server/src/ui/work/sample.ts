@@ -47,7 +47,9 @@ export async function startSample(
     async until(condition) {
       while (!(await condition())) {
         running.signal.throwIfAborted();
-        if (clock.nowMs() > endMs) throw new StoreError('timeout', 'unknown', 'the sample data is not complete');
+        if (clock.nowMs() > endMs) {
+          throw new StoreError('timeout', 'unknown', 'timed out while creating the sample data');
+        }
         await pause(clock, POLL_MS, running.signal);
       }
     },
@@ -80,7 +82,7 @@ async function writeKeys(store: Store): Promise<void> {
     .do(...puts)
     .commit();
   if (!succeeded) {
-    throw new StoreError('conflict', 'rejected', `the sample data needs the prefix ${ROOT}, which is in use`);
+    throw new StoreError('conflict', 'rejected', `cannot add sample data: the prefix ${ROOT} is already in use`);
   }
 
   for (const [key, value] of CHANGES) {

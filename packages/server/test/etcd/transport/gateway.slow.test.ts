@@ -71,7 +71,7 @@ test("the gateway supports Quorate's put extensions: computed values and TTLs", 
     'etcdserver: change is 7; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT, TAKE_TOKEN and BOUNDED_INCREMENT',
   ]);
   const leased = { change: 'APPEND', lease: 7 };
-  assert.deepEqual(await put(leased), [400, 'etcdserver: lease cannot be combined with change or ttl_ms']);
+  assert.deepEqual(await put(leased), [400, 'etcdserver: "lease" cannot be combined with "change" or "ttl_ms"']);
   assert.equal(await put({ ...leased, ignore_lease: true }), base64('420'));
   assert.deepEqual(await put({ ttl_ms: -1 }), [400, 'etcdserver: invalid ttl_ms -1: expected 0 or more milliseconds']);
   assert.deepEqual(await put({ ttl_ms: '9223372036854775807' }), [400, 'etcdserver: too large lease TTL']);

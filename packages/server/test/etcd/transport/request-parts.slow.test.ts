@@ -122,7 +122,7 @@ test('a transaction is rejected if its ranges cover too many keys', async (t) =>
   }
   assert.equal((await call(server, KV.Txn, { compare: compare(100) })).succeeded, true);
   const inner = { requestTxn: { compare: compare(64) } };
-  await assert.rejects(call(server, KV.Txn, { success: [inner, inner] }), /cover too many keys; allowed: 1000000/);
+  await assert.rejects(call(server, KV.Txn, { success: [inner, inner] }), /cover too many keys: the limit is 1000000/);
   const refuses = (request: object) => assert.rejects(call(server, KV.Txn, request), /cover too many keys/);
   const range = { key: bytes('a/'), rangeEnd: bytes('a0') };
   await refuses({ compare: times(100, { ...range, target: 'VALUE', value: new Uint8Array(1_000) }) });
