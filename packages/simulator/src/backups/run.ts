@@ -113,8 +113,9 @@ class BackupWorkload implements AsyncWorkload {
   pendingReason(): string | undefined {
     const index = (this.#finalIndex ??= this.#world.oracle?.index ?? 0);
     if (this.#phase === 'over') return undefined;
-    if (this.#uploadedIndex < index)
+    if (this.#uploadedIndex < index) {
       return `the backup has reached only index ${this.#uploadedIndex} (expected ${index})`;
+    }
     if (this.#phase === 'uploading') {
       this.#phase = 'restoring';
       void this.#restore(index).then(() => (this.#phase = 'over'));

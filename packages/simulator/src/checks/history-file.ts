@@ -111,8 +111,9 @@ function readOperation(line: string, number: number): Operation {
 
   const [key, value, swapped, invokedMs] = [textOf('key'), textOf('value'), flagOf('swapped'), numberOf('invokedMs')];
   if (key === null) return refuse('the "key" field is required');
-  if ((kind === 'put' || kind === 'swap') && value === null)
+  if ((kind === 'put' || kind === 'swap') && value === null) {
     return refuse(`a ${kind} operation requires the "value" field`);
+  }
   if (kind === 'get' && isAnswered && fields['found'] === undefined) {
     return refuse('a get operation with outcome "ok" requires the "found" field');
   }

@@ -278,8 +278,9 @@ class Run {
       if (known !== member.address) {
         return `${member.name} is registered with address ${known} instead of ${member.address}`;
       }
-      if (raft.leader !== leader.memberId)
+      if (raft.leader !== leader.memberId) {
         return `${member.name} follows member ${raft.leader} instead of the current leader`;
+      }
       const applied = leader.replica?.state.appliedIndex ?? 0;
       if (state.appliedIndex !== applied) {
         return `${member.name} is at applied index ${state.appliedIndex} while the leader is at ${applied}`;

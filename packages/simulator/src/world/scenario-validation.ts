@@ -136,8 +136,9 @@ export function validateOverrides(overrides: unknown): asserts overrides is Part
 /** Describes a conflict between individually valid settings, or returns undefined if there is none. */
 export function contradictionIn(scenario: Scenario): string | undefined {
   const { gets, puts, deletes, swaps, storeClients, storeKeys } = scenario;
-  if (gets + puts + deletes + swaps === 0)
+  if (gets + puts + deletes + swaps === 0) {
     return 'at least one of "gets", "puts", "deletes" and "swaps" must be greater than 0';
+  }
   if (storeClients > 0 && storeKeys === 0) return '"storeKeys" must be greater than 0 when "storeClients" is set';
   if ((scenario.authChanges ?? 0) > 0 && scenario.leaseSecondsMax > 0) {
     return '"authChanges" and "leaseSecondsMax" cannot be used together: set one of them to 0';
