@@ -27,8 +27,14 @@ export function toDiskError(operation: string, path: string, error: unknown, roo
 
 function withAdvice(message: string, systemCode: string, root: string): string {
   if (systemCode === 'ERR_ACCESS_DENIED' && /\bf(?:data)?sync\b/.test(message)) {
-    return `a member must sync its files, which Node.js forbids under --permission: start without that flag, or run a server and use connect() (${message})`;
+    return (
+      'a member requires fsync, which Node.js disables under --permission: ' +
+      `start without that flag, or run a server and use connect() (${message})`
+    );
   }
   if (root === '' || !UNSUPPORTED.has(systemCode)) return message;
-  return `the file system of ${root} cannot hold the log, because it does not support fsync: use a directory on a local disk (${message})`;
+  return (
+    `cannot store the log in ${root} because the file system does not support fsync: ` +
+    `use a directory on a local disk (${message})`
+  );
 }

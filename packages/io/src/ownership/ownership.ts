@@ -93,7 +93,7 @@ export class LockRenewer implements Ownership {
   #onLockLost(): void {
     if (this.#lostError !== undefined) return;
     const detail =
-      'this member has lost the directory: its claim is gone, so another process may use the directory now';
+      'this member has lost the directory lock: the lock file is gone, so another process may be using the directory';
     this.#lostError = new DiskError('denied', 'lock', 'the data directory', detail);
     this.#options.lost(this.#lostError);
   }

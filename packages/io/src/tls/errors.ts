@@ -4,7 +4,7 @@
  */
 
 const NOT_TLS = 'the remote side does not speak TLS';
-const REFUSED = 'the remote side refuses the local certificate';
+const REFUSED = 'the remote side rejected the local certificate';
 
 const REASONS: ReadonlyMap<string, string> = new Map([
   ['ERR_SSL_HTTP_REQUEST', NOT_TLS],
@@ -32,9 +32,9 @@ const UNKNOWN_CA = 'its CA is not in the CA file, or an intermediate certificate
 const CERTIFICATE_REASONS: ReadonlyMap<string, string> = new Map([
   ['INVALID_PURPOSE', 'it is not a client certificate: its key usage lacks clientAuth or digitalSignature'],
   ['CERT_HAS_EXPIRED', 'the certificate or its CA has expired'],
-  ['CERT_NOT_YET_VALID', 'it is not valid yet: check the clocks'],
+  ['CERT_NOT_YET_VALID', 'the validity period has not started yet: check the system clocks'],
   ['CERT_SIGNATURE_FAILURE', 'it was signed by a different CA with the same name'],
-  ['DEPTH_ZERO_SELF_SIGNED_CERT', 'it is self-signed, and not in the CA file'],
+  ['DEPTH_ZERO_SELF_SIGNED_CERT', 'it is self-signed and is not listed in the CA file'],
   ['SELF_SIGNED_CERT_IN_CHAIN', UNKNOWN_CA],
   ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', UNKNOWN_CA],
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNKNOWN_CA],

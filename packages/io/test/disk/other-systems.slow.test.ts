@@ -164,7 +164,7 @@ describe('file disk on other platforms', () => {
       const restore = replace(['fsync'], failing('EINVAL', Number.POSITIVE_INFINITY));
       try {
         await assert.rejects(open({ dir }), (error: Error) => {
-          assert.match(error.message, /the file system of \S+ cannot hold the log.*local disk.*EINVAL/);
+          assert.match(error.message, /cannot store the log in \S+ because the file system .*local disk.*EINVAL/);
           assert.ok(error.message.includes(fs.realpathSync(dir)));
           return true;
         });
