@@ -91,7 +91,7 @@ export function ErrorState({
     <State
       icon="alert"
       tone="bad"
-      title="This could not be loaded"
+      title="Failed to load this content"
       actions={
         onRetry && (
           <Button icon="retry" onClick={onRetry}>

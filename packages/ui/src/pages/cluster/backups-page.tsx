@@ -48,7 +48,7 @@ function backupOf({ members, leaderId }: Overview): BackupView | undefined {
 
 function statsOf({ state, pendingMs, lastUploadMs, earliestMs, verifiedMs }: BackupView): readonly Stat[] {
   const [tone, word] = STATES[state];
-  const pending = pendingMs < PENDING_SHOWN_MS ? undefined : `${formatAge(pendingMs)} of writes are not uploaded`;
+  const pending = pendingMs < PENDING_SHOWN_MS ? undefined : `${formatAge(pendingMs)} of writes not yet uploaded`;
   return [
     { label: 'State', value: word, tone, note: pending ?? (state === 'ok' && 'up to date') },
     { label: 'Last upload', value: lastUploadMs === undefined ? <Unknown /> : <Time at={lastUploadMs} /> },

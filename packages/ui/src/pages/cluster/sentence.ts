@@ -20,7 +20,7 @@ export function healthSentence(overview: Overview): string {
     return `Only ${reachable} of ${formatCount(voters, 'voter')} can be reached from ${nameOf(overview, selfId)}, and a write needs ${quorum}.`;
   }
   if (leaderId === undefined) {
-    return `${reachable} of ${formatCount(voters, 'voter')} are electing one. Requests wait for the result.`;
+    return `${reachable} of ${formatCount(voters, 'voter')} are electing a leader. Requests will wait for the result.`;
   }
   const last = leaderships.at(-1);
   const led = `${nameOf(overview, leaderId)} ${last?.leaderId === leaderId ? `has led for ${formatAge(last.fromAgoMs)}` : 'leads'}`;

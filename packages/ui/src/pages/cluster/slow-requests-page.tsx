@@ -26,14 +26,14 @@ import { nameOf } from './sentence.js';
 const PHASES: Readonly<Record<Phase, { readonly name: string; readonly meaning: string }>> = {
   wait: {
     name: 'Waiting',
-    meaning: "Waiting is for the request's body, a password check, a leader, or a busy member.",
+    meaning: 'Time spent waiting for the request body, a password check, a leader, or a busy member.',
   },
-  disk: { name: 'Disk', meaning: "The member's own disk took that long to store the log." },
+  disk: { name: 'Disk', meaning: "Time spent writing the log to the member's own disk." },
   replication: {
     name: 'Replication',
-    meaning: 'A majority took that long to store the write, or to confirm the read.',
+    meaning: 'Time spent waiting for a majority to store the write or confirm the read.',
   },
-  apply: { name: 'Applying', meaning: 'Reading or changing the store took that long, including earlier writes.' },
+  apply: { name: 'Applying', meaning: 'Time spent reading or changing the store, including applying earlier writes.' },
   response: { name: 'Response', meaning: "A long response is sent at the client's pace." },
 };
 

@@ -48,7 +48,7 @@ export function WorkProblems(): VNode | null {
   if ([queues, schedules, unattendedQueues, failedSchedules].every(({ count }) => count === 0)) return null;
 
   const unattended = `${formatCount(unattendedQueues.count, 'queue has', 'queues have')} waiting jobs and no worker`;
-  const failedRuns = `${formatCount(failedSchedules.count, 'schedule')} failed at the last run`;
+  const failedRuns = `${formatCount(failedSchedules.count, 'schedule')} whose last run failed`;
   const failed = `${formatCount(failedJobs, 'failed job')} in ${formatCount(queues.count, 'queue')}`;
   const missed = `${formatCount(schedules.count, 'schedule has', 'schedules have')} missed a run`;
   return (

@@ -75,8 +75,8 @@ export function toastWithUndo(text: string, scope: Scope, revision: number): voi
   const undo = async (): Promise<void> => {
     const { restored, skipped } = await restore({ ...scope, revision: revision - 1, seenRevision: revision });
     const left =
-      `Restored ${formatCount(restored, 'key')}, but skipped ${formatCount(skipped, 'key')} ` +
-      'with a lease or a TTL, or under quorate/. See History for their values.';
+      `Restored ${formatCount(restored, 'key')} and skipped ${formatCount(skipped, 'key')}. ` +
+      'Undo skips keys that had a lease or TTL and keys under quorate/. See History for their values.';
     toast(skipped === 0 ? 'Undone.' : left, { isError: skipped > 0 });
   };
   toast(text, { undo });

@@ -69,7 +69,7 @@ function Empty({ prefix, revision }: ListingQuery): VNode {
 
   if (revision !== undefined) return <NothingFound title={`No key was here at ${atRevision(revision)}`} />;
   if (session.value?.isRoot === false) {
-    return <NothingYet icon="key" title="No key here that you may read" actions={history} />;
+    return <NothingYet icon="key" title="There are no keys here that you can read" actions={history} />;
   }
   if (prefix.base64 !== '') {
     return <NothingYet icon="folder" title="No key begins with this prefix" actions={history} />;

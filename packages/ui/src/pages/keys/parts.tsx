@@ -30,7 +30,7 @@ export function KeyOrPrefixName({ place: { prefix, key } }: { readonly place: Ke
 export function Author({ user }: Authorship): VNode {
   if (user !== undefined) return <KeyText value={user} />;
   const reason = session.value?.isAuthEnabled
-    ? 'No user made this change, or the record of it has been dropped.'
+    ? 'This change was not made by a user, or its author is no longer recorded.'
     : 'Authentication is disabled.';
   return (
     <span class="muted" title={reason}>
@@ -42,10 +42,7 @@ export function Author({ user }: Authorship): VNode {
 export function ChangeTime({ dateMs }: Authorship): VNode {
   if (dateMs !== undefined) return <Time at={dateMs} />;
   return (
-    <span
-      class="muted"
-      title="This member knows the time only of changes that it saw as they were made. Another member may know it."
-    >
+    <span class="muted" title="This member did not record the time of this change. Another member may have.">
       not known
     </span>
   );

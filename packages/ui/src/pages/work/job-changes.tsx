@@ -118,7 +118,7 @@ export function AddJob(props: {
       priority,
     });
 
-    toast('The job is added.');
+    toast('Job added.');
     setParams({ job: id, state: delayMs > 0 ? 'delayed' : 'waiting', after: undefined });
     await props.onAdded();
   };

@@ -29,7 +29,7 @@ const RENDERED_CHARS_MAX = 20_000;
 const SUCCESS_MESSAGES: Readonly<Record<JobChange, string>> = {
   retry: 'The job is back in the queue.',
   promote: 'The job can start now.',
-  remove: 'The job is removed.',
+  remove: 'Job removed.',
 };
 
 function indented(json: string): string {

@@ -121,7 +121,7 @@ function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: 
     if (!(await confirm({ title: 'Revoke this lease?', body, action, danger: true }))) return;
 
     await call('lease/revoke', { id, keyCount });
-    toast('The lease is revoked.');
+    toast('Lease revoked.');
     close();
     await onChange();
   };

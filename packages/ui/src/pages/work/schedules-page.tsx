@@ -144,7 +144,7 @@ function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
 
   if (processes.length > 0) return null;
   const title = interrupted ? (
-    'A run lost its process and is waiting to be retried.'
+    'A run was interrupted and is waiting to be retried.'
   ) : missedAt === undefined ? (
     'No process is running this schedule.'
   ) : (
@@ -239,7 +239,7 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
   const apply = async (change: 'trigger' | 'pause' | 'resume'): Promise<void> => {
     await call('schedule/change', { name, change });
     if (change === 'trigger') {
-      toast(shown?.processes.length ? 'The run is requested.' : 'The run is requested, and waits for a process.');
+      toast(shown?.processes.length ? 'Run requested.' : 'Run requested. It will start when a process is available.');
     }
     await Promise.all([found.reload(), onChange()]);
   };
@@ -280,7 +280,7 @@ export function SchedulesPage(): VNode {
   const schedules = useCall('schedules', namesRequest(), LIST_POLLING);
   const summary = summaryOf(schedules.data, {
     overdue: ({ missedAt }) => missedAt !== undefined,
-    'failed at the last run': ({ runs }) => runs[0]?.error !== undefined && runs[0].attempt !== 0,
+    'whose last run failed': ({ runs }) => runs[0]?.error !== undefined && runs[0].attempt !== 0,
     'missed the last run': ({ runs }) => runs[0]?.attempt === 0,
     paused: ({ paused }) => paused,
   });
