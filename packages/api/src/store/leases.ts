@@ -70,10 +70,12 @@ export class Leases {
   ): Promise<Lease> {
     const checked = this.#dialect.options('grant', typeof time === 'number' ? options : time, GRANT_CHECKS);
     const { ttlMs, id = 0n, keepAlive = true } = checked;
-    if (typeof time === 'number' && ttlMs !== undefined)
+    if (typeof time === 'number' && ttlMs !== undefined) {
       throw invalid('grant() accepts a TTL in seconds or the "ttlMs" option, not both');
-    if (typeof time !== 'number' && ttlMs === undefined)
+    }
+    if (typeof time !== 'number' && ttlMs === undefined) {
       throw invalid('grant() requires a time to live: set the "ttlMs" option');
+    }
     const ttlSeconds = typeof time === 'number' ? checkSeconds('ttlSeconds', time) : Math.ceil((ttlMs ?? 0) / 1000);
 
     const granted = await this.#backend.grant(ttlSeconds, { ...checked, id, keepAlive });

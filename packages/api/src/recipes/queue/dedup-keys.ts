@@ -31,8 +31,9 @@ const stores = new WeakMap<BasicStore, { readonly period: Period; readonly queue
 export function retryLimiter(store: BasicStore): (bounds: Bounds) => Bounds {
   const period = new Period(store.clock, LIFETIME_MS);
   return (bounds) => {
-    if (period.isOver)
+    if (period.isOver) {
       throw new StoreError('timeout', 'rejected', 'cannot retry the write: its deduplication key may have expired');
+    }
     return { ...bounds, deadlineMs: Math.min(bounds.deadlineMs ?? LIFETIME_MS, LIFETIME_MS) };
   };
 }
