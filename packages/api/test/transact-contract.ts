@@ -89,7 +89,7 @@ export function testTransactions(opened: () => Opened): void {
       let runs = 0;
       await store.transact(async (tx) => {
         const page = await tx.range({ prefix, limit: 1 });
-        assert.throws(() => page.count, /count is unavailable/);
+        assert.throws(() => page.count, /`count` is unavailable/);
         if (++runs === 1) await other.txn().do(change).commit();
         assert.deepEqual(await tx.range({ prefix, limit: 1 }), page);
         tx.put('app/part', '');
