@@ -85,7 +85,7 @@ test('a failed write is not retried, and the next write goes to another member',
   assert.equal((await store.kv.range({ prefix: '' })).count, 1);
 });
 
-test('watches share one HTTP request without losing or repeating events when more are added', async (t) => {
+test('adding watches to a shared HTTP request does not lose or repeat events', async (t) => {
   const { network, watch, put } = await setUp(t);
   const written = [await put('a')];
   const readers = [];

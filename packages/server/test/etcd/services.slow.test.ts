@@ -336,7 +336,7 @@ class PausingStream implements Duplex<unknown, unknown> {
   }
 }
 
-test('the operation limit bounds the nesting depth of transactions', async (t) => {
+test('the limit on operations per transaction also limits the nesting depth', async (t) => {
   const server = await runEtcd(t);
   let nested: MessageInit<RequestOp> = { requestPut: { key: bytes('deep') } };
   for (let depth = 1; depth < 128; depth += 1) nested = { requestTxn: { success: [nested] } };

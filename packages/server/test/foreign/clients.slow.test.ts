@@ -214,16 +214,16 @@ function etcd3({ endpoint, certificate, password }: Login, caFile: string): Etcd
 test('third-party clients authenticate with certificates, passwords or both', async (t) => {
   const members = await guarded(t);
 
-  await t.test('etcdctl', async (t) => {
+  await t.test('etcdctl can authenticate', async (t) => {
     if (optionalTool(t, 'etcdctl')) await checkEtcdctl('etcdctl', members);
   });
 
-  await t.test('etcdctl 3.7', async (t) => {
+  await t.test('etcdctl 3.7 can authenticate', async (t) => {
     const file = newEtcdTool(t, 'etcdctl');
     if (file !== undefined) await checkEtcdctl(file, members);
   });
 
-  await t.test('Node.js: etcd3', async (t) => {
+  await t.test('the Node.js client etcd3 can authenticate', async (t) => {
     for (const [index, login] of loginsOf(members).entries()) {
       const client = etcd3(login, members.caFile);
       t.after(() => client.close());

@@ -156,7 +156,7 @@ test('a member with an older protocol version is shown as reachable without bein
   assert.deepEqual([overview.health.reachable, overview.members[2]?.protocolVersion, received.callCount()], [3, 4, 0]);
 });
 
-test('a hung member is marked unresponsive after several polls without delaying every poll', async (t) => {
+test('a hung member is marked unresponsive after it misses several polls', async (t) => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-rounds-'));
   const member = await open({ dir: root });
   await member.ready();

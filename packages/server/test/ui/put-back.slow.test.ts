@@ -121,7 +121,7 @@ test('a restore preview stops when it reaches its time limit', async (t) => {
   assert.deepEqual([isMore, counts.changed], [true, 1]);
 });
 
-test("a deleted queue's jobs are restored with their remaining delays", async (t) => {
+test('restoring a deleted queue preserves the remaining delay of each job', async (t) => {
   const { page, store } = await started(t, {});
   const queue = store.queue('q');
   const delays = { day: 86_400_000, month: 30 * 86_400_000 };

@@ -120,7 +120,7 @@ test('lock errors have the gRPC code Unknown, as in etcd', async (t) => {
   await assertEtcdError(call(server, Leader, { name: NAME }), 'ElectionNoLeader');
 });
 
-test('an elected leader can proclaim and resign, and the next candidate takes over', async (t) => {
+test('the next candidate takes over when the elected leader resigns', async (t) => {
   const server = await runEtcd(t);
   for (const id of [1n, 2n]) await lease(server, id);
   const won = await call(server, Campaign, { name: NAME, lease: 1n, value: bytes('one') });

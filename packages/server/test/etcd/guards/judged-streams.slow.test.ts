@@ -106,7 +106,7 @@ describe('stream authorization', () => {
     watching.stream.cancel();
   });
 
-  it('an idle watch stream requires a login as soon as authentication is enabled', async (t) => {
+  it('an idle, unauthenticated watch is cancelled when authentication is enabled', async (t) => {
     const server = await runEtcd(t);
     const watching = new WatchCall(server);
     watching.create({ key: bytes('shared'), progressNotify: true });

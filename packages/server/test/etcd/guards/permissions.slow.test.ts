@@ -43,7 +43,7 @@ describe('permissions for every call over every protocol', () => {
 });
 
 describe('streams', () => {
-  it('a denied watch is reported in a response message, as in etcd', async (t) => {
+  it('a watch without permission gets its error in a response message, as in etcd', async (t) => {
     const server = await runEtcd(t);
     const tokens = await setUpAuth(server);
     const expectations: readonly (readonly [TokenCaller, string])[] = [

@@ -66,7 +66,7 @@ async function askWithoutReading({ address }: RunningEtcd, path: string, body: s
   return socket;
 }
 
-test('JSON clients that stop reading time out without delaying other clients', async (t) => {
+test('stalled JSON clients time out without delaying other clients', async (t) => {
   const givenUp = t.mock.method(JsonSender.prototype, 'abort').mock;
   const server = await runEtcd(t, { budget: { unreadBytesMax: 1_000_000 }, unreadMs: 1000 });
   for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));

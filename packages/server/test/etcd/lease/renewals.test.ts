@@ -69,7 +69,7 @@ class Member {
   }
 }
 
-test('only a fraction of frequent lease renewals are written to the Raft log', () => {
+test('most renewals skip the Raft log when a lease is renewed frequently', () => {
   const member = new Member();
   for (let ms = 0; ms < 9_000; ms += 90) assert.equal(member.renew(ms), '9 s');
   assert.deepEqual([member.logged, member.reads], [10, 0]);

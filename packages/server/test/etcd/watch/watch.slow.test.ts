@@ -401,7 +401,7 @@ test('an idle watch gets progress notifications on compaction and on shutdown', 
   assert.deepEqual(await progress(), [1, 20, 0]);
 });
 
-test('cancelling ends a watch permanently, and unknown watch ids are ignored', async (t) => {
+test('a cancelled watch gets no more events, and cancelling an unknown watch id has no effect', async (t) => {
   const server = await runEtcd(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
