@@ -35,8 +35,9 @@ export class SocketFile {
     const { hasSocketFiles, hasProc } = operatingSystem(platform);
     // Windows has named pipes instead. Node.js cannot stop another user from taking the name of a pipe while no host
     // runs.
-    if (!hasSocketFiles)
+    if (!hasSocketFiles) {
       throw invalidArgument('option "shared" does not work on Windows: run a server and use connect()');
+    }
 
     const bytes = Buffer.byteLength(dir);
     if (bytes > DIR_BYTES_MAX && !hasProc) {
