@@ -321,7 +321,7 @@ describe('node platform', () => {
     assert.ok(neighbour.every((byte) => byte === 3));
   });
 
-  test('allocate() rejects a byte count that is not a non-negative integer', () => {
+  test('allocate() rejects a negative or non-integer byte count', () => {
     for (const bytes of [Number.NaN, -1, 0.5, Number.POSITIVE_INFINITY, undefined, '5', null]) {
       assert.throws(() => nodePlatform.allocate(bytes as number), RangeError);
     }

@@ -210,7 +210,7 @@ describe('file disk on other platforms', () => {
       }
     }));
 
-  test('removing a file keeps the content of its other hard links', () =>
+  test('removing a file does not affect other hard links to it', () =>
     withDisk(async (disk, folder) => {
       const sizeBytes = 9 * 1024 * 1024;
       assert.equal(await finish((done) => disk.create('log', sizeBytes, done)), undefined);

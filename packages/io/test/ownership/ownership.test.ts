@@ -72,7 +72,7 @@ describe('the holder of a shared directory', () => {
     assert.equal(held.folder.mayBeLost, false);
   });
 
-  test('[D2] treats its lock as permanently lost even if the lock file reappears', () => {
+  test('[D2] does not regain a lost lock even if the lock file reappears', () => {
     const held = new Held();
     held.isThere = false;
     const answers: (string | undefined)[] = [];

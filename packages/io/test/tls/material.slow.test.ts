@@ -58,7 +58,7 @@ function authority(days: number): string {
   return makeCertificate({ commonName: `CA ${days}`, use: 'ca', days }).cert;
 }
 
-test('the reported expiry date is the earliest one, ignoring CAs that have already expired', async (t) => {
+test('the earliest certificate expiry date is reported, ignoring CAs that have already expired', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('a', 'server');
   const soon = authority(1);
