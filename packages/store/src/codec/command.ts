@@ -277,7 +277,7 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
     throw new StoreCodecError(`${operation.kind} command does not match its declared version ${version}`);
   }
   if ((classifyPuts(operation) === 'timed') !== (timeMs !== undefined)) {
-    throw new StoreCodecError('command timestamp is missing or unexpected');
+    throw new StoreCodecError('a command must have a timestamp if and only if its operation requires one');
   }
   return command;
 }

@@ -212,20 +212,22 @@ function checkUpdate(
     throw new StoreCodecError('bounds are only allowed on an increment');
   }
   if (tokens !== undefined && (tokens === 0 || slots !== undefined || computation !== undefined)) {
-    throw new StoreCodecError('a token bucket requires at least one token, and cannot have slots or a computed value');
+    throw new StoreCodecError(
+      'a token bucket requires at least one token and cannot be combined with "slots" or "computation"',
+    );
   }
   if (slots !== undefined && (slots === 0 || computation !== undefined)) {
-    throw new StoreCodecError('a rate limit requires at least one slot, and cannot have a computed value');
+    throw new StoreCodecError('a rate limit requires at least one slot and cannot be combined with "computation"');
   }
 
   if (ignoreValue || ignoreLease) {
-    throw new StoreCodecError('a put with an update cannot use ignoreValue or ignoreLease');
+    throw new StoreCodecError('a put cannot combine "update" with "ignoreValue" or "ignoreLease"');
   }
   if ((lease === NO_LEASE) !== (ttlMs === 0)) {
     throw new StoreCodecError('an update must specify both a TTL and a lease id, or neither');
   }
   if (computation === undefined && ttlMs === 0) {
-    throw new StoreCodecError('an update requires a computed value or a TTL');
+    throw new StoreCodecError('an update must specify "computation" or "ttlMs"');
   }
 }
 
