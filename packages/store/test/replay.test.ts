@@ -28,7 +28,7 @@ describe('the log replay fast path', () => {
     assert.equal(replayed.stateHash(), applied.stateHash());
   });
 
-  test('leaves all other commands to apply()', () => {
+  test('falls back to apply() for commands other than plain puts', () => {
     const store = fresh();
     const limits = { keyBytesMax: 9, valueBytesMax: 9, keysMax: 9 };
     for (const command of [

@@ -306,7 +306,7 @@ test('[K1] [K2] [K3] [K4] [K5] the store matches the reference model under rando
 
 const anyUnalarming = anyCommand.filter(({ operation }) => operation.kind !== 'alarm');
 
-test('[E16] after a complete sweep only readable versions are left', () => {
+test('[E16] garbage collection leaves only the key versions that can still be read', () => {
   fc.assert(
     fc.property(fc.array(anyUnalarming, { maxLength: 40, size: 'max' }), (commands) => {
       const store = new Store(platform, OPTIONS);

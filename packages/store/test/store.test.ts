@@ -68,7 +68,7 @@ test('[E2] writes start at revision 2, and each command that changes keys adds e
   assert.equal(store.revision, 3);
 });
 
-test('[E2] after a delete the next put has version 1 and a new create revision', () => {
+test('[E2] a key that is deleted and recreated has version 1 and a new create revision', () => {
   const store = open('a', 'a');
   assert.deepEqual(show(read(store, 'a').keyValues), ['a=value of a 2/3/2']);
   apply(store, del('a'));
@@ -76,7 +76,7 @@ test('[E2] after a delete the next put has version 1 and a new create revision',
   assert.deepEqual(show(read(store, 'a').keyValues), ['a=again 5/5/1']);
 });
 
-test('[E3] reads succeed back to and including the compacted revision, but not at future revisions', () => {
+test('[E3] a read fails at a revision that is in the future or before the compacted revision', () => {
   const store = open('a', 'a', 'a');
   assert.deepEqual(show(read(store, 'a', undefined, { revision: 3 }).keyValues), ['a=value of a 2/3/2']);
   refusedWith(store.range(range('a', undefined, { revision: 5 })), 'future-revision');
@@ -103,7 +103,7 @@ test('[E5] `count` ignores the limit and filters, and `more` indicates further r
   assert.deepEqual(show(read(store, 'a', undefined, { keysOnly: true }).keyValues), ['a= 2/2/1']);
 });
 
-test('[E6] sorting by a non-key field defaults to ascending, and the limit applies after sorting', () => {
+test('[E6] a range read can be sorted by a field other than the key, in ascending order by default', () => {
   const store = new Store(platform);
   for (const [key, value] of [
     ['a', '3'],
@@ -138,7 +138,7 @@ test('[E9] a put rejects an unknown lease and invalid uses of ignoreValue or ign
   assert.deepEqual(show(read(store, 'a').keyValues), ['a=value of a 2/3/2']);
 });
 
-test("[E10] a transaction's longest list counts towards the operation limit, and nested ones get the rest", () => {
+test('[E10] operations in nested transactions count towards the operation limit', () => {
   const store = new Store(platform, { txnOperationsMax: 3 });
   const three = [range('a'), range('b'), range('c')];
   assert.equal(apply(store, txn([], three)).kind, 'txn');
@@ -147,7 +147,7 @@ test("[E10] a transaction's longest list counts towards the operation limit, and
   refusedWith(apply(store, txn([], [txn([], three)])), 'too-many-operations');
 });
 
-test('[E11] a branch cannot put a key twice or put a key that it deletes, but branches can overlap', () => {
+test('[E11] a transaction branch cannot put the same key twice, or both put and delete it', () => {
   const store = new Store(platform);
   const refused = (...operations: Parameters<typeof txn>[1]): void =>
     refusedWith(apply(store, txn([], operations)), 'duplicate-key');
@@ -160,7 +160,7 @@ test('[E11] a branch cannot put a key twice or put a key that it deletes, but br
   assert.equal(apply(store, txn([], [txn([], [put('b', '1')], [put('b', '2')])])).kind, 'txn');
 });
 
-test('[E11] the delete wins where etcd allows putting and deleting a key in one revision', () => {
+test('[E11] a key ends up deleted if one nested transaction puts it and the next deletes it, as in etcd', () => {
   const store = open('a');
   const operation = txn([], [txn([], [put('a', 'new')]), txn([], [del('a')])]);
   const { response, events } = store.apply({ operation, limits: undefined });
@@ -179,7 +179,7 @@ test('[E11] the delete wins where etcd allows putting and deleting a key in one 
   assert.equal(hashOf(load(serialise(frozen))), hashOf(store));
 });
 
-test('[E11] keys in an open-ended delete range can be put in the same transaction, as in etcd', () => {
+test('[E11] a transaction can put a key inside an open-ended range that it deletes, as in etcd', () => {
   const store = open('a', 'b');
   const { events } = store.apply({
     operation: txn([], [put('c', '1'), del('b', '\0'), put('b', 'new'), txn([], [del('c', '\0')])]),
@@ -206,7 +206,7 @@ test('[E11] keys in an open-ended delete range can be put in the same transactio
   }
 });
 
-test('a transaction rolls back if it uses ignoreValue on a key that it deleted (etcd panics)', () => {
+test('a transaction rolls back if it deletes a key and then puts that key with `ignoreValue`', () => {
   const store = open('a', 'b');
   const before = [store.stateHash(), store.bytes];
   refusedWith(apply(store, txn([], [del('a', '\0'), put('b', '', { ignoreValue: true })])), 'key-not-found');
@@ -215,7 +215,7 @@ test('a transaction rolls back if it uses ignoreValue on a key that it deleted (
   assert.equal(apply(store, txn([], [put('b', '', { ignoreValue: true }), del('b', '\0')])).kind, 'txn');
 });
 
-test("[E12] a transaction checks a put's key, its lease, then ranges; a lone put checks the lease first", () => {
+test('[E12] a request with several problems fails with the same error as in etcd', () => {
   const store = open('a');
   const keeping = put('none', '', { ignoreValue: true, lease: 7n });
   refusedWith(apply(store, keeping), 'lease-not-found');
@@ -226,7 +226,7 @@ test("[E12] a transaction checks a put's key, its lease, then ranges; a lone put
   );
 });
 
-test('a negative revision means latest, but fails as compacted inside a transaction, as in etcd', () => {
+test('negative read revisions are handled as in etcd, both inside and outside transactions', () => {
   const store = open('a');
   assert.equal(read(store, 'a', undefined, { revision: -7 }).count, 1);
   assert.equal(apply(store, txn([], [reading(-1)])).kind, 'txn');
@@ -235,7 +235,7 @@ test('a negative revision means latest, but fails as compacted inside a transact
   refusedWith(apply(store, txn([], [reading(-1)])), 'compacted');
 });
 
-test('[E12] comparisons see the initial state, reads see earlier writes, and missing keys compare as zero', () => {
+test("[E12] a transaction's own writes are visible to its reads, but not to its comparisons", () => {
   const store = open('a');
   const inner = txn(
     [{ key: 'b', rangeEnd: undefined, result: 'greater', target: 'version', operand: 0 }],
@@ -266,7 +266,7 @@ test('[B77] [B81] reading a compacted or future revision fails the whole transac
   assert.equal(apply(store, txn([], [range('a')], [range('a', undefined, { revision: 2 })])).kind, 'txn');
 });
 
-test('[E13] each operation in a transaction reports the revision so far, and a nested transaction reports 0', () => {
+test('[E13] each operation in a transaction reports the revision at the time it ran', () => {
   const operations = [range('a'), put('b', ''), range('a'), del('c'), txn([], [])];
   const response = apply(open('a'), txn([], operations)) as TxnResponse;
   assert.deepEqual(
@@ -276,7 +276,7 @@ test('[E13] each operation in a transaction reports the revision so far, and a n
   assert.equal(response.revision, 3);
 });
 
-test('[E16] compaction rejects already compacted and future revisions', () => {
+test('[E16] compaction fails for a revision that is already compacted or in the future', () => {
   const store = open('a', 'b');
   assert.deepEqual(apply(store, compact(2)), { kind: 'compact', revision: 3 });
   refusedWith(apply(store, compact(2)), 'compacted');
@@ -284,7 +284,7 @@ test('[E16] compaction rejects already compacted and future revisions', () => {
   assert.equal(store.compactRevision, 2);
 });
 
-test("[B76] compacting at a delete's revision keeps the tombstone until the next compaction", () => {
+test('[B76] a tombstone at the compacted revision is kept until the next compaction', () => {
   const store = open('a');
   apply(store, del('a'));
   const stored = (): string => Buffer.from(serialise(store.freeze())).toString('latin1');
@@ -296,7 +296,7 @@ test("[B76] compacting at a delete's revision keeps the tombstone until the next
   assert.ok(stored().includes('a'));
 });
 
-test('a tombstone below the compacted revision disappears with its key, even before the sweep', () => {
+test('a key deleted before the compacted revision is invisible even before garbage collection', () => {
   const store = open('a', 'b');
   apply(store, del('a'));
   apply(store, put('b', 'x'));
@@ -324,7 +324,7 @@ test('[E21] a delete event contains only the key, the revision and the previous 
   assert.deepEqual(store.apply({ operation: put('a', ''), limits: undefined }).events, []);
 });
 
-test('key size, value size and key count limits are checked in that order, and only for executed puts', () => {
+test('a put checks the key size, value size and key count limits, in that order', () => {
   const store = open('a', 'b');
   const limits = { keyBytesMax: 2, valueBytesMax: 3, keysMax: 2 };
   refusedWith(apply(store, put('long', 'long'), limits), 'key-too-long');
@@ -349,7 +349,7 @@ test('exceeding the key count limit in mid-transaction rolls back the whole tran
   assert.deepEqual([hashOf(store), store.revision, store.bytes, store.historyBytes, store.keyCount], before);
 });
 
-test('revisions beyond 32 bits survive commands, snapshots and reads', () => {
+test('revision numbers larger than 32 bits work in commands, snapshots and reads', () => {
   const far = 2 ** 45;
   const source = serialise(open('a').freeze());
   // Patch the snapshot's header to hold the very large revision `far`, and recompute the checksum.

@@ -155,7 +155,7 @@ function asAnna(store: Store): Author {
   return { user: 'anna', revision: store.auth.revision };
 }
 
-test('requests and commands are authorized according to the rules at every nesting depth', () => {
+test('authorization rules apply to operations at every nesting depth', () => {
   fc.assert(
     fc.property(anyPermissions, anyOperation, (permissions, operation) => {
       const store = guarded(permissions);
@@ -169,7 +169,7 @@ test('requests and commands are authorized according to the rules at every nesti
   );
 });
 
-test('a command with an author round-trips, and the leader can still timestamp it', () => {
+test('a command with an author can be encoded, timestamped and decoded', () => {
   const anyAuthor = fc.oneof(
     fc.record({ user: fc.constantFrom('', 'anna'), revision: fc.nat(300) }, { noNullPrototype: true }),
     fc.constant(SYSTEM),
@@ -193,7 +193,7 @@ describe('users and roles', () => {
     { change: 'grant-role', user: 'root', role: 'root' },
   ];
 
-  it('follow etcd in their error codes and auth revision numbers', () => {
+  it('have the same error codes and auth revision numbers as in etcd', () => {
     const store = new Store(platform);
     const enable: AuthChange = { change: 'enable', tokenKey: TOKEN_KEY };
     assert.equal(refusalOf(store, enable), 'root-user-missing');
@@ -231,7 +231,7 @@ describe('users and roles', () => {
     assert.equal(store.auth.revision, 7);
   });
 
-  it('authorize a command using the permissions in effect when it is applied', () => {
+  it('are checked at the time a command is applied', () => {
     const store = guarded([{ type: 'write', key: 'a', rangeEnd: undefined }]);
     const put: Command = { operation: putOf('a', Uint8Array.of(2)), limits: undefined };
     const codeOf = (author: Author | undefined): string | undefined => {
@@ -250,7 +250,7 @@ describe('users and roles', () => {
     assert.equal(codeOf(SYSTEM), undefined);
   });
 
-  it('are included in snapshots from cluster version 3, while older versions keep the old format', () => {
+  it('are included in snapshots starting with cluster version 3', () => {
     const store = new Store(platform);
     store.raiseClusterVersion(2);
     assert.equal(serialise(store.freeze())[4], 3);
@@ -269,7 +269,7 @@ describe('users and roles', () => {
   });
 });
 
-test('the put fast path enforces the same permissions and records the same author as apply()', () => {
+test('the fast path for puts enforces the same permissions as apply()', () => {
   const anyUser = fc.constantFrom('anna', 'anne', 'ann', 'root', '', undefined);
   const damage = fc.option(fc.tuple(fc.nat(16), fc.constantFrom(0, 1, 2, 3, 4, 0x80)), { freq: 2 });
   const puts = fc.array(fc.tuple(anyKey, anyUser, fc.constantFrom(0, 0, 1), damage), { maxLength: 12 });

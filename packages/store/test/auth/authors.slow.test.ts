@@ -79,7 +79,7 @@ function userAt(revision: number): string | undefined {
   return revision % 7 === 0 ? undefined : `user ${revision % 1000}`;
 }
 
-test('the author log evicts its oldest entries when full, and the rest survive a reload', () => {
+test('the author log evicts its oldest entries when full', () => {
   const authors = new Authors(platform);
   const last = 1_200_000;
   for (let revision = 2; revision <= last; revision += 1) {
@@ -128,7 +128,7 @@ test('malformed author blocks are rejected', () => {
   assert.deepEqual(Authors.load(platform, [Uint8Array.of(2, 0, 1, 97)], 7).usersOf([3]), ['a']);
 });
 
-test('authorizing a lease scans no keys if they all lie within one permitted range', () => {
+test('a lease permission check skips the key scan if one permitted range covers all attached keys', () => {
   const state: AuthState = {
     isEnabled: true,
     revision: FIRST_AUTH_REVISION,

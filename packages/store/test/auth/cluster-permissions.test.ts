@@ -34,7 +34,7 @@ function allowedAfter(grant: AuthChange): readonly string[] | string {
   ).map(({ kind }) => kind);
 }
 
-test('a cluster permission grants only its own action', () => {
+test('a cluster permission such as "backup" does not allow any other action', () => {
   assert.deepEqual(allowedAfter(grantOf('backup', BACKUP)), ['backup']);
   assert.deepEqual(
     allowedAfter(grantOf('backup', { type: 'read', key: 'quorate:monitor', rangeEnd: 'quorate:monitor' })),
@@ -42,7 +42,7 @@ test('a cluster permission grants only its own action', () => {
   );
 });
 
-test('a role name, a key permission or a grant in an old log never confers a cluster permission', () => {
+test("neither a role's name nor a key permission confers a cluster permission", () => {
   assert.deepEqual(allowedAfter(grantOf('backup', { ...BACKUP, key: '\0', rangeEnd: '\0' })), ['watch']);
   assert.deepEqual(allowedAfter(grantOf('backup', { ...BACKUP, rangeEnd: undefined })), ['watch']);
   assert.equal(allowedAfter({ change: 'grant-permission', role: 'backup', ...BACKUP }), 'auth-invalid');

@@ -38,7 +38,7 @@ function setUp() {
   return { attach, check, deleteLazily };
 }
 
-test('authorization of a large lease is deferred until apply, and the result is then cached', () => {
+test('the permission check for a lease with many keys runs at apply time, and its result is cached', () => {
   const { attach, check } = setUp();
   assert.equal(check(RENEW, 'denied'), 'permission-denied after few');
   assert.equal(check(RENEW), 'allowed after all');
@@ -51,7 +51,7 @@ test('authorization of a large lease is deferred until apply, and the result is 
   assert.equal(check(RENEW, 'allowed'), 'permission-denied after none');
 });
 
-test('a denial stays cached during a lazy deletion, and the next deletion can invalidate it', () => {
+test('a cached "permission denied" for a lease is cleared when the forbidden key is deleted', () => {
   const { attach, check, deleteLazily } = setUp();
   attach('z');
   deleteLazily('b', 'c');
@@ -83,7 +83,7 @@ test("a role's key ranges are built once and shared by all users with that role"
   assert.equal(mock.callCount(), state.roles.size);
 });
 
-test('role ranges are merged only after enough lookups, and only recent unions stay cached', (t) => {
+test("the key ranges of a user's roles are merged and cached only after many lookups", (t) => {
   const unions = new RoleUnionCache();
   const keys = Array.from({ length: CACHED_RANGES_MAX }, (_, at) => ({ key: `k${at}`, rangeEnd: undefined }));
   const large = new KeyRanges(keys);

@@ -48,7 +48,7 @@ function judgeAt(
   return (demand) => judge.refusalOf({ user: 'anna', revision: STATE.revision }, demand) === undefined;
 }
 
-test("from cluster version 4, a recipe's record requires permission on every key in its name", () => {
+test("from cluster version 4, a recipe's internal key inherits the permissions of the keys it refers to", () => {
   const rows: readonly (readonly [key: string, permitted: string])[] = [
     ['quorate/limits/app/calls/0', 'read write'],
     ['quorate/schedules/news/digest/last', 'read'],
@@ -75,14 +75,14 @@ test("from cluster version 4, a recipe's record requires permission on every key
   }
 });
 
-test("from cluster version 5, a queue's records require permission on the queue's name", () => {
+test("from cluster version 5, permission on a queue's name grants access to the queue's internal keys", () => {
   const found = [4, 5].flatMap((version) =>
     ['app', 'pay'].map((name) => judgeAt(version)(putOf(`quorate/queues/${name}/jobs/`, VALUE))),
   );
   assert.deepEqual(found, [false, false, true, false]);
 });
 
-test('a rate limit check requires read and write permission on all slots of the limit', () => {
+test("a rate limit check requires read and write permission on all of the rate limit's keys", () => {
   const update = { computation: undefined, ttlMs: 1, slots: 5 };
   const prefixes = [
     'quorate/limits/app/calls/',
@@ -97,7 +97,7 @@ test('a rate limit check requires read and write permission on all slots of the 
   );
 });
 
-test("a once marker can join a marker-only lease without a scan, but not another user's ordinary lease", () => {
+test("an idempotency marker cannot be attached to a lease that holds another user's ordinary keys", () => {
   const markers = ['quorate/once/app/x#r', 'quorate/once/pay/y#r'];
   const put = putOf('quorate/once/app/z#r', VALUE, { lease: 7n });
   const visits = { count: 0 };
@@ -107,7 +107,7 @@ test("a once marker can join a marker-only lease without a scan, but not another
   assert.equal(judgeAt(4, markers)(putOf('app/z', VALUE, { lease: 7n })), false);
 });
 
-test('any key can join a lease whose keys were all deleted, even if its key span is stale', () => {
+test('a key can be attached to a lease whose previous keys were all deleted', () => {
   for (const key of ['app/old', 'quorate/once/app/old#r']) {
     const leases = { keysOf: () => [], span: () => ({ key, rangeEnd: `${key}\0` }), ids: () => [7n] };
     const put = putOf('app/new', VALUE, { lease: 7n });
@@ -118,7 +118,7 @@ test('any key can join a lease whose keys were all deleted, even if its key span
   }
 });
 
-test('a once marker does not give the other keys in its transaction access to its lease', () => {
+test('an idempotency marker does not exempt other keys in its transaction from lease permission checks', () => {
   const success = ['quorate/once/app/a#r', 'app/a'].map((key) => putOf(key, VALUE, { lease: 7n }));
   const may = judgeAt(4, ['quorate/once/pay/a#r']);
   assert.equal(may({ kind: 'txn', compares: [], success: success.slice(0, 1), failure: [] }), true);

@@ -156,7 +156,7 @@ function pagesOf<Page extends { readonly next: string | undefined }>(
   return pages;
 }
 
-test('folders and their sizes match a plain listing of the readable keys', () => {
+test('folder listings and sizes are consistent with the keys that the user can read', () => {
   check(({ world, view, prefix, separators, revision, limit, workMax }) => {
     const expected = new Map<string, { isFolder: boolean; keys: number; bytes: number }>();
     for (const [name, { value }] of world.at(revision, prefix)) {
@@ -269,7 +269,7 @@ test('the history of a prefix or key lists changes to readable keys only, newest
   });
 });
 
-test('search is case-insensitive, and scans long values incrementally to find a match anywhere', () => {
+test('a case-insensitive search finds a match anywhere in a long value', () => {
   const store = new Store(platform);
   const sought = Buffer.from('GRÜN (€)').toString('latin1');
   const offsets = [0, 4090, 4096, 1_000_000];

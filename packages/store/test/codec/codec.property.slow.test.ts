@@ -130,7 +130,7 @@ test('commands and responses round-trip through the codec', () => {
   );
 });
 
-test('any field value in a command or response either round-trips or is rejected', () => {
+test('the codec either rejects or round-trips a command or response with a randomly corrupted field', () => {
   fc.assert(
     fc.property(anyCommand, fc.nat(), fc.nat(), (command, where, what) => {
       const bytes = strictly(() => encodeCommand(platform, corruptedCopy(command, where, what)));
@@ -162,7 +162,7 @@ test('any store round-trips through a snapshot', () => {
   );
 });
 
-test('a corrupted command or response is rejected unless it is still a canonical encoding', () => {
+test('corrupted bytes are rejected unless they happen to encode another valid command or response', () => {
   fc.assert(
     fc.property(anyCommand, anyDamage, (command, steps) => {
       const damaged = damage(encodeCommand(platform, command), steps);
@@ -245,7 +245,7 @@ test("stampTime() changes only a command's timestamp", () => {
   }
 });
 
-test('lease commands cannot have limits, which keeps their timestamp at a fixed offset', () => {
+test('the codec rejects a lease command that has the "limits" field set', () => {
   const limits = { keyBytesMax: 1, valueBytesMax: 1, keysMax: 1 };
   const operation = { kind: 'lease-revoke', lease: 1n } as const;
   assert.throws(() => encodeCommand(platform, { operation, limits }), StoreCodecError);

@@ -25,7 +25,7 @@ function all(scan: HistoryScan, versionsMax = 1000): string[] {
   return events;
 }
 
-test('[E19] [E21] events arrive in order with previous values, except on creation or at the compacted revision', () => {
+test('[E19] [E21] a history scan returns events in order, with previous values where available', () => {
   const store = new Store(platform);
   apply(store, put('a', '1'));
   apply(store, put('a', '2'));
@@ -44,7 +44,7 @@ test('[E19] [E21] events arrive in order with previous values, except on creatio
   assert.deepEqual(all(historyScan(store, ALL, 3, 4)), ['put a=2 2/3/2', 'delete a= 0/4/0 before a=2 2/3/2']);
 });
 
-test('[B76] a watcher sees a delete at the compacted revision, even after a sweep or a reload', () => {
+test('[B76] a history scan returns a deletion that happened at the compacted revision', () => {
   const store = new Store(platform);
   apply(store, put('a', '1'));
   apply(store, put('b', '1'));
@@ -69,7 +69,7 @@ test('each scan step reads a bounded number of changes and returns only whole re
   assert.equal(last.next(1), undefined);
 });
 
-test('a scan reaches its end revision despite writes, sweeps and compaction of earlier revisions', () => {
+test('a scan completes despite concurrent writes and compaction of earlier revisions', () => {
   const store = filled(3000);
   const scan = historyScan(store, ALL, 2, 2500);
   assert.equal(scan.next(1000)?.length, 1000);
@@ -83,7 +83,7 @@ test('a scan reaches its end revision despite writes, sweeps and compaction of e
   assert.equal(scan.isCompacted, false);
 });
 
-test('a scan overtaken by compaction reports the compaction and returns no events', () => {
+test('a scan reports a compaction if its unread revisions have been compacted', () => {
   const store = filled(50);
   const scan = historyScan(store, ALL, 2, store.revision);
   assert.equal(scan.next(10)?.length, 10);
@@ -95,7 +95,7 @@ test('a scan overtaken by compaction reports the compaction and returns no event
   assert.equal(exact.next(1)?.length, 1);
 });
 
-test('a scan returns future revisions once they exist', () => {
+test('a scan picks up revisions that are written after it starts', () => {
   const store = filled(3);
   const scan = historyScan(store, ALL, 4, 6);
   assert.equal(scan.next(10)?.length, 1);
@@ -105,7 +105,7 @@ test('a scan returns future revisions once they exist', () => {
   assert.equal(scan.revision, 5);
 });
 
-test('a loaded snapshot has the same history, including multi-key revisions after a compaction', () => {
+test('a store loaded from a snapshot has the same history as the original', () => {
   const store = filled(100);
   apply(store, txn([], [put('z', '1'), put('k1', 'x'), del('k2', 'k5'), txn([], [put('a', '1')])]));
   apply(store, compact(60));
@@ -116,7 +116,7 @@ test('a loaded snapshot has the same history, including multi-key revisions afte
   assert.equal(expected.length, 42 + 6);
 });
 
-test('the index finds every revision after random pushes, pops and trims', () => {
+test('the revision index finds every revision after random pushes, pops and trims', () => {
   const anyStep = fc.tuple(fc.constantFrom('push', 'push', 'push', 'pop', 'trim'), fc.nat(900), fc.nat(3));
   fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 30 }), (steps) => {

@@ -42,7 +42,7 @@ test('lookups stay correct as random ranges are added', () => {
   );
 });
 
-test('a range is covered if each of its keys is in some range of the set', () => {
+test('a set of ranges covers a given range if it contains every key in that range', () => {
   const anyRange = fc.record({
     key,
     rangeEnd: fc.option(fc.oneof(key, fc.constant(EVERY_KEY_FROM)), { nil: undefined }),

@@ -40,7 +40,7 @@ function keysOf(source: Store | FrozenStore, from = '\0'): string[] {
   return response.keyValues.map(({ key }) => key);
 }
 
-test('a stored key reads back, copies and compares like its string', () => {
+test('the key table reads, copies and compares stored keys correctly', () => {
   fc.assert(
     fc.property(fc.array(anyKey, { maxLength: 60 }), anyKey, (keys, other) => {
       const table = new KeyTable(platform);
@@ -59,7 +59,7 @@ test('a stored key reads back, copies and compares like its string', () => {
   );
 });
 
-test('short and long keys with shared prefixes are found and listed in order, even after a reload', () => {
+test('keys of any length are found and listed in order, before and after a snapshot is loaded', () => {
   fc.assert(
     fc.property(fc.array(anyKey, { maxLength: 400, size: 'max' }), fc.array(anyKey), (keys, sought) => {
       const store = new Store(platform);
@@ -91,7 +91,7 @@ function thinOut(store: Store, count: number, length?: number): void {
   apply(store, compact(store.revision));
 }
 
-test('a few surviving keys do not keep mostly empty pages in memory', () => {
+test('the key table releases most of its memory when only a few scattered keys remain', () => {
   const store = new Store(platform, { collectEvents: false });
   for (let index = 0; index < 50_000; index++) apply(store, put(numbered(index), ''));
   const { keys } = store.keyspace.versions;
@@ -107,7 +107,7 @@ test('a few surviving keys do not keep mostly empty pages in memory', () => {
 });
 
 for (const length of [12, PACKED_BYTES_MAX + 1]) {
-  test(`views keep their ${length}-byte keys while the sweep frees, moves and reuses key slots`, () => {
+  test(`frozen views keep their ${length}-byte keys intact during garbage collection`, () => {
     const store = new Store(platform, { collectEvents: false });
     for (let index = 0; index < 2000; index++) apply(store, put(numbered(index, length), ''));
     thinOut(store, 2000, length);
@@ -140,7 +140,7 @@ for (const length of [12, PACKED_BYTES_MAX + 1]) {
   });
 }
 
-test('a watch from the compacted revision skips the freed tombstones of recreated keys', () => {
+test('a key deleted and recreated at the compacted revision appears in the history only as a put', () => {
   const store = new Store(platform, { markedKeysMin: 1 });
   for (let index = 0; index < 300; index++) apply(store, put(numbered(index), ''));
   const again = Array.from({ length: 100 }, (_, index) => put(numbered(100 + index), 'again'));
@@ -159,7 +159,7 @@ test('a watch from the compacted revision skips the freed tombstones of recreate
   );
 });
 
-test('a row that the sweep frees at the compacted revision is not mistaken for a tombstone written later', () => {
+test('the history at the compacted revision stays correct when a freed row is reused for a tombstone', () => {
   const store = new Store(platform);
   for (let index = 0; index < 10_000; index++) apply(store, put(`k${numbered(index)}`, ''));
   apply(store, put('a', ''));
@@ -171,7 +171,7 @@ test('a row that the sweep frees at the compacted revision is not mistaken for a
   assert.equal(historyScan(store, ALL, revision, revision).next(1)?.length, 10_001);
 });
 
-test('versions pinned by a range read and tombstones from range deletions stay off the heap', () => {
+test('deleted keys that a range read still needs are kept outside the JavaScript heap', () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   const heapBytes = (): number => {
@@ -202,7 +202,7 @@ function heapBytesOf(key: string, lease = 0n): number {
   return store.heapBytes;
 }
 
-test('the heap estimate counts the bytes of long keys and of leased keys, but not of other keys', () => {
+test("a key's length affects the heap estimate only if the key is long or has a lease", () => {
   assert.equal(heapBytesOf('k'.repeat(101)), heapBytesOf('k'));
   assert.equal(heapBytesOf('k'.repeat(1000)), heapBytesOf('k') + 1000);
   assert.equal(heapBytesOf('k'.repeat(101), 1n), heapBytesOf('k', 1n) + 100);

@@ -23,7 +23,7 @@ function open(...leases: LeaseId[]): Store {
   return store;
 }
 
-test('[E27] a grant returns the TTL, and rejects a duplicate id, a missing id or an excessive TTL', () => {
+test('[E27] a lease grant rejects a duplicate id, a missing id or an excessive TTL', () => {
   const store = open();
   assert.deepEqual(apply(store, grant(5n, 10, 1000)), { kind: 'lease', revision: 1, lease: 5n, ttlSeconds: 10 });
   refusedWith(apply(store, grant(5n, 10, 2000)), 'lease-exists');
@@ -45,7 +45,7 @@ test('cluster time never goes backwards, and even rejected commands advance it',
   assert.equal(store.revision, 1);
 });
 
-test('[E29] a renewal restarts the TTL, and fails once the lease has ended', () => {
+test('[E29] renewing a lease restarts its TTL, but fails if the lease no longer exists', () => {
   const store = open(1n);
   assert.deepEqual(apply(store, renew(1n, 9000)), { kind: 'lease', revision: 1, lease: 1n, ttlSeconds: 10 });
   assert.equal(store.lease(1n)?.deadlineMs, 19_000);
@@ -53,7 +53,7 @@ test('[E29] a renewal restarts the TTL, and fails once the lease has ended', () 
   refusedWith(apply(store, renew(1n, 9500)), 'lease-not-found');
 });
 
-test('[E28] revoking a lease deletes its keys in order in one revision; an empty lease adds no revision', () => {
+test('[E28] revoking a lease deletes its keys in sorted order within a single revision', () => {
   const store = open(1n, 2n);
   for (const key of ['c', 'a\0', 'a', 'b']) apply(store, put(key, key, { lease: 1n }));
   assert.deepEqual(store.leaseKeys(1n), ['a', 'a\0', 'b', 'c']);
@@ -68,7 +68,7 @@ test('[E28] revoking a lease deletes its keys in order in one revision; an empty
   assert.equal(store.leaseCount, 0);
 });
 
-test('expiry removes only leases that are due by cluster time, each in its own revision', () => {
+test('a lease expiry command removes only leases whose deadline has passed', () => {
   const store = open(1n, 2n, 3n);
   apply(store, put('x', '', { lease: 2n }));
   apply(store, put('y', '', { lease: 1n }));
@@ -86,7 +86,7 @@ test('expiry removes only leases that are due by cluster time, each in its own r
   assert.deepEqual(apply(store, expire(14_000, 3n)), { kind: 'lease-end', revision: 6, ended: [] });
 });
 
-test("[E9] a put detaches, moves or keeps the key's lease, depending on its lease options", () => {
+test("[E9] a put removes, replaces or keeps the key's lease, depending on the options", () => {
   const store = open(1n, 2n);
   apply(store, put('k', '', { lease: 1n }));
   apply(store, put('k', 'kept', { ignoreLease: true }));
@@ -112,7 +112,7 @@ test('rolling back a transaction restores the leases of its keys', () => {
   store.checkInvariants();
 });
 
-test('a frozen view keeps leases, time and alarms as they were', () => {
+test('a frozen view is unaffected by later changes to leases, time and alarms', () => {
   const store = open(1n);
   apply(store, put('a', '', { lease: 1n }));
   const frozen = store.freeze();
@@ -137,7 +137,7 @@ test('[E30] leases are listed by deadline, then by id', () => {
   assert.equal(store.nextLeaseDeadline(), 10_000);
 });
 
-test('[E38] a no-space alarm blocks only lease grants, puts, and transactions that contain a put', () => {
+test('[E38] a NOSPACE alarm blocks only lease grants, puts, and transactions that contain a put', () => {
   const store = open(1n);
   apply(store, put('a', '', { lease: 1n }));
   assert.deepEqual(apply(store, alarm('activate', 'no-space', 4)), {
@@ -163,7 +163,7 @@ test('[E38] a no-space alarm blocks only lease grants, puts, and transactions th
   assert.equal(apply(store, put('b', '')).kind, 'put');
 });
 
-test('[E38] a corrupt alarm blocks all writes except renewals and alarms, and overrides no-space', () => {
+test('[E38] a CORRUPT alarm blocks all writes except lease renewals and alarm changes', () => {
   const store = open(1n);
   apply(store, alarm('activate', 'no-space'));
   apply(store, alarm('activate', 'corrupt', 2));
@@ -185,7 +185,7 @@ test('[E38] a corrupt alarm blocks all writes except renewals and alarms, and ov
   refusedWith(apply(store, put('a', '')), 'no-space');
 });
 
-test('[E14] a query accepts only read-only transactions', () => {
+test('[E14] query() accepts only read-only transactions', () => {
   const store = open(1n);
   apply(store, put('a', 'x', { lease: 1n }));
   const { compares } = txn([{ key: 'a', rangeEnd: undefined, result: 'equal', target: 'lease', operand: 1n }], []);
@@ -197,7 +197,7 @@ test('[E14] a query accepts only read-only transactions', () => {
   assert.throws(() => store.query(txn([], [txn([], [del('a')])])));
 });
 
-test('the deadline heap finds exactly the due leases as leases are granted, renewed and removed', () => {
+test('expired leases are found correctly after random grants, renewals and removals', () => {
   const anyStep = fc.tuple(fc.constantFrom('grant', 'renew', 'end'), fc.nat(40), fc.nat(100));
   fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 200, size: 'max' }), fc.nat(110), (steps, timeMs) => {
@@ -217,7 +217,7 @@ test('the deadline heap finds exactly the due leases as leases are granted, rene
   );
 });
 
-test('frozen leases keep their content and order through thousands of changes', () => {
+test('a frozen view of the leases is unaffected by thousands of later changes', () => {
   const leases = new Store(platform).keyspace.leases;
   const model = new Map<LeaseId, LeaseInfo>();
   const frozen: { readonly grants: Iterable<LeaseInfo>; readonly expected: readonly LeaseInfo[] }[] = [];
@@ -242,7 +242,7 @@ test('frozen leases keep their content and order through thousands of changes', 
   for (const { grants, expected } of frozen) assert.deepEqual([...grants], expected);
 });
 
-test("a lease's keys are not copied for a permission check", () => {
+test("checking permissions on a lease does not copy the lease's keys", () => {
   const store = open(1n);
   apply(store, put('key', '', { lease: 1n }));
   const { leases } = store.keyspace;

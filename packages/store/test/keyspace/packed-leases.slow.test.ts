@@ -182,7 +182,7 @@ function walk(clusterVersion: number, seed: number): void {
 }
 
 for (const clusterVersion of [6, 7]) {
-  test(`leases match the model across promotions, sweeps and snapshots at cluster version ${clusterVersion}`, () => {
+  test(`leases match a reference model under random operations at cluster version ${clusterVersion}`, () => {
     fc.assert(
       fc.property(fc.noShrink(fc.noBias(fc.nat())), (seed) => walk(clusterVersion, seed)),
       { numRuns: 3 },
@@ -190,7 +190,7 @@ for (const clusterVersion of [6, 7]) {
   });
 }
 
-test('leases find their keys after the sweep has moved them', () => {
+test('a lease still lists its keys after garbage collection has moved them in memory', () => {
   const store = open(7);
   for (let number = 1; number <= 1_000; number++) apply(store, lasting(name(number), BigInt(number)));
   apply(store, put(name(301), '', { lease: 300n }));
@@ -207,7 +207,7 @@ test('leases find their keys after the sweep has moved them', () => {
   store.checkInvariants();
 });
 
-test('packed leases stay within their accounted memory as other leases are removed', () => {
+test('the memory allocated for leases stays within the estimate as leases are removed', () => {
   const { leases } = open(7).keyspace;
   const count = 60_000;
   for (let number = 1; number <= count; number++) leases.grant(keyTtlLease(BigInt(number), 1_000, 0));
@@ -241,7 +241,7 @@ test('the hash seed spreads out lease ids that were chosen to collide', () => {
   assert.equal(readsWith(12_345), 2);
 });
 
-test('the lease list omits per-key TTL leases if the heap is too small to list them', () => {
+test('leases() omits leases created for key TTLs when the full list would use too much memory', () => {
   const store = new Store({ ...platform, heapBytes: 100_000 });
   store.raiseClusterVersion(7);
   apply(store, grant(-1n));
@@ -251,7 +251,7 @@ test('the lease list omits per-key TTL leases if the heap is too small to list t
   assert.deepEqual(store.leases(), [store.lease(-1n)]);
 });
 
-test("a put's estimated cost includes promoting a packed lease to a full one", () => {
+test("a put's memory estimate covers the cost of attaching a second key to a lease", () => {
   const store = open(7);
   apply(store, lasting('a'.repeat(128), 1n));
   const command = { operation: put('b', '', { lease: 1n }), limits: undefined };
@@ -262,7 +262,7 @@ test("a put's estimated cost includes promoting a packed lease to a full one", (
   assert.ok(store.heapBytes - heapBytes <= cost.heapBytes);
 });
 
-test('per-key TTL leases count towards the lease limit at cluster version 6, but not from version 7', () => {
+test('from cluster version 7, leases created for key TTLs do not count towards the lease limit', () => {
   const store = open(6);
   const { leases } = store.keyspace;
   for (let number = 1; number <= LEASES_MAX; number++) leases.grant(keyTtlLease(BigInt(number), 1_000, 0));

@@ -64,7 +64,7 @@ test('a snapshot or range read pins one version per key, however often the keys 
   assert.deepEqual([store.keyspace.versions.count, store.pinnedBytes], [KEYS, 0]);
 });
 
-test('a reader does not pin keys that are created and deleted after it starts', () => {
+test('a range read does not retain keys that are both created and deleted while it runs', () => {
   const store = new Store(platform);
   writeRound(store, 0);
   stalledList(store);
@@ -77,7 +77,7 @@ test('a reader does not pin keys that are created and deleted after it starts', 
   assert.deepEqual([store.keyspace.keys.count, store.pinnedBytes], [KEYS + 1, 0]);
 });
 
-test('deleted keys pinned by a reader do not count towards the quotas until they are recreated', () => {
+test('deleted keys that a reader still needs do not count towards the quotas', () => {
   const store = new Store(platform);
   writeRound(store, 0);
   const { bytes, heapBytes } = store;
@@ -91,7 +91,7 @@ test('deleted keys pinned by a reader do not count towards the quotas until they
   assert.deepEqual(roundsIn(list), [[0], KEYS]);
 });
 
-test('small values pinned by stalled reads do not keep whole slabs in memory', () => {
+test('a stalled read of small values does not keep large buffers in memory', () => {
   const store = new Store(platform, { slabBytes: 64 * 1024 });
   for (let round = 0; round < 6; round++) {
     for (let at = 0; at < KEYS; at++) {
@@ -105,7 +105,7 @@ test('small values pinned by stalled reads do not keep whole slabs in memory', (
   assert.ok(store.slabBytes <= 4 * 64 * 1024, `${store.slabBytes} bytes of slabs`);
 });
 
-test('the reader that pins the most memory is aborted, and the others continue', () => {
+test('only the reader that retains the most memory is aborted when the limit is exceeded', () => {
   const store = new Store(platform, { slowReadersBytesMax: 1.2 * ROUND_BYTES });
   writeRound(store, 0);
   const costly = stalledList(store);
@@ -122,7 +122,7 @@ test('the reader that pins the most memory is aborted, and the others continue',
   assert.deepEqual(roundsIn(cheap), [[1], KEYS]);
 });
 
-test('readers that share their versions are charged once, and aborted together', () => {
+test('memory shared by several readers counts only once towards the limit', () => {
   const store = new Store(platform);
   writeRound(store, 0);
   const lists = Array.from({ length: 20 }, () => stalledList(store));
@@ -146,7 +146,7 @@ test('readers are aborted when their copies of the tree exceed the heap limit', 
   assert.ok(store.viewCount >= 2 && store.viewCount <= 5, `${store.viewCount} readers`);
 });
 
-test('a reader that cannot be aborted is flagged when it exceeds the memory limit', () => {
+test('a snapshot reader that exceeds the memory limit is flagged instead of aborted', () => {
   const store = new Store(platform, { slowReadersBytesMax: ROUND_BYTES / 2 });
   writeRound(store, 0);
   const [snapshot, hash] = [store.freeze(), store.stateHash()];
@@ -178,7 +178,7 @@ test('an aborted range read or backup does not keep the store in memory', async 
   assert.deepEqual([walk.isAborted, backup.keyCount, versions.deref() === undefined], [true, KEYS, true]);
 });
 
-test('reading and sweeping a large deletion does not visit previously deleted keys', (t) => {
+test('processing a large range deletion does not visit keys that were deleted earlier', (t) => {
   const store = new Store(platform, { markedKeysMin: KEYS, collectEvents: false });
   const fill = (round: number): void => {
     for (let at = 0; at < KEYS; at++) apply(store, put(`job/${1e6 + round * KEYS + at}`, ''));

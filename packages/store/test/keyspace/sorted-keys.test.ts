@@ -43,7 +43,7 @@ test('SortedKeys behaves like an ordered set', () => {
   );
 });
 
-test('deleting keys during iteration does not skip any', () => {
+test('an iterator skips no keys when keys are deleted during iteration', () => {
   const keys = new SortedKeys();
   for (let number = 0; number < KEYS; number++) keys.add(name(number));
   for (const key of keys) keys.delete(key);

@@ -39,7 +39,7 @@ for (const [name, order] of [
   });
 }
 
-test('deleting in any order, compacting and sweeping empties the tree down to its root', () => {
+test('the tree shrinks to an empty root once all keys are deleted and garbage-collected', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 2999 }), fc.integer({ min: 1, max: 900 }), (stride, sweepKeys) => {
       const store = filled(mixed(1500));
@@ -67,7 +67,7 @@ test('deleting in any order, compacting and sweeping empties the tree down to it
   );
 });
 
-test('a range deletion affects only its range, and each frozen view keeps its own state', () => {
+test('a range deletion affects neither keys outside the range nor earlier frozen views', () => {
   const store = filled(mixed(1000));
   const views = [store.freeze()];
   for (let start = 0; start < 1000; start += 100) {
@@ -85,7 +85,7 @@ test('a range deletion affects only its range, and each frozen view keeps its ow
 
 const long = (index: number): string => key(index).padEnd(200, 'x');
 
-test('separators do not retain long keys that were removed from the tree', () => {
+test("the tree's inner nodes do not retain long keys that have been removed", () => {
   fc.assert(
     fc.property(fc.constantFrom(1, 7, 64, 4_999), fc.integer({ min: 1, max: 4_999 }), (stride, count) => {
       const store = new Store(platform, { collectEvents: false });

@@ -29,7 +29,7 @@ function table(): Versions {
   return new Versions(new Slabs(platform, 4096), new KeyTable(platform));
 }
 
-test('versions stay intact as others are added and freed, even with revisions above 32 bits', () => {
+test('stored key versions stay intact while other versions are added and freed', () => {
   const anyStep = fc.tuple(fc.constantFrom('add', 'add', 'free'), fc.integer({ min: 1, max: 3000 }), fc.nat());
   fc.assert(
     fc.property(
@@ -102,7 +102,7 @@ test('deleting and compacting many keys frees the memory of their versions', () 
   assert.ok(store.keyspace.versions.allocatedBytes < allocatedBytes / 5, `${store.keyspace.versions.allocatedBytes}`);
 });
 
-test('a frozen view and its open stream are unaffected by the reuse of tombstone rows', () => {
+test('a frozen view is unaffected when the memory of its tombstones is reused', () => {
   const store = new Store(platform, { slabBytes: 4096 });
   for (const key of ['a', 'b', 'c', 'd']) apply(store, put(key, key));
   apply(store, del('b', 'd'));
@@ -125,7 +125,7 @@ test('a frozen view and its open stream are unaffected by the reuse of tombstone
   assert.equal(view.keyCount, 3);
 });
 
-test('a dropped tombstone is retained only while a view can still read it', () => {
+test('a compacted tombstone stays in memory only while a frozen view can still read it', () => {
   const store = new Store(platform);
   apply(store, put('a', ''));
   apply(store, put('b', ''));
@@ -158,7 +158,7 @@ test('streaming from a released view throws', () => {
   assert.throws(() => view.range(ALL), /view that has been released/);
 });
 
-test('a leaf search returns the same result for any starting hint', () => {
+test('searching a leaf node returns the same result from any starting position', () => {
   const anyKey = fc.string({ unit: fc.constantFrom('a', 'b', 'x'.repeat(70)), minLength: 1, maxLength: 5 });
   fc.assert(
     fc.property(fc.uniqueArray(anyKey, { maxLength: 20 }), anyKey, (keys, wanted) => {

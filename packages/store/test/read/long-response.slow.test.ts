@@ -39,7 +39,7 @@ function filled(keys: number): Store {
   return store;
 }
 
-test('postponed reads see the earlier writes of their transaction, and nothing later', () => {
+test('a deferred read in a transaction sees the writes before it, but not those after it', () => {
   // Reading this value uses up the work that a transaction may do at once, so all its other ranges are postponed.
   const large = putOf('large', new Uint8Array(300_000));
   const anyOperation = fc.oneof(
@@ -82,7 +82,7 @@ test('postponed reads see the earlier writes of their transaction, and nothing l
   assert.ok(postponed > 500, `only ${postponed} reads were postponed`);
 });
 
-test('only large reads are postponed', () => {
+test('a transaction defers only its large reads', () => {
   const store = filled(3000);
   const walksOf = (...operations: Parameters<typeof txn>[1] & object): number | undefined =>
     store.apply({ operation: txn([], operations), limits: undefined }, 10, true).walks?.size;
@@ -92,7 +92,7 @@ test('only large reads are postponed', () => {
   assert.equal(walksOf(ALL, del('k', 'l', true)), 2);
 });
 
-test('a member skips range reads if no client is waiting for the response', (t) => {
+test("a member skips a transaction's range reads if no client is waiting for the response", (t) => {
   const store = filled(3000);
   const read = t.mock.method(store.keyspace.record, 'read');
   const newest = range('k', 'l', { limit: 1, sortTarget: 'mod', sortOrder: 'descending' });
@@ -102,7 +102,7 @@ test('a member skips range reads if no client is waiting for the response', (t) 
   assert.notEqual(store.get('a'), undefined);
 });
 
-test('reads are not postponed in a transaction with too many operations', () => {
+test('a transaction does not defer its reads if it has too many operations', () => {
   const store = filled(3000);
   const walksOf = (gets: number): number | undefined => {
     const nested = txn(
@@ -128,7 +128,7 @@ function overwrite(store: Store, prefix: string, from: number, keys: number): vo
   for (let sweeps = 0; sweeps < 20; sweeps++) store.sweep(1000);
 }
 
-test('unread transaction responses pin a bounded amount of history', () => {
+test('memory stays bounded when clients do not read their transaction responses', () => {
   const store = new Store(platform, { slowReadersBytesMax: 100_000 });
   overwrite(store, 'k', 0, 5000);
   const { bytes } = store;
@@ -141,7 +141,7 @@ test('unread transaction responses pin a bounded amount of history', () => {
   assert.ok(peakBytes < 400_000, `${peakBytes} bytes`);
 });
 
-test('a range read is not aborted because of history pinned by a snapshot', () => {
+test('history retained for a snapshot does not cause a range read to be aborted', () => {
   const store = new Store(platform, { slowReadersBytesMax: 100_000 });
   overwrite(store, 'k', 0, 5000);
   const snapshot = store.freeze();
@@ -154,7 +154,7 @@ test('a range read is not aborted because of history pinned by a snapshot', () =
   snapshot.release();
 });
 
-test('history is still freed while slow range reads keep overlapping', () => {
+test('compacted history is freed even if some slow range read is always in progress', () => {
   const store = filled(3000);
   const lists: RangeWalk[] = [];
   for (let step = 0; step < 50; step++) {

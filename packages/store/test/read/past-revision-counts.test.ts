@@ -15,7 +15,7 @@ function draws(): (below: number) => number {
   };
 }
 
-test("pages at a past revision report that revision's key count despite later writes", () => {
+test('a paginated read at a past revision reports the key count as of that revision', () => {
   const store = new Store(platform);
   const draw = draws();
   const key = (): string => `k${draw(KEYS)}`;
@@ -59,7 +59,7 @@ test("pages at a past revision report that revision's key count despite later wr
   for (const view of views) view.release();
 });
 
-test('paging at a revision before a large deletion scans all keys only for the first page', () => {
+test('paginating over deleted keys at a past revision does not rescan all keys for each page', () => {
   const store = new Store(platform);
   const keys = 20_000;
   for (let i = 0; i < keys; i++) apply(store, put(`k${i}`, ''));

@@ -38,7 +38,7 @@ describe('an incremental hash', () => {
     store.checkInvariants();
   });
 
-  test('is unaffected by compaction at or before its revision', () => {
+  test('is unaffected by a compaction up to the revision being hashed', () => {
     const store = new Store(platform);
     // Keys are overwritten, deleted and created again, so that a compaction drops something at each revision.
     for (let i = 0; i < 300; i++) apply(store, i % 7 === 3 ? del(`key-${i % 11}`) : put(`key-${i % 11}`, `${i}`));
@@ -65,7 +65,7 @@ describe('an incremental hash', () => {
     assert.equal(result.revision, KEYS / 2);
   });
 
-  test('spreads the skipping of compacted keys over several steps, as a snapshot does', () => {
+  test('takes several steps to skip a large number of compacted keys', () => {
     const store = new Store(platform);
     for (let i = 0; i < 30_000; i++) apply(store, put(`key-${i}`, 'v'));
     apply(store, del('key-', 'key.'));
@@ -85,7 +85,7 @@ describe('an incremental hash', () => {
     assert.deepEqual(store.hash(), hashing.finish());
   });
 
-  test('retains memory until it is finished or abandoned', () => {
+  test('releases its memory once it is finished or abandoned', () => {
     for (const end of ['finish', 'release'] as const) {
       const store = filled();
       const hashing = begun(store);
@@ -104,7 +104,7 @@ describe('an incremental hash', () => {
     }
   });
 
-  test('fails for an unavailable revision, and retains no memory', () => {
+  test('fails for a compacted or future revision', () => {
     const store = filled();
     apply(store, { kind: 'compact', revision: 100 });
     assert.deepEqual(store.hashInSlices(99), { kind: 'error', code: 'compacted' });

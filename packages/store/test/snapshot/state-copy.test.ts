@@ -25,7 +25,7 @@ function copied(stream: Uint8Array, chunkBytes: number, raiseBy: number): Uint8A
   return new Uint8Array(Buffer.concat(pieces));
 }
 
-test('hashing or copying a snapshot stream gives the same result as loading it into a store first', () => {
+test('a snapshot can be hashed or copied correctly without being loaded into a store', () => {
   fc.assert(
     fc.property(
       fc.array(anyCommand, { maxLength: 40 }),
@@ -60,7 +60,7 @@ test('hashing or copying a snapshot stream gives the same result as loading it i
   );
 });
 
-test('keys with history or from transactions are copied in a single chunk', () => {
+test('copying a snapshot does not split the output into extra chunks for keys with history', () => {
   const store = new Store(platform);
   for (let n = 0; n < 200; n++) apply(store, txn([], [put(`a${n % 100}`, 'value'), put(`b${n}`, 'value')]));
   let pieces = 0;
@@ -70,7 +70,7 @@ test('keys with history or from transactions are copied in a single chunk', () =
   assert.equal(pieces, 2);
 });
 
-test('a loaded store uses preallocated memory for later writes until that memory is released', () => {
+test('a store loaded from a snapshot uses leftover preallocated memory for later writes', () => {
   const slabBytes = 4096;
   let slabs = 0;
   const allocate = (bytes: number): Uint8Array => {
@@ -92,7 +92,7 @@ test('a loaded store uses preallocated memory for later writes until that memory
   assert.equal(slabs, 14);
 });
 
-test('allocating a dedicated slab for a large value releases an equal amount of preallocated memory', () => {
+test('allocating a separate buffer for a large value releases an equal amount of preallocated memory', () => {
   const slabs = new Slabs(platform, 4096);
   slabs.preallocate(3 * 4096);
   const allocate = mock.method(platform, 'allocate');
@@ -105,7 +105,7 @@ test('allocating a dedicated slab for a large value releases an equal amount of 
   );
 });
 
-test("a copy of a snapshot with an older release's header still loads", () => {
+test('a snapshot written by an older release can be copied and then loaded', () => {
   const store = new Store(platform);
   store.apply({ operation: put('key', 'value'), limits: undefined });
   store.raiseClusterVersion(2);

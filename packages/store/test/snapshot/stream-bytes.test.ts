@@ -17,7 +17,7 @@ function weightOf(store: Store): number {
 
 describe('the snapshot size estimate', () => {
   for (const valueBytes of [0, 10, 256, 5_000]) {
-    test(`is within 10% for ${valueBytes}-byte values, and at most 10% too low with history`, () => {
+    test(`is within 10% of the actual size for ${valueBytes}-byte values`, () => {
       const store = new Store(platform, { collectEvents: false });
       for (let i = 0; i < KEYS; i++) apply(store, put(`key-${i}`.padEnd(32, 'k'), 'v'.repeat(valueBytes)));
       const weight = weightOf(store);

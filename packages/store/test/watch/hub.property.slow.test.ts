@@ -441,7 +441,7 @@ class World {
   }
 }
 
-test('every watcher receives exactly the matching history from its start revision, or a compaction notice', () => {
+test('every watcher receives exactly its matching events, unless they have been compacted', () => {
   fc.assert(
     fc.property(anyLimits, fc.array(anyStep, { minLength: 1, maxLength: 60, size: 'max' }), (limits, steps) => {
       const world = new World(limits);

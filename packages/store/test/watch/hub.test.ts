@@ -5,7 +5,7 @@ import { del, load, platform, put, serialise, sweepAll, txn } from '@quorate/tes
 import { Store } from '../../src/index.js';
 import { Bench, Recorder, watchOf } from './support.js';
 
-test('a watch without a start revision receives later events, and never during the watch() call', () => {
+test('a watch without a start revision receives only new events', () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   const { sink, watcher } = bench.watch(watchOf('a'));
@@ -20,7 +20,7 @@ test('a watch without a start revision receives later events, and never during t
   assert.equal(bench.hub.hasWork, false);
 });
 
-test('watches from a past revision call wake() once and replay history on poll()', () => {
+test('a watch from a past revision replays the history when poll() is called', () => {
   const bench = new Bench();
   for (const value of ['0', '1', '2']) {
     bench.apply(put('a', value));
@@ -44,7 +44,7 @@ test('watches from a past revision call wake() once and replay history on poll()
   assert.deepEqual(sink.take(), ['put a=3 @8 (was 2 @6)']);
 });
 
-test('a watch from a future revision reports no events or progress until that revision', () => {
+test('a watch from a future revision reports nothing until that revision is reached', () => {
   const bench = new Bench();
   const { sink, watcher } = bench.watch(watchOf('a', undefined, { startRevision: 4 }));
   bench.apply(put('a', '0'));
@@ -57,7 +57,7 @@ test('a watch from a future revision reports no events or progress until that re
   assert.equal(watcher.isSynced, true);
 });
 
-test('a watch from a future revision stays silent when a lagging member installs a snapshot [B80]', () => {
+test('a watch from a future revision receives no earlier events when a snapshot is installed [B80]', () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   const early = bench.watch(watchOf('a', undefined, { startRevision: 4 }));
@@ -101,7 +101,7 @@ test('watchers continue without duplicates or gaps after a snapshot is installed
   );
 });
 
-test('installing a snapshot cancels watchers that need older history than it contains', () => {
+test('installing a snapshot cancels watchers that need history missing from the snapshot', () => {
   const bench = new Bench();
   const { sink, watcher } = bench.watch(watchOf('a'));
   bench.apply(put('a', '0'));
@@ -118,7 +118,7 @@ test('installing a snapshot cancels watchers that need older history than it con
   assert.equal(bench.store.collectEvents, false);
 });
 
-test('a watch from the compacted revision gets its events, including deletes, without previous values [B76]', () => {
+test('a watch starting at the compacted revision receives a deletion made at that revision [B76]', () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   bench.apply(put('b', '0'));
@@ -135,7 +135,7 @@ test('a watch from the compacted revision gets its events, including deletes, wi
   assert.deepEqual(lost.sink.lines, []);
 });
 
-test('compaction cancels only the watchers that it overtakes', () => {
+test('compaction cancels only the watchers that still need the compacted revisions', () => {
   const bench = new Bench({ changesPerReadMax: 1, sliceSteps: 1 });
   for (let index = 0; index < 10; index++) bench.apply(put('a', String(index)));
   const slow = bench.watch(watchOf('a', undefined, { startRevision: 2 }));
@@ -152,7 +152,7 @@ test('compaction cancels only the watchers that it overtakes', () => {
   assert.equal(synced.watcher.isSynced, true);
 });
 
-test('a sink that signals backpressure is paused, and catches up from history on resume [B74]', () => {
+test('a watcher is paused on backpressure, and catches up when it resumes [B74]', () => {
   const bench = new Bench();
   const sink = new Recorder(1);
   const { watcher } = bench.watch(watchOf('a', '\0'), sink);
@@ -178,7 +178,7 @@ test('a sink that signals backpressure is paused, and catches up from history on
   assert.equal(other.sink.lines.length, 2);
 });
 
-test('a full sink receives nothing, live or from history, until it has capacity', () => {
+test("a watcher receives no events while its consumer's buffer is full", () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   const live = bench.watch(watchOf('a'), new Recorder(0));
@@ -201,7 +201,7 @@ test('a full sink receives nothing, live or from history, until it has capacity'
   assert.deepEqual([live.watcher.isSynced, behind.watcher.isSynced], [true, true]);
 });
 
-test('a sink that resumes without having missed any events is synced immediately', () => {
+test('a resumed watcher is immediately up to date if it missed no events', () => {
   const bench = new Bench();
   const sink = new Recorder(1);
   const { watcher } = bench.watch(watchOf('a'), sink);
@@ -231,7 +231,7 @@ test('all events of a revision are delivered in one call, whether live or from h
   }
 });
 
-test('filters drop events, and empty batches are not delivered', () => {
+test('a watcher receives neither filtered-out events nor empty batches', () => {
   const bench = new Bench();
   const puts = bench.watch(watchOf('a', '\0', { noDelete: true }));
   const deletes = bench.watch(watchOf('a', '\0', { noPut: true }));
@@ -267,7 +267,7 @@ test('watchers with the same range and filter share one event array, so it can b
   assert.equal(past[2]?.sink.lines.length, 2);
 });
 
-test('progress is reported correctly during a delivery [B72]', () => {
+test("a watcher does not report progress to a revision before receiving that revision's events [B72]", () => {
   const bench = new Bench();
   const seen: string[] = [];
   const watchers = ['a', 'b', 'c'].map((name) => {
@@ -289,7 +289,7 @@ test('progress is reported correctly during a delivery [B72]', () => {
   assert.deepEqual(seen, ['a', 'a', 'b', 'a', 'b', 'c']);
 });
 
-test('sinks can open, close and resume watchers from within their callbacks', () => {
+test('a watch callback can open, close and resume watchers', () => {
   const bench = new Bench();
   const opened: Recorder[] = [];
   const sink = new Recorder();
@@ -319,7 +319,7 @@ test('sinks can open, close and resume watchers from within their callbacks', ()
   assert.equal(bench.hub.stats.watchers, 4);
 });
 
-test('events caused by a sink callback are delivered after the current events', () => {
+test('events caused by a watch callback are delivered after the current events', () => {
   const bench = new Bench();
   const sink = new Recorder();
   bench.watch(watchOf('a', '\0'), sink);
@@ -332,7 +332,7 @@ test('events caused by a sink callback are delivered after the current events', 
   assert.deepEqual(last.sink.lines, ['put a=1 @2', 'put b=2 @3']);
 });
 
-test('a sink that throws is closed, all others are served, and the error is reported', () => {
+test('a watcher whose callback throws is closed without affecting other watchers', () => {
   const bench = new Bench();
   const bad = new Recorder();
   bad.onEvents = () => {
@@ -358,7 +358,7 @@ test('a sink that throws is closed, all others are served, and the error is repo
   assert.equal(bench.hub.stats.watchers, 2);
 });
 
-test('a closed watcher receives nothing more, whatever its position', () => {
+test('a closed watcher receives nothing more, whether it was up to date, lagging or paused', () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   const behind = bench.watch(watchOf('a', undefined, { startRevision: 1 }));
@@ -382,7 +382,7 @@ test('a closed watcher receives nothing more, whatever its position', () => {
   assert.deepEqual(bench.hub.stats, { watchers: 0, slowWatchers: 0, pendingWatchers: 0, eventsDelivered: 2 });
 });
 
-test('events are collected only while there are watchers, and a later watch still works', () => {
+test('the store collects events only while there are watchers', () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   assert.equal(bench.store.collectEvents, false);
@@ -416,7 +416,7 @@ test('the hub throws on misuse, such as a revision gap, a stale snapshot or too 
   assert.throws(() => new Bench({ sliceSteps: 0 }), /limit sliceSteps must be a positive integer, got 0/);
 });
 
-test('a watcher that is far behind does not delay one that is nearly synced', () => {
+test('a watcher that is far behind does not delay a watcher that has almost caught up', () => {
   const bench = new Bench({ changesPerReadMax: 10, sliceSteps: 20, cohortRevisions: 10 });
   for (let index = 0; index < 2000; index++) bench.apply(put('a', String(index)));
   const far = bench.watch(watchOf('a', undefined, { startRevision: 2 }));
@@ -444,7 +444,7 @@ test('watchers with a similar lag share one history scan', () => {
   }
 });
 
-test('groups of lagging watchers merge when they meet, however small the catch-up steps', () => {
+test('groups of lagging watchers merge when they reach the same revision', () => {
   const bench = new Bench({ changesPerReadMax: 1, sliceSteps: 1, cohortRevisions: 1 });
   for (let index = 0; index < 20; index++) bench.apply(put('a', String(index)));
   const watches = [2, 5, 5, 2, 5, 2].map((startRevision) => bench.watch(watchOf('a', undefined, { startRevision })));
@@ -468,7 +468,7 @@ function catchUpRecorder(capacity?: number): Recorder & { caughtUp(revision: num
   return Object.assign(sink, { caughtUp: (revision: number) => void sink.lines.push(`all of ${revision}`) });
 }
 
-test('caughtUp() is called after all missed events, but not for a watcher that starts synced', () => {
+test('caughtUp() is called once a lagging watcher has received all missed events', () => {
   const bench = new Bench({ changesPerReadMax: 2 });
   const { sink: synced } = bench.watch(watchOf('a'), catchUpRecorder());
   for (const value of ['0', '1', '2']) {
@@ -498,7 +498,7 @@ test('caughtUp() is called after all missed events, but not for a watcher that s
   assert.ok(synced.lines.every((line) => line.startsWith('put')));
 });
 
-test('the deletion of a large range reaches its watchers, even if a compaction and a sweep follow', () => {
+test('watchers receive a large range deletion even if a compaction follows', () => {
   const bench = new Bench();
   const keys = Array.from({ length: 1500 }, (_, index) => `k${1000 + index}`);
   for (const key of keys) bench.apply(put(key, '1'));
@@ -523,7 +523,7 @@ test('the deletion of a large range reaches its watchers, even if a compaction a
   ]);
 });
 
-test('a large deletion reads only the watched keys', () => {
+test('building the events for a large deletion reads only the watched keys', () => {
   const bench = new Bench();
   for (let number = 1000; number < 3000; number++) bench.apply(put(`k${number}`, '1'));
   const ranges = [
@@ -548,7 +548,7 @@ test('a large deletion reads only the watched keys', () => {
   assert.equal(bench.hub.revision, bench.store.revision);
 });
 
-test('ending a lease with many scattered keys notifies both synced and lagging watchers', () => {
+test('revoking a lease with many scattered keys notifies both up-to-date and lagging watchers', () => {
   const bench = new Bench();
   bench.apply({ kind: 'lease-grant', lease: 1n, ttlSeconds: 9, timeMs: 0 });
   for (let number = 1000; number < 4000; number++) {
@@ -572,7 +572,7 @@ test('ending a lease with many scattered keys notifies both synced and lagging w
   assert.deepEqual(late.take(), expected);
 });
 
-test('a watcher that is opened between a large deletion and its publication misses nothing', () => {
+test('a watcher opened just before a large deletion is published receives the delete events', () => {
   const bench = new Bench();
   bench.watch(watchOf('a'));
   for (let number = 1000; number < 3000; number++) bench.apply(put(`k${number}`, '1'));
@@ -654,7 +654,7 @@ test('previous values count towards the batch size limit if a watcher requests t
   }
 });
 
-test('a watcher does not count as synced while the hub is suspended', () => {
+test('a watcher is not reported as up to date while event delivery is suspended', () => {
   const bench = new Bench();
   const { watcher } = bench.watch(watchOf('a'));
   bench.hub.setSuspended(true);

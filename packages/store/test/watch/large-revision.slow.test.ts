@@ -39,7 +39,7 @@ for (const [name, lease, operation] of [
   ['a range', 0n, del('k', 'l')],
   ['a lease', 1n, { kind: 'lease-revoke', lease: 1n }],
 ] as const) {
-  test(`deleting ${name} with many watched keys builds the events incrementally and delivers one batch`, () => {
+  test(`the events for deleting ${name} with many keys are built incrementally and delivered in one batch`, () => {
     const bench = filled(lease);
     const sink = new Preparing();
     bench.watch(watchOf('k', 'l', { previous: true }), sink);
@@ -62,7 +62,7 @@ for (const [name, lease, operation] of [
   });
 }
 
-test('compacting while a large revision is read cancels no watchers, and history is freed afterwards', () => {
+test('a compaction does not cancel a watcher that is still receiving a large deletion', () => {
   const bench = filled();
   const { sink, watcher } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -80,7 +80,7 @@ test('compacting while a large revision is read cancels no watchers, and history
   assert.equal(bench.store.keyspace.versions.count, 1);
 });
 
-test('a watcher that closes in the middle of a large revision releases the history', () => {
+test('closing a watcher during a large deletion frees the history retained for that watcher', () => {
   const bench = filled();
   const sink = new Preparing();
   const { watcher } = bench.watch(watchOf('k', 'l'), sink);
@@ -91,7 +91,7 @@ test('a watcher that closes in the middle of a large revision releases the histo
   assert.deepEqual([bench.store.viewCount, sink.slices, sink.lines], [0, 2, []]);
 });
 
-test('delivery of a large revision completes even after a snapshot replaces the store', () => {
+test('a watcher receives all events of a large deletion even if a snapshot is installed midway', () => {
   const bench = filled();
   const { sink } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -103,7 +103,7 @@ test('delivery of a large revision completes even after a snapshot replaces the 
   assert.deepEqual([sink.lines.length, sink.lines.at(-1)], [KEYS + 1, `put k=new @${bench.store.revision}`]);
 });
 
-test('watchers that arrive at different times share one read of a large revision', () => {
+test('watchers opened at different times share the work of reading a large deletion', () => {
   const bench = filled();
   bench.apply(del('k', 'l'));
   const sinks = Array.from({ length: 20 }, () => {
@@ -118,7 +118,7 @@ test('watchers that arrive at different times share one read of a large revision
   assert.ok(readings <= 3, `${readings} readings`);
 });
 
-test('reading a large revision is unaffected by a compaction followed by another large deletion', () => {
+test('a watcher receives all events of a large deletion despite a compaction and a second deletion', () => {
   const bench = filled();
   for (let number = 0; number < KEYS; number++) bench.apply(put(`x${number}`, ''));
   const { sink } = bench.watch(watchOf('k', 'l'));
@@ -130,7 +130,7 @@ test('reading a large revision is unaffected by a compaction followed by another
   assert.equal(sink.lines.length, KEYS);
 });
 
-test('history stays pinned through a second large deletion', () => {
+test('a watcher receives two consecutive large deletions despite ongoing compactions', () => {
   const bench = filled();
   for (let number = 0; number < KEYS; number++) bench.apply(put(`x${number}`, ''));
   const { sink } = bench.watch(watchOf('k', 'y'));
@@ -143,7 +143,7 @@ test('history stays pinned through a second large deletion', () => {
   assert.deepEqual([sink.compactedAt, sink.lines.length, bench.store.viewCount], [undefined, 2 * KEYS, 0]);
 });
 
-test('a sink that was too full for a large revision is told that the next attempt is a retry', () => {
+test('a large deletion is delivered on retry if the consumer was full on the first attempt', () => {
   const bench = filled();
   const asked: boolean[] = [];
   const sink = Object.assign(new Recorder(), { isFull: (isRetry = false) => asked.push(isRetry) > 0 && !isRetry });
@@ -186,7 +186,7 @@ test('the revisions after a large deletion are delivered in small batches, one p
   assert.deepEqual(calls, [[KEYS], [10], [10], [10], [5]]);
 });
 
-test('delayed watchers are cancelled as compacted when they pin too much history', () => {
+test('a watcher delayed by a large deletion is cancelled if it retains too much compacted history', () => {
   const bench = filled();
   bench.store.readers.limits = () => ({ bytes: 1_000, heapBytes: 1_000 });
   const { sink } = bench.watch(watchOf('k', 'l'));
@@ -200,7 +200,7 @@ test('delayed watchers are cancelled as compacted when they pin too much history
   assert.deepEqual([sink.lines, sink.compactedAt], [[], bench.store.revision]);
 });
 
-test('compacting right after a large deletion is delivered cancels no watchers', () => {
+test('a watcher that has just received a large deletion is not cancelled by a compaction', () => {
   const bench = filled();
   const { sink, watcher } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -216,7 +216,7 @@ test('compacting right after a large deletion is delivered cancels no watchers',
   assert.equal(bench.store.viewCount, 0);
 });
 
-test('delayed watchers get their events, then a compaction notice, when the revision is raised', () => {
+test('a watcher receives its pending events before a revision bump cancels it', () => {
   const bench = filled();
   const { sink } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -226,7 +226,7 @@ test('delayed watchers get their events, then a compaction notice, when the revi
   assert.deepEqual([sink.lines.length, sink.compactedAt], [KEYS, bench.store.revision]);
 });
 
-test('delayed watchers can catch up on more events than the per-revision limit', () => {
+test('a watcher can catch up on a backlog that exceeds the event limit for a single revision', () => {
   const bench = filled(0n, { eventsPerRevisionMax: KEYS });
   const { sink, watcher } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -257,7 +257,7 @@ async function watchDeletions(
   return { deletions };
 }
 
-test('an embedded watch survives a compaction after a large deletion', async (t) => {
+test('a watch on an embedded store survives a compaction that follows a large deletion', async (t) => {
   const store = openStandalone();
   t.after(() => store.close());
   const { deletions } = await watchDeletions(store);
@@ -268,7 +268,7 @@ test('an embedded watch survives a compaction after a large deletion', async (t)
   assert.equal(await deletions, 3000);
 });
 
-test("advancing a test store's clock finishes delivering a large deletion", async (t) => {
+test("advancing a test store's clock delivers all pending events of a large deletion", async (t) => {
   const store = testStore();
   t.after(() => store.close());
   const { deletions } = await watchDeletions(store);
@@ -278,7 +278,7 @@ test("advancing a test store's clock finishes delivering a large deletion", asyn
   assert.equal(await Promise.race([deletions, Promise.resolve('not yet')]), 3000);
 });
 
-test('a prepared event batch is converted incrementally and only once', () => {
+test('a large batch of events is converted incrementally, without converting any event twice', () => {
   let conversions = 0;
   const converted = new ConvertedEvents(() => conversions++);
   const events = Array.from({ length: 2500 }, () => ({}) as WatchEvent);
@@ -291,7 +291,7 @@ for (const [eventsPerRevisionMax, served] of [
   [1_000, 60],
   [100, 2],
 ] as const) {
-  test(`a write is matched incrementally against many overlapping watches, and ${served} fit the event limit`, () => {
+  test(`the event limit lets ${served} of 60 overlapping watchers receive a large transaction`, () => {
     const bench = new Bench({ pairsAtOnceMax: 100, eventsPerRevisionMax });
     const sinks = Array.from({ length: 60 }, () => new Recorder());
     for (const [at, sink] of sinks.entries()) bench.watch(watchOf('k', `l${at}`), sink);
@@ -322,7 +322,7 @@ test('keys that are too long to hash can be watched like any other key', () => {
   );
 });
 
-test('a watch on a long key does not copy the key, and sees only that key in a large deletion', (t) => {
+test('a watch on a very long key sees a range deletion without copying the whole key', (t) => {
   const bench = filled(0n, { changesPerReadMax: 1_000, eventsAtOnceMax: 1_000 });
   const [key, neighbour] = ['1', '2'].map((last) => `k${'x'.repeat(HASHED_CHARS_MAX)}${last}`) as [string, string];
   for (const one of [key, neighbour]) bench.apply(put(one, 'v'));
@@ -339,7 +339,7 @@ test('a watch on a long key does not copy the key, and sees only that key in a l
   );
 });
 
-test("an event for a long key reuses the store's own key string, which watchers can retain", (t) => {
+test('an event for a long key reuses the key string that the store already holds', (t) => {
   const bench = new Bench();
   const key = 'k'.repeat(200);
   bench.watch(watchOf(key, undefined), new Recorder());

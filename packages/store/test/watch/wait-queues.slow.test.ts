@@ -37,7 +37,7 @@ function isWoken({ arrays }: Recorder): boolean {
   return arrays.some(([event]) => event?.type === 'put' && event.keyValue.version === 0);
 }
 
-test('lock keys are read only once, and each release wakes only the oldest waiter', (t) => {
+test('releasing a lock wakes only the oldest waiter', (t) => {
   for (const holdersMax of [1, 5, 100]) {
     const queue = new Queue();
     const holders = Array.from({ length: holdersMax }, () => queue.join());
@@ -92,7 +92,7 @@ test('a waiter is woken exactly when it becomes a lock holder', () => {
   }
 });
 
-test('keys without their own lease and keys under nested names do not count as lock keys', () => {
+test("unrelated keys under a lock's prefix do not block a waiter", () => {
   const queue = new Queue();
   const { lease } = queue.join('lock/a');
   for (const key of ['lock/0', 'lock/00', 'lock/7']) queue.apply(putOf(key, new Uint8Array(0)));
@@ -103,7 +103,7 @@ test('keys without their own lease and keys under nested names do not count as l
   assert.equal(isWoken(sink), true);
 });
 
-test('a waiter is notified when its lock key is deleted, even if that happened before the watch', () => {
+test('a waiter is notified that its lock key was deleted, even if the deletion preceded its watch', () => {
   const queue = new Queue();
   const [, second, third] = [queue.join(), queue.join(), queue.join()] as const;
   const { sink } = queue.wait(second.revision);
@@ -115,7 +115,7 @@ test('a waiter is notified when its lock key is deleted, even if that happened b
   assert.equal(late.sink.compactedAt, queue.store.revision + 1);
 });
 
-test('a waiter can start from a compacted or future revision', () => {
+test('a lock waiter can start watching from a compacted or future revision', () => {
   const queue = new Queue();
   const [first, second] = [queue.join(), queue.join()] as const;
   queue.join('other');
@@ -129,7 +129,7 @@ test('a waiter can start from a compacted or future revision', () => {
   assert.equal(isWoken(early.sink), true);
 });
 
-test('a watch whose holdersMax differs from that of the current waiters acts as an ordinary watch', () => {
+test('a lock waiter falls back to an ordinary watch if other waiters use a different `holdersMax`', () => {
   const queue = new Queue();
   const [, second, third] = [queue.join(), queue.join(), queue.join()] as const;
   const { watcher } = queue.wait(second.revision);
@@ -149,7 +149,7 @@ test('waiters count towards the watcher limit', () => {
   assert.equal(queue.hub.isFull, true);
 });
 
-test('lock keys created and deleted behind a long-lived holder do not leak memory', () => {
+test('abandoned attempts to acquire a long-held lock do not leak memory', () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   const heapBytes = (): number => {
@@ -177,7 +177,7 @@ test('lock keys created and deleted behind a long-lived holder do not leak memor
   assert.deepEqual([queue.hub.eventsDelivered, queue.faults], [100_000, []]);
 });
 
-test('idle wait queues are evicted, and active ones use a bounded share of the heap', () => {
+test('wait queues are evicted when they use too much memory', () => {
   const queue = new Queue();
   Object.assign(queue.store.keyspace, { heapLimitBytes: 16 * 25_000 });
   const waitAt = (name: string) =>

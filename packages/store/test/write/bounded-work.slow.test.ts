@@ -39,7 +39,7 @@ function versionsWrittenBy(store: Store, operation: Command['operation']): numbe
   return store.keyspace.versions.count - count;
 }
 
-test('a descending page visits only its own keys, even at a past revision', () => {
+test('a descending range read with a limit stops scanning once the limit is reached', () => {
   const store = filled();
   apply(store, put('later', ''));
   for (const revision of [0, store.revision - 1]) {
@@ -51,7 +51,7 @@ test('a descending page visits only its own keys, even at a past revision', () =
   }
 });
 
-test('a sweep reports the number of keys it processed, not its budget', () => {
+test('sweep() records how many keys it actually processed', () => {
   const store = filled();
   sweepAll(store);
   store.sweep(2_000);
@@ -61,7 +61,7 @@ test('a sweep reports the number of keys it processed, not its budget', () => {
   assert.equal(store.lastSweptKeys, 2_000);
 });
 
-test('a large deletion stays lazy in a transaction that may fail', () => {
+test('a large range is deleted lazily even in a transaction that could still roll back', () => {
   for (const other of [keep('z'), check('quorate/limits/a/', 2)]) {
     assert.ok(versionsWrittenBy(filled(), txn([], [del('k', 'l'), other])) < 200);
   }
@@ -84,7 +84,7 @@ test('a failed transaction rolls back its lazy deletions along with its other ch
   assert.deepEqual([store.stateHash(), store.keyCount, store.leaseKeys(1n)], before);
 });
 
-test('many ranges below the threshold are deleted lazily, and swept together', () => {
+test('many medium-sized ranges in one transaction are deleted lazily', () => {
   const store = filled();
   const folders = times(20, (at) => del(name(800 * at), name(800 * at + 800)));
   assert.ok(versionsWrittenBy(store, txn([], folders)) < 2_500);
@@ -93,7 +93,7 @@ test('many ranges below the threshold are deleted lazily, and swept together', (
   store.checkInvariants();
 });
 
-test('checking whether a lease is empty does not visit its lazily deleted keys', () => {
+test('checking whether a lease is empty does not scan keys that were already deleted', () => {
   const expiry = { kind: 'lease-expire', leases: [1n], timeMs: 1 } as const;
   for (const [operation, leases] of [
     [lasting('z', 2n), 1],
@@ -108,14 +108,14 @@ test('checking whether a lease is empty does not visit its lazily deleted keys',
   }
 });
 
-test("building a rate limit's slot index allocates no key strings", (t) => {
+test('indexing the keys of a rate limit allocates no key strings', (t) => {
   const store = filled((at) => `quorate/limits/a/${at}`);
   const { mock } = t.mock.method(store.keyspace.keys, 'text');
   const { size, oldest, lowestFree } = store.keyspace.slots.of('quorate/limits/a/');
   assert.deepEqual([size, oldest, lowestFree, mock.callCount()], [KEYS, 0, KEYS, 0]);
 });
 
-test("the leader's rate limit prechecks are bounded per command, and deleted keys count as work", () => {
+test('precheckRateLimits() gives up on a command that would scan too many keys', () => {
   const store = filled((at) => `a/${at % 250}x/${100 + Math.floor(at / 250)}`);
   const checks = times(250, (at) => check(`a/${at}x/`, at + 2));
   const early = (count: number) =>
@@ -168,7 +168,7 @@ test("validation does not re-sort or copy a transaction's writes at each nesting
   assert.ok(reads < 40_000, String(reads));
 });
 
-test('a rolled-back deletion counts as work in proportion to its number of keys', () => {
+test('the work recorded for a rolled-back range deletion is proportional to the number of keys', () => {
   const store = filled();
   const before = store.keyspace.workBytes;
   // A deletion of all keys opens no leaf, so it writes no tombstone.
@@ -182,7 +182,7 @@ test('a rolled-back deletion counts as work in proportion to its number of keys'
   assert.ok(store.keyspace.workBytes - before >= KEYS / 16);
 });
 
-test('lazy deletions still count towards the heap after a sweep, but small range deletions do not', () => {
+test('the heap estimate includes the bookkeeping for large range deletions', () => {
   const store = filled();
   const deleted = (from: number, keys: number): number => {
     apply(

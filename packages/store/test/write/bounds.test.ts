@@ -23,7 +23,7 @@ function commandOf(operation: Command['operation']): Command {
   return { operation, limits: undefined };
 }
 
-test('an out-of-bounds increment rolls back earlier writes, and a retry fails even after a refill', () => {
+test('an out-of-bounds increment rolls back its transaction, and a retry returns the same error', () => {
   let store = new Store(platform);
   store.raiseClusterVersion(9);
   store.dates.record(NOW_MS / 1000, store);
@@ -37,7 +37,7 @@ test('an out-of-bounds increment rolls back earlier writes, and a retry fails ev
   assert.deepEqual(store.apply(sale), refusal);
 });
 
-test('a bounded increment in any branch needs version 9, even with a request id, author and timestamp', () => {
+test('a command with a bounded increment in a nested transaction is encoded as version 9', () => {
   const update = { computation: 'increment', ttlMs: 5, bounds: { min: -1, max: 1 } } as const;
   const operation = txn([], [], [txn([], [put('a', '1', { lease: 5n, update })])]);
   const author = { user: 'anna', revision: 1 };

@@ -20,13 +20,13 @@ function leasesAfter(clusterVersion: number, ...transactions: readonly string[][
   return store.leasesDue(5, 10);
 }
 
-test('keys written together with a TTL move to one shared lease, but a lone key renews its own', () => {
+test('keys written with a TTL in the same transaction share one lease', () => {
   assert.deepEqual(leasesAfter(8, ['a', 'b'], ['a', 'b']), [2n]);
   assert.deepEqual(leasesAfter(8, ['a'], ['b'], ['a', 'b']), [3n]);
   assert.deepEqual(leasesAfter(8, ['a'], ['a']), [1n]);
 });
 
-test("at cluster version 7, rewriting a lease's last key renews the lease, as in release 0.8.0", () => {
+test('at cluster version 7, rewriting the only key on a lease reuses that lease, as in release 0.8.0', () => {
   assert.deepEqual(leasesAfter(7, ['a', 'b'], ['a', 'b']), [1n, 2n]);
   assert.deepEqual(leasesAfter(7, ['a'], ['b'], ['a', 'b']), [1n, 2n]);
 });

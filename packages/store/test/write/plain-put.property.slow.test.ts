@@ -117,7 +117,7 @@ test('the fast path and the general path give the same results, events and state
   fc.assert(property, { numRuns: rounds(150) });
 });
 
-test('PlainPutReader accepts every plain put, and never disagrees with the decoder on corrupted input', () => {
+test('PlainPutReader agrees with the general decoder on both valid and corrupted puts', () => {
   const reader = new PlainPutReader(platform);
   const damage = fc.array(
     fc.tuple(fc.integer({ min: -30, max: 14 }), fc.constantFrom(0, 1, 2, 3, 6, 7, 8, 24, 32, 0x80, 0xff)),

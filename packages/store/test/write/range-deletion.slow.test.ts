@@ -230,7 +230,7 @@ test('[K1] [K2] a large deletion is indistinguishable from deleting each key ind
   );
 });
 
-test('[K1] a put with a TTL gets the same lease whether an earlier deletion was lazy or eager', () => {
+test('[K1] a put with a TTL gets the same lease whether earlier keys were deleted lazily or eagerly', () => {
   const stores = [1, Number.POSITIVE_INFINITY].map((markedKeysMin) => {
     const store = filled(markedKeysMin);
     const update = { computation: undefined, ttlMs: 5_000 };
@@ -243,7 +243,7 @@ test('[K1] a put with a TTL gets the same lease whether an earlier deletion was 
   assert.equal(stores[0]?.stateHash(), stores[1]?.stateHash());
 });
 
-test('a large deletion touches only a few nodes, and leaves the rest to the sweep', () => {
+test('a large deletion updates only a few tree nodes and leaves the rest to garbage collection', () => {
   const store = filled(1000);
   const { historyBytes: before } = store;
   assert.deepEqual(apply(store, del('\0', '\0')), {

@@ -50,7 +50,7 @@ test('compaction drops the timestamps of compacted revisions', () => {
   assert.deepEqual([store.dates.revisionAt(20_999, 5), store.dates.revisionAt(21_000, 5)], [undefined, 5]);
 });
 
-test('timestamps never go backwards until compaction drops a timestamp that lies in the future', () => {
+test('revision timestamps stay in order when the clock is set back', () => {
   const store = dated();
   store.dates.record(25, store);
   apply(store, put('key', ''));
@@ -61,7 +61,7 @@ test('timestamps never go backwards until compaction drops a timestamp that lies
   assert.deepEqual([store.dates.dateOf(6), store.dates.dateOf(7)], [undefined, 26_000]);
 });
 
-test('snapshots include revision timestamps from cluster version 6, and raising the revision clears them', () => {
+test('snapshots include revision timestamps starting with cluster version 6', () => {
   const store = dated();
   const bytes = bytesOf(store);
   assert.deepEqual([bytes[4], bytesOf(dated(5))[4]], [7, 6]);

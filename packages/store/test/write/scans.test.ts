@@ -15,7 +15,7 @@ function isCutShort(store: Store, operations: Operation[], resultsMax = 10_000):
   return store.apply({ operation: txn([], operations), limits: undefined }, resultsMax).hasTooManyResults === true;
 }
 
-test('a command stops reading after scanning too many keys, but its writes are still applied', () => {
+test('a command that exceeds the scan limit skips its remaining reads, but still applies its writes', () => {
   const store = new Store(platform);
   const read = rangeOf('a', 'b', { minModRevision: 1e9 });
   const puts = times(2_000, (at) => put(`a${at}`, ''));
@@ -30,7 +30,7 @@ test('a command stops reading after scanning too many keys, but its writes are s
   );
 });
 
-test("old versions and long keys count towards a command's read limits", () => {
+test("old key versions and long keys count towards a command's read limits", () => {
   const store = new Store(platform);
   for (let count = 0; count < 2_000; count++) apply(store, put('a', ''));
   assert.equal(
@@ -50,7 +50,7 @@ test("old versions and long keys count towards a command's read limits", () => {
   );
 });
 
-test("checking a lease's keys skips permitted ranges, but never a key outside them", () => {
+test('SortedKeys.except() skips excluded ranges without missing a key between them', () => {
   const keys = new SortedKeys();
   for (let at = 0; at < 10_000; at++) keys.add(`${at % 2 === 0 ? 'a' : 'c'}${at}`);
   keys.add('b');
@@ -64,7 +64,7 @@ test("checking a lease's keys skips permitted ranges, but never a key outside th
   assert.ok(visited.includes('b') && visited.length <= 128 && calls < 20, `${visited.length} keys, ${calls} calls`);
 });
 
-test('a transaction fails if its comparisons scan too many keys, and its reads count as work', () => {
+test('a transaction fails if its comparisons scan too many keys', () => {
   const store = new Store(platform);
   store.raiseClusterVersion(7);
   apply(
@@ -93,7 +93,7 @@ test('a transaction fails if its comparisons scan too many keys, and its reads c
   assert.ok(store.keyspace.workBytes - workBytes >= 20_000);
 });
 
-test("parsing a once marker's name stops at the first denied range", () => {
+test('everyOwningRange() stops at the first key range that the callback rejects', () => {
   const owners: string[] = [];
   const marker = { key: 'quorate/once/a%2c%2|b%,,c,d#1', rangeEnd: undefined };
   assert.equal(

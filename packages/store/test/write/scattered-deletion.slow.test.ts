@@ -173,7 +173,7 @@ function checkHistory(store: Store, model: StoreModel, keys: KeyRange, from: num
   assert.deepEqual(events.map(showEvent), model.history(keys, from, model.revision).map(showModelEvent));
 }
 
-test('[K1] [K2] [E28] ending a large lease has the same visible effects as in the reference model', () => {
+test('[K1] [K2] [E28] removing a lease with many keys has the same effects as in the reference model', () => {
   const content = serialise(filled().freeze(), 100_000);
   const model = new StoreModel(TXN_OPERATIONS_MAX);
   for (const operation of FILLING) model.apply({ operation, limits: undefined });
@@ -187,7 +187,7 @@ test('[K1] [K2] [E28] ending a large lease has the same visible effects as in th
   );
 });
 
-test('ending several leases with scattered keys touches few nodes, and defers the rest', () => {
+test('revoking leases with many scattered keys defers most of the work to garbage collection', () => {
   const store = filled();
   const rows = store.keyspace.versions.count;
   for (const lease of LEASES) apply(store, revoke(lease));
@@ -200,7 +200,7 @@ test('ending several leases with scattered keys touches few nodes, and defers th
   assert.equal(store.keyspace.versions.count - rows, deleted);
 });
 
-test('revoking a lease emptied by a lazy deletion creates no revision and writes no tombstones', () => {
+test('revoking a lease whose keys were already deleted creates no revision and no tombstones', () => {
   const store = filled();
   apply(store, del('\0', '\0'));
   const [revision, rows] = [store.revision, store.keyspace.versions.count];
@@ -208,7 +208,7 @@ test('revoking a lease emptied by a lazy deletion creates no revision and writes
   assert.deepEqual([store.revision, store.keyspace.versions.count, store.lease(2n)], [revision, rows, undefined]);
 });
 
-test('views frozen before or after a lease is revoked are unaffected by later writes', () => {
+test('frozen views are unaffected by writes that follow a lease revocation', () => {
   for (const isFrozenAfter of [false, true]) {
     const [store, expected] = [filled(), filled()];
     const before = store.freeze();
@@ -235,7 +235,7 @@ function interleaved(leases: number, markedKeysMin: number): Store {
   return store;
 }
 
-test('one sweep step writes a bounded number of tombstones, even if many revoked leases share leaves', () => {
+test('each sweep() call writes a bounded number of tombstones after many leases are revoked', () => {
   const store = interleaved(9, 5);
   for (let lease = 1n; lease <= 8n; lease++) apply(store, revoke(lease));
   for (let hasMore = true; hasMore; ) {
@@ -249,7 +249,7 @@ test('one sweep step writes a bounded number of tombstones, even if many revoked
   assert.equal(store.keyspace.versions.count, 2 * KEYS - store.keyCount);
 });
 
-test('revoking leases faster than the sweep runs keeps the backlog and the work per lease bounded', () => {
+test('the cleanup backlog stays bounded when leases are revoked faster than they are cleaned up', () => {
   const leases = 60;
   const leaseKeys = KEYS / leases;
   const [store, eager] = [interleaved(leases, 5), interleaved(leases, Number.POSITIVE_INFINITY)];

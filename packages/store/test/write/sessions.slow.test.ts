@@ -60,7 +60,7 @@ function enableAuth(store: Store): void {
   assert.equal(apply(store, { kind: 'auth', change: 'enable', tokenKey: new Uint8Array(32) }).kind, 'auth');
 }
 
-test('a retried write returns the original result without side effects, even after a snapshot', () => {
+test('a retried write returns the original result and is not applied again', () => {
   const store = newStore();
   const first = send(store, INCREMENT);
   send(store, INCREMENT, { number: 1 });
@@ -80,7 +80,7 @@ test('a retry returns the original error, even if the write could now succeed', 
   assert.deepEqual([send(store, leased), store.keyCount], [final, 0]);
 });
 
-test("a request number below the client's lowest pending one is rejected, applied or not", () => {
+test("a request is rejected if its number is below the client's lowest pending request number", () => {
   const store = newStore();
   send(store, INCREMENT);
   send(store, INCREMENT, { number: 2, lowest: 2 });
@@ -102,7 +102,7 @@ test('an idle session expires and cannot be revived', () => {
   );
 });
 
-test('a session starting far in the future is rejected, because its expiry would lock out all others', () => {
+test('a session whose start time is too far in the future is rejected', () => {
   assert.deepEqual(send(newStore(), INCREMENT, { sinceMs: NOW_MS + 61_000 }), LOST);
 });
 
@@ -115,7 +115,7 @@ test('a different write that reuses a request number is rejected, not silently d
   );
 });
 
-test('an oversized result is not cached, but its write is still applied only once', () => {
+test('a retried write is applied only once even if its result was too large to cache', () => {
   const store = newStore();
   for (let at = 0; at <= CACHED_RESULT_KEYS_MAX; at++) apply(store, put(`many/${at}`, ''));
   apply(store, put('large', 'x'.repeat(CACHED_RESULT_BYTES_MAX)));
@@ -131,7 +131,7 @@ test('an oversized result is not cached, but its write is still applied only onc
   assert.equal(countOf(store), '3');
 });
 
-test('a client that never acknowledges loses its oldest results', () => {
+test('the oldest cached results are evicted if a client never acknowledges them', () => {
   const store = newStore();
   const write = put('key', 'x'.repeat(50_000), { returnPrevious: true });
   for (let number = 0; number < 100; number++) send(store, write, { number });
@@ -140,7 +140,7 @@ test('a client that never acknowledges loses its oldest results', () => {
   assert.equal(store.revision, 101);
 });
 
-test("a flood of sessions uses bounded memory, and evicts only the same user's sessions", () => {
+test("a user who opens too many sessions does not evict other users' sessions", () => {
   const store = newStore();
   enableAuth(store);
   const first = send(store, INCREMENT, {}, 'other');
@@ -153,7 +153,7 @@ test("a flood of sessions uses bounded memory, and evicts only the same user's s
   assert.equal(copyOf(store).stateHash(), store.stateHash());
 });
 
-test('an anonymous write is not reapplied when it is retried after authentication is enabled', () => {
+test('an anonymous write is not applied twice if authentication is enabled before its retry', () => {
   const store = newStore();
   send(store, INCREMENT);
   enableAuth(store);
@@ -179,7 +179,7 @@ test("deleting and recreating a user discards only that user's cached results", 
   }
 });
 
-test('a command that deletes its own user leaves no cached result', () => {
+test('no result is cached when a user deletes their own account', () => {
   const store = newStore();
   enableAuth(store);
   assert.equal(send(store, { kind: 'auth', change: 'delete-user', user: 'other' }, {}, 'other').kind, 'auth');
@@ -200,7 +200,7 @@ test('cluster version 6 uses the snapshot format that release 0.6.0 can read', (
   assert.deepEqual([serialise(store.freeze())[4], serialise(newStore().freeze())[4]], [7, 8]);
 });
 
-test('a request id can be added to any encoded command without moving its timestamp', () => {
+test('an encoded command can still be timestamped after a request id is added', () => {
   const property = fc.property(anyCommand, (command) => {
     const [ticket, author] = [ticketOf({ number: 300, lowest: 2 }), { user: 'name', revision: 3 }];
     const plain = encodeCommand(platform, command);

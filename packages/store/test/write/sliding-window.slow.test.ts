@@ -29,7 +29,7 @@ function check(store: Store, operation: PutOperation, timeMs = 0): number {
   return Number(text(response.value));
 }
 
-test('a rate limit check returns the free slots or the wait time, and reuses expired slots', () => {
+test('a rate limit check returns the number of remaining calls, or the time to wait', () => {
   const store = newStore();
   const answers = [0, 400, 999, 1_000, 1_000].map((timeMs) => check(store, take(2), timeMs));
   assert.deepEqual(answers, [1, 0, -1, 0, -400]);
@@ -39,7 +39,7 @@ test('a rate limit check returns the free slots or the wait time, and reuses exp
   );
 });
 
-test('a rate limit check scans no keys, however many slots and nested limits exist', () => {
+test('repeated rate limit checks scan no keys, even for a limit of thousands of calls', () => {
   const store = newStore();
   for (let name = 0; name < 500; name++) check(store, take(1, 9_000, `${LIMIT}${name}/`));
   check(store, take(2_000));
@@ -49,7 +49,7 @@ test('a rate limit check scans no keys, however many slots and nested limits exi
   assert.equal(store.keyspace.workBytes, workBytes);
 });
 
-test("a rate limit's memory stays within its estimated cost, and is freed when its slots expire", () => {
+test('a rate limit frees its memory once all recorded calls have expired', () => {
   const store = newStore();
   const { bytes } = store;
   for (let call = 0; call < 100; call++) check(store, take(100));
@@ -63,7 +63,7 @@ test("a rate limit's memory stays within its estimated cost, and is freed when i
   assert.deepEqual([store.keyCount, store.keyspace.slots.bytes], [0, 0]);
 });
 
-test("a transaction that takes a rate limit slot and also puts that slot's key is rejected", () => {
+test('a transaction is rejected if a rate limit check and a put write the same key', () => {
   const add = put(`${LIMIT}0`, '1', { update: { computation: 'increment', ttlMs: 0 } });
   for (const [taken, operations] of [
     [0, [take(1), put(`${LIMIT}0`, 'x')]],
@@ -155,7 +155,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-test('[K2] incrementally updated slot indexes agree with the model and with a freshly loaded store', () => {
+test('[K2] rate limit checks match the reference model, before and after a snapshot is loaded', () => {
   fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 120, size: 'max' }), (steps) => {
       const store = newStore();
@@ -178,7 +178,7 @@ test('[K2] incrementally updated slot indexes agree with the model and with a fr
   );
 });
 
-test('slot indexes stay bounded in size when many prefixes of a few long keys are checked', () => {
+test('the rate limit index cache stays bounded when many long prefixes are checked', () => {
   const store = newStore();
   const path = `${LIMIT}${'1/'.repeat(50_000)}`;
   for (let slot = 0; slot < 9; slot++) store.apply({ operation: put(`${path}${slot}`, ''), limits: undefined });
@@ -189,7 +189,7 @@ test('slot indexes stay bounded in size when many prefixes of a few long keys ar
   assert.ok((sizes[0] ?? 0) > 100_000 && Math.max(...sizes) < 5_000_000, String(Math.max(...sizes)));
 });
 
-test("plain puts under a rate limit's prefix reserve heap for its index, even after a reload", () => {
+test("the heap estimate includes a rate limit's index even before the index is built", () => {
   const store = newStore();
   for (let slot = 0; slot < 2_000; slot++) store.apply({ operation: put(`${LIMIT}${slot}`, ''), limits: undefined });
   for (const each of [store, load(serialise(store.freeze()))]) {
@@ -201,7 +201,7 @@ test("plain puts under a rate limit's prefix reserve heap for its index, even af
   }
 });
 
-test("the leader's precheck builds no large index, and a rate limit with no cached index is capped", () => {
+test('a rate limit check under a custom prefix is rejected if it would scan too many keys', () => {
   const store = newStore();
   store.raiseClusterVersion(7);
   const apply = (operation: Command['operation']) => store.apply({ operation, limits: undefined, timeMs: 0 }).response;
@@ -216,7 +216,7 @@ test("the leader's precheck builds no large index, and a rate limit with no cach
   }
 });
 
-test('overlong slot numbers are skipped without parsing, and building a large index counts as work', (t) => {
+test('a rate limit skips keys with an overlong numeric suffix without parsing the number', (t) => {
   const store = newStore();
   const apply = (key: string) => store.apply({ operation: put(key, ''), limits: undefined });
   for (const number of [Number.MAX_SAFE_INTEGER, '1'.repeat(100_000)]) apply(`${LIMIT}${number}`);

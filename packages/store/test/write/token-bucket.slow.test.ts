@@ -27,7 +27,7 @@ function answerIn(response: Response): number {
   return Number(text(response.value));
 }
 
-test('a token bucket matches a simple token counter, including in prechecks and across snapshots', () => {
+test('a token bucket matches a reference model for randomly timed requests', () => {
   const pauses = fc.array(fc.oneof(fc.constant(0), fc.nat(20), fc.nat(400)), { size: 'large' });
   const property = fc.property(
     fc.integer({ min: 1, max: 12 }),
@@ -55,7 +55,7 @@ test('a token bucket matches a simple token counter, including in prechecks and 
   fc.assert(property, { numRuns: rounds(150) });
 });
 
-test('the largest token bucket counts exactly, stays within its cost, and needs cluster version 7', () => {
+test('a token bucket with the maximum capacity counts tokens without rounding errors', () => {
   const store = newStore();
   const { bytes } = store;
   assert.equal(answerIn(store.apply(take(Number.MAX_SAFE_INTEGER, 9e12)).response), Number.MAX_SAFE_INTEGER - 1);
@@ -65,7 +65,7 @@ test('the largest token bucket counts exactly, stays within its cost, and needs 
   assert.equal(data[0], 7);
 });
 
-test('a key with an invalid bucket value is treated as a full bucket', () => {
+test('a token bucket is treated as full if its stored value is invalid', () => {
   for (const value of ['', 'text', '0/0/0', '1/1000/0']) {
     const store = newStore();
     store.apply({ operation: put(KEY, value), limits: undefined });

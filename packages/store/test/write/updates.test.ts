@@ -30,7 +30,7 @@ test("a key's TTL is exact to the millisecond, survives a snapshot, and is renew
   assert.deepEqual([store.keyCount, store.leaseCount], [0, 0]);
 });
 
-test('a per-key TTL lease is removed as soon as it loses its last key', () => {
+test("a lease created for a key's TTL is removed as soon as it has no keys left", () => {
   const store = new Store(platform, { collectEvents: false, markedKeysMin: 2 });
   const plain = encodeCommand(platform, { operation: put('a', 'y'), limits: undefined });
   for (const end of [
@@ -76,7 +76,7 @@ test("an increment returns the new value and keeps the key's lease", () => {
   assert.deepEqual([store.get('a')?.lease, events[0]?.type], [3n, 'put']);
 });
 
-test("the value size limit applies to the total of a command's computed values", () => {
+test('the value size limit applies to the combined results of all appends in a transaction', () => {
   const store = new Store(platform);
   const add = { operation: put('a', 'x'.repeat(2 ** 20), { update: { computation: 'append', ttlMs: 0 } }) } as const;
   assert.equal(store.apply({ ...add, limits: undefined }).response.kind, 'put');
@@ -89,7 +89,7 @@ test("the value size limit applies to the total of a command's computed values",
   }
 });
 
-test('a put with an update is rejected if the command declares an older version', () => {
+test('the decoder rejects an increment in a command whose version predates increments', () => {
   const operation = put('a', '1', { update: { computation: 'increment', ttlMs: 0 } });
   const bytes = encodeCommand(platform, { operation, limits: undefined });
   assert.equal(bytes[0], 3);
