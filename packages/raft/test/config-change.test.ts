@@ -111,8 +111,8 @@ function assertQuorumsIntersect(before: ConfigState, after: ConfigState): void {
   }
 }
 
-describe('configuration changes in random histories', () => {
-  it('keep the invariants, and the quorums of consecutive configurations intersect', () => {
+describe('random configuration changes', () => {
+  it('preserve the invariants and keep consecutive quorums overlapping', () => {
     fc.assert(
       fc.property(stableConfig, fc.array(change, { maxLength: 12 }), (start, history) => {
         let config = start;
@@ -128,7 +128,7 @@ describe('configuration changes in random histories', () => {
     );
   });
 
-  it('reach the target when a joint configuration is entered and left', () => {
+  it('produce the expected membership after entering and leaving a joint configuration', () => {
     fc.assert(
       fc.property(stableConfig, changeList, fc.boolean(), (config, list, autoLeave) => {
         const target = targetOf(config, list);
@@ -145,7 +145,7 @@ describe('configuration changes in random histories', () => {
     );
   });
 
-  it('reach the target in one step if and only if at most one voter changes', () => {
+  it('can skip joint consensus only if at most one voter changes', () => {
     fc.assert(
       fc.property(stableConfig, changeList, (config, list) => {
         const target = targetOf(config, list);
@@ -159,7 +159,7 @@ describe('configuration changes in random histories', () => {
     );
   });
 
-  it('reach the same target with every transition', () => {
+  it('produce the same final membership with every transition type', () => {
     fc.assert(
       fc.property(stableConfig, change, (config, change) => {
         fc.pre(!leavesJoint(change));
@@ -174,7 +174,7 @@ describe('configuration changes in random histories', () => {
     );
   });
 
-  it('are rejected in a joint configuration, except for the change that leaves it', () => {
+  it('are rejected during joint consensus, except for the change that ends it', () => {
     fc.assert(
       fc.property(stableConfig, changeList, change, (config, list, change) => {
         const joint = attempt(() => enterJoint(config, false, list));
@@ -210,7 +210,7 @@ describe('applyConfigChange', () => {
     assert.equal(result(three, changeOf('r1 v1')), 'voters=(1 2 3) learners=(7)');
   });
 
-  it('changes several voters through a joint configuration that it leaves automatically', () => {
+  it('enters a joint configuration with autoLeave set when several voters change', () => {
     assert.equal(result(three, changeOf('r1 v4')), 'voters=(2 3 4)&&(1 2 3) learners=(7) autoleave');
     assert.equal(result(three, changeOf('l1 v7')), 'voters=(2 3 7)&&(1 2 3) learners_next=(1) autoleave');
   });
@@ -221,7 +221,7 @@ describe('applyConfigChange', () => {
     assert.equal(result(three, changeOf('', 'joint-explicit')), 'voters=(1 2 3)&&(1 2 3) learners=(7)');
   });
 
-  it('leaves a joint configuration on an empty change', () => {
+  it('exits a joint configuration when given an empty change', () => {
     const joint = applyConfigChange(three, changeOf('l1 v7', 'joint-explicit'));
     assert.equal(result(joint, changeOf('')), 'voters=(2 3 7) learners=(1)');
     assert.throws(
@@ -230,7 +230,7 @@ describe('applyConfigChange', () => {
     );
   });
 
-  it('refuses to remove the last voter, and to enter a joint configuration twice or from an empty one', () => {
+  it('rejects illegal transitions, such as removing the last voter', () => {
     refuses(configOf({ voters: [1] }), changeOf('r1'), 'removed all voters');
     refuses(three, changeOf('r1 r2 r3'), 'removed all voters');
     const joint = enterJoint(three, true, changes('r1 v4'));

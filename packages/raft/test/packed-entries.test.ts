@@ -44,7 +44,7 @@ test('terms and data of all sizes round-trip', () => {
   assert.deepEqual(entries.entries(index + 2, index + 2), [{ ...first, index: index + 2, data: DATA }]);
 });
 
-test('data that was read stays unchanged when its slab is reused', () => {
+test('data returned by a read stays intact when the underlying buffer is reused', () => {
   const entries = new PackedEntries(0);
   const data = new Uint8Array(4_000);
   let read: Uint8Array | undefined;

@@ -75,7 +75,7 @@ test('an impossible initial state is refused', () => {
   );
 });
 
-test('misaddressed messages and out-of-order progress reports fail an assertion', () => {
+test('step(), persisted() and applied() throw when they are misused', () => {
   const raft = new Raft(configOf(), initialOf([1, 2]));
   assert.throws(() => raft.step({ type: 'timeout-now', from: 2, to: 3, term: 1 }), /message for 3 given to 1/);
   assert.throws(() => raft.step({ type: 'timeout-now', from: 2, to: 1, term: 0 }), /term is 0/);
@@ -83,7 +83,7 @@ test('misaddressed messages and out-of-order progress reports fail an assertion'
   assert.throws(() => raft.applied(5), /applied 5 but only 1 was handed out/);
 });
 
-test('an append with missing entries is refused [B52]', () => {
+test('an append message with a gap in its entries is rejected [B52]', () => {
   const raft = new Raft(configOf(), initialOf([1, 2]));
   const entries = [2, 4].map((index) => ({ index, term: 1, type: 'normal', data: NO_DATA }) as const);
   assert.throws(
@@ -92,7 +92,7 @@ test('an append with missing entries is refused [B52]', () => {
   );
 });
 
-test('two leaders in one term fail an assertion (Raft paper 5.2)', () => {
+test('an assertion fails if two leaders appear in the same term (Raft paper 5.2)', () => {
   const raft = leaderOfThree();
   assert.throws(
     () => raft.step({ type: 'heartbeat', from: 2, to: 1, term: 2, commit: 1, readContext: 0 }),
@@ -100,7 +100,7 @@ test('two leaders in one term fail an assertion (Raft paper 5.2)', () => {
   );
 });
 
-test('a follower commits only up to the last entry of the message (Raft paper, figure 2) [B43]', () => {
+test('a follower never commits past the last entry in an append message (Raft paper, figure 2) [B43]', () => {
   const raft = new Raft(configOf(), initialOf([1, 2, 3]));
   const old = [2, 3].map((index) => ({ index, term: 1, type: 'normal', data: NO_DATA }) as const);
   raft.step({ type: 'append', from: 2, to: 1, term: 1, previousIndex: 1, previousTerm: 1, entries: old, commit: 1 });
@@ -111,7 +111,7 @@ test('a follower commits only up to the last entry of the message (Raft paper, f
   assert.equal(raft.commit, 2);
 });
 
-test('a heartbeat with a commit index beyond the end of the log is reported as lost entries', () => {
+test("a follower reports data loss when a heartbeat's commit index is beyond the end of its log", () => {
   const raft = new Raft(configOf(), initialOf([1, 2]));
   assert.throws(
     () => raft.step({ type: 'heartbeat', from: 2, to: 1, term: 1, commit: 5, readContext: 0 }),
@@ -119,7 +119,7 @@ test('a heartbeat with a commit index beyond the end of the log is reported as l
   );
 });
 
-test('a member stops if the leader lacks one of its committed entries, and the leader keeps running', () => {
+test('a follower stops if it has a committed entry that the leader lacks', () => {
   // The scenario: members 1 and 2 committed entry 3 in term 1. Member 2 then lost its disk and voted for member 3,
   // which lacks that entry.
   const ahead = new Raft(configOf(), initialOf([1, 2, 3]));
@@ -144,7 +144,7 @@ test('a member stops if the leader lacks one of its committed entries, and the l
   assert.ok(leader.commit < index);
 });
 
-test('a snapshot at the commit index, or without this member, is ignored [B23]', () => {
+test('a follower ignores a snapshot that is outdated or does not list it as a member [B23]', () => {
   const raft = new Raft(configOf(), initialOf([1, 2], 3));
   const config = { ...EMPTY_CONFIG, voters: [1, 2] };
   raft.step({ type: 'install-snapshot', from: 2, to: 1, term: 3, snapshot: { index: 1, term: 2, config } });
@@ -157,7 +157,7 @@ test('a snapshot at the commit index, or without this member, is ignored [B23]',
   assert.equal(raft.appliedIndex, 9);
 });
 
-test('reports about entries that a snapshot has replaced are ignored [B19]', () => {
+test('applied() ignores an index that a snapshot has already superseded [B19]', () => {
   const raft = new Raft(configOf(), initialOf([1, 2]));
   const entries = [2, 3].map((index) => ({ index, term: 1, type: 'normal', data: NO_DATA }) as const);
   raft.step({ type: 'append', from: 2, to: 1, term: 1, previousIndex: 1, previousTerm: 1, entries, commit: 3 });
@@ -168,7 +168,7 @@ test('reports about entries that a snapshot has replaced are ignored [B19]', () 
   assert.equal(raft.appliedIndex, 9);
 });
 
-test('one acknowledgement is not a quorum of four voters, nor are two a quorum of five [B15]', () => {
+test('committing an entry requires three voters in a cluster of four or five [B15]', () => {
   for (const [voters, needed] of [
     [[1, 2, 3, 4], 2],
     [[1, 2, 3, 4, 5], 2],
@@ -205,7 +205,7 @@ test('a term that is not a safe integer is refused', () => {
   assert.throws(() => raft.step({ type: 'timeout-now', from: 2, to: 1, term: 2 ** 53 }), /term is 9007199254740992/);
 });
 
-test('a follower with a hanging disk acknowledges nothing, but accepts entries', () => {
+test('a follower accepts entries immediately, but acknowledges them only once they are on disk', () => {
   const raft = new Raft(configOf(), initialOf([1, 2]));
   const entries = [{ index: 2, term: 1, type: 'normal', data: NO_DATA }] as const;
   raft.step({ type: 'append', from: 2, to: 1, term: 1, previousIndex: 1, previousTerm: 1, entries, commit: 2 });
@@ -234,7 +234,7 @@ test('a responsive follower always counts as active, even right after a quorum c
   assert.ok(!isActive(3), 'one that never answered is silent');
 });
 
-test('compact() keeps the entries after an in-flight snapshot, even right after a quorum check', () => {
+test('compact() keeps the entries that a follower will need after its in-flight snapshot', () => {
   const raft = leaderOfThree();
   const { electionTicks } = configOf();
   for (let i = 0; i < 5; i += 1) raft.propose(NO_DATA);
@@ -283,7 +283,7 @@ test('with lease reads, a new member responds to heartbeats only after its term 
   }
 });
 
-test('tiny entries count as entryBytesMin towards the limits on appends and on the window', () => {
+test('flow control counts every entry as at least `entryBytesMin` bytes', () => {
   const raft = new Raft(configOf({ entryBytesMin: 250, inflightBytesMax: 2_000 }), initialOf([1, 2]));
   const sent = (): number[] => {
     const ready = raft.ready();
