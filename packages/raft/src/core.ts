@@ -184,7 +184,7 @@ export class Core {
     this.log = new RaftLog(compacted, entries, applied.index, hardState.commit, options.entryBytesMin);
     assert(
       this.log.lastTerm <= hardState.term,
-      () => `the log ends in term ${this.log.lastTerm} but the hard state is of term ${hardState.term}`,
+      () => `the log ends in term ${this.log.lastTerm}, which is later than the hard state's term ${hardState.term}`,
     );
     assert(
       this.log.matches(applied.index, applied.term),

@@ -32,7 +32,7 @@ export function handleAppend(core: Core, message: AppendMessage): void {
   // The entries must be contiguous, or they would be written at the wrong indexes [B52].
   assert(
     entries.length === 0 || (entries[0]?.index === previousIndex + 1 && entries.at(-1)?.index === lastNewIndex),
-    () => `append after ${previousIndex} does not hold the entries up to ${lastNewIndex}`,
+    () => `append message must contain all entries after index ${previousIndex} up to ${lastNewIndex}`,
   );
   checkCommittedEntriesMatch(core, message);
 

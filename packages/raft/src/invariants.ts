@@ -96,14 +96,18 @@ function checkLog(core: Core): void {
     index++;
     const termBefore = term;
     term = log.termAt(index) as number;
-    if (term < termBefore) assertionFailed(`S2 n${core.id}: term ${term} at ${index} after ${termBefore}`);
+    if (term < termBefore) {
+      assertionFailed(`S2 n${core.id}: the term decreases from ${termBefore} to ${term} at log index ${index}`);
+    }
     if (index === log.applied) checkedLogs.set(log, { index, term });
   }
 
   // Check only unapplied entries, because applied entries are packed and do not store their index.
   for (let index = log.applied + 1; index <= log.lastIndex; index++) {
     const entry = log.entry(index);
-    if (entry.index !== index) assertionFailed(`S2 n${core.id}: entry ${entry.index} is stored at index ${index}`);
+    if (entry.index !== index) {
+      assertionFailed(`S2 n${core.id}: entry ${entry.index} is stored at the wrong index (${index})`);
+    }
   }
 
   assert(log.lastTerm === term, () => `S2 n${core.id}: last term ${log.lastTerm}, entries say ${term}`);

@@ -20,7 +20,7 @@ export function checkRaftConfig(config: RaftConfig): void {
     const value = config[name];
     refuseUnless(
       Number.isSafeInteger(value) && value > 0,
-      `${name} is ${formatValue(value)}, must be a positive integer`,
+      `${name} must be a positive integer, got ${formatValue(value)}`,
     );
   }
 
@@ -35,22 +35,28 @@ export function checkRaftConfig(config: RaftConfig): void {
   } = config;
   refuseUnless(
     Number.isSafeInteger(entryBytesMin) && entryBytesMin >= 0,
-    `entryBytesMin is ${formatValue(entryBytesMin)}, must be 0 or a positive integer`,
+    `entryBytesMin must be a non-negative integer, got ${formatValue(entryBytesMin)}`,
   );
   refuseUnless(
     electionTicks > heartbeatTicks,
-    `electionTicks is ${electionTicks}, must be greater than heartbeatTicks, which is ${heartbeatTicks}`,
+    `electionTicks (${electionTicks}) must be greater than heartbeatTicks (${heartbeatTicks})`,
   );
   refuseUnless(
     inflightBytesMax >= appendBytesMax,
-    `inflightBytesMax is ${inflightBytesMax}, must be at least appendBytesMax, which is ${appendBytesMax}`,
+    `inflightBytesMax (${inflightBytesMax}) must be at least appendBytesMax (${appendBytesMax})`,
   );
   refuseUnless(
     Number.isSafeInteger(priority) && priority >= 0 && priority <= PRIORITY_MAX,
-    `priority is ${formatValue(priority)}, must be an integer from 0 to ${PRIORITY_MAX}`,
+    `option "priority" must be an integer from 0 to ${PRIORITY_MAX}, got ${formatValue(priority)}`,
   );
-  refuseUnless(reads === 'safe' || reads === 'lease', `reads is ${formatValue(reads)}, must be 'safe' or 'lease'`);
-  refuseUnless(typeof config.random === 'function', 'random must be a function that returns an integer in [0, bound)');
+  refuseUnless(
+    reads === 'safe' || reads === 'lease',
+    `option "reads" must be "safe" or "lease", got ${formatValue(reads)}`,
+  );
+  refuseUnless(
+    typeof config.random === 'function',
+    'option "random" must be a function that returns an integer in [0, bound)',
+  );
 }
 
 function refuseUnless(condition: boolean, message: string): void {

@@ -247,7 +247,7 @@ describe('applyConfigChange', () => {
     refuses(three, { ...changeOf(''), changes: [ban] }, 'unexpected conf type ban');
     for (const member of [-1, 1.5, Number.NaN, 2 ** 53]) {
       const change = { ...changeOf(''), changes: [{ type: 'add-learner' as const, member }] };
-      refuses(three, change, `${member} is not a member id`);
+      refuses(three, change, `${member} is not a valid member id`);
     }
     const update: SingleChange = { type: 'update', member: 1 };
     const tooMany = Array.from({ length: CONFIG_CHANGES_MAX + 1 }, () => update);
@@ -269,9 +269,9 @@ describe('checkInvariants', () => {
       [{ voters: [1], autoLeave: true }, 'AutoLeave must be false when not joint'],
       [{ votersOutgoing: [1] }, 'removed all voters'],
       [{ learners: [1] }, 'removed all voters'],
-      [{ voters: [2, 1] }, '(2 1) is not sorted or names a member twice'],
-      [{ voters: [1, 1] }, '(1 1) is not sorted or names a member twice'],
-      [{ voters: [0] }, '0 is not a member id'],
+      [{ voters: [2, 1] }, 'member list (2 1) is unsorted or contains duplicates'],
+      [{ voters: [1, 1] }, 'member list (1 1) is unsorted or contains duplicates'],
+      [{ voters: [0] }, '0 is not a valid member id'],
     ];
     for (const [parts, message] of broken) {
       assert.throws(() => checkInvariants(configOf(parts)), new ConfigChangeError(message));

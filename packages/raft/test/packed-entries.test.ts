@@ -13,8 +13,8 @@ function packed(from: number, to: number): PackedEntries {
 
 test('entries must be consecutive', () => {
   const entries = packed(11, 12);
-  assert.throws(() => entries.push({ index: 12, term: 1, type: 'normal', data: DATA }), /entry 12 is packed after 12/);
-  assert.throws(() => entries.push({ index: 14, term: 1, type: 'normal', data: DATA }), /entry 14 is packed after 12/);
+  assert.throws(() => entries.push({ index: 12, term: 1, type: 'normal', data: DATA }), /got index 12 after 12/);
+  assert.throws(() => entries.push({ index: 14, term: 1, type: 'normal', data: DATA }), /got index 14 after 12/);
 });
 
 test('missing entries cannot be read', () => {

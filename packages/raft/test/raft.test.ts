@@ -50,12 +50,12 @@ function entriesOf(from: number, to: number, term: number): readonly Entry[] {
 
 test('an invalid setting is rejected with an error that names it', () => {
   const cases: [Partial<RaftConfig>, RegExp][] = [
-    [{ id: 0 }, /id is 0, must be a positive integer/],
-    [{ electionTicks: 1 }, /electionTicks is 1, must be greater than heartbeatTicks, which is 1/],
-    [{ heartbeatTicks: 1.5 }, /heartbeatTicks is 1.5/],
-    [{ inflightBytesMax: 10 }, /inflightBytesMax is 10, must be at least appendBytesMax, which is 1000/],
-    [{ priority: 256 }, /priority is 256, must be an integer from 0 to 255/],
-    [{ reads: 'fast' as 'safe' }, /reads is fast, must be 'safe' or 'lease'/],
+    [{ id: 0 }, /id must be a positive integer, got 0/],
+    [{ electionTicks: 1 }, /electionTicks \(1\) must be greater than heartbeatTicks \(1\)/],
+    [{ heartbeatTicks: 1.5 }, /heartbeatTicks must be a positive integer, got 1.5/],
+    [{ inflightBytesMax: 10 }, /inflightBytesMax \(10\) must be at least appendBytesMax \(1000\)/],
+    [{ priority: 256 }, /"priority" must be an integer from 0 to 255, got 256/],
+    [{ reads: 'fast' as 'safe' }, /"reads" must be "safe" or "lease", got fast/],
   ];
   for (const [changes, message] of cases) {
     assert.throws(

@@ -24,7 +24,7 @@ export class ConfigChangeDecodeError extends Error {
   readonly offset: number;
 
   constructor(message: string, offset: number) {
-    super(`configuration change: ${message} at byte ${offset}`);
+    super(`invalid configuration change: ${message} at byte ${offset}`);
     this.offset = offset;
   }
 }
@@ -83,7 +83,7 @@ export function decodeConfigChange(bytes: Uint8Array): ConfigChange {
 /** Returns the numeric code for `name`. Asserts that the name is known, so that a wrong code is never written. */
 function codeOf(codes: Readonly<Record<string, number>>, name: string): number {
   const code = Object.hasOwn(codes, name) ? codes[name] : undefined;
-  assert(code !== undefined, () => `${name} has no code`);
+  assert(code !== undefined, () => `cannot encode unknown name ${name}`);
   return code;
 }
 

@@ -272,8 +272,8 @@ function symmetricDifference(before: readonly MemberId[], after: ReadonlySet<Mem
 function checkList(list: readonly MemberId[]): void {
   let previous = 0;
   for (const member of list) {
-    refuseIf(!Number.isSafeInteger(member) || member <= 0, () => `${member} is not a member id`);
-    refuseIf(member <= previous, () => `${describeList(list)} is not sorted or names a member twice`);
+    refuseIf(!Number.isSafeInteger(member) || member <= 0, () => `${member} is not a valid member id`);
+    refuseIf(member <= previous, () => `member list ${describeList(list)} is unsorted or contains duplicates`);
     previous = member;
   }
 }

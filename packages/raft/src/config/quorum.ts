@@ -72,7 +72,7 @@ function majorityIndex(voters: readonly MemberId[], matchOf: (id: MemberId) => n
   let filled = 0;
   for (const id of voters) {
     const match = matchOf(id);
-    assert(Number.isSafeInteger(match) && match >= 0, () => `match of ${id} is ${match}`);
+    assert(Number.isSafeInteger(match) && match >= 0, () => `invalid match index for member ${id}: ${match}`);
     let position = filled;
     for (; position > 0; position--) {
       const left = sorted[position - 1] as number;

@@ -128,7 +128,10 @@ export class RaftLog {
 
   #unappliedEntry(index: number): Entry {
     const entry = this.#entries[this.#slot(index)];
-    return entry ?? assertionFailed(`entry ${index} is outside of (${this.compactedIndex}, ${this.lastIndex}]`);
+    return (
+      entry ??
+      assertionFailed(`entry ${index} is outside of the log's range (${this.compactedIndex}, ${this.lastIndex}]`)
+    );
   }
 
   #slot(index: number): number {
@@ -157,7 +160,9 @@ export class RaftLog {
   /** Appends the leader's own entry. */
   append(entry: Entry): void {
     if (!(entry.index === this.lastIndex + 1 && entry.term >= this.lastTerm && Number.isSafeInteger(entry.index))) {
-      assertionFailed(`append of ${entry.index}@${entry.term} after ${this.lastIndex}@${this.lastTerm}`);
+      assertionFailed(
+        `cannot append entry ${entry.index}@${entry.term} after entry ${this.lastIndex}@${this.lastTerm}`,
+      );
     }
     this.#entries.push(entry);
     this.lastIndex = entry.index;

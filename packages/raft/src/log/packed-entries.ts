@@ -68,7 +68,9 @@ export class PackedEntries {
   }
 
   push({ index, term, type, data }: Entry): void {
-    if (index !== this.#lastIndex + 1) assertionFailed(`entry ${index} is packed after ${this.#lastIndex}`);
+    if (index !== this.#lastIndex + 1) {
+      assertionFailed(`entries must be consecutive: got index ${index} after ${this.#lastIndex}`);
+    }
     const at = this.#offsetInChunk(index);
     if (at === 0) this.#chunks.push(this.#freeChunks.pop() ?? new Chunk());
     const chunk = this.#chunks[this.#chunks.length - 1] as Chunk;

@@ -35,7 +35,7 @@ export class Interaction {
   #output: string[] = [];
 
   get cluster(): RaftCluster {
-    if (this.#cluster === undefined) throw new Error('the first command must be: cluster');
+    if (this.#cluster === undefined) throw new Error('the first command must be "cluster"');
     return this.#cluster;
   }
 
@@ -115,7 +115,7 @@ export class Interaction {
       if (batch.length === 0) return;
       for (const envelope of batch) this.deliver(envelope);
     }
-    throw new Error('does not settle');
+    throw new Error('the cluster did not settle');
   }
 
   /** @deprecated Use runUntilIdle(). */
@@ -217,7 +217,7 @@ function parseChange(words: readonly string[]): ConfigChange {
     const [, type, member] = CHANGE_PATTERN.exec(word) ?? [];
     if (word === 'joint-implicit' || word === 'joint-explicit') transition = word;
     else if (type !== undefined) changes.push({ type: type as SingleChange['type'], member: Number(member) });
-    else if (word !== 'leave-joint') throw new Error(`not a change: ${word}`);
+    else if (word !== 'leave-joint') throw new Error(`invalid configuration change: ${word}`);
   }
   return { changes, transition, context: new Uint8Array(0) };
 }

@@ -26,8 +26,8 @@ export class Inflights {
 
   /** @param bytesMax Most bytes in flight; Infinity for no limit. */
   constructor(messagesMax: number, bytesMax: number) {
-    assert(Number.isSafeInteger(messagesMax) && messagesMax > 0, () => `messagesMax is ${messagesMax}`);
-    assert(bytesMax > 0, () => `bytesMax is ${bytesMax}`);
+    assert(Number.isSafeInteger(messagesMax) && messagesMax > 0, () => `invalid messagesMax: ${messagesMax}`);
+    assert(bytesMax > 0, () => `invalid bytesMax: ${bytesMax}`);
     this.messagesMax = messagesMax;
     this.bytesMax = bytesMax;
   }

@@ -142,7 +142,10 @@ export class Progress {
 
   /** Switches to the `snapshot` state for a snapshot at `index`. No entries are sent in this state. */
   becomeSnapshot(index: number): void {
-    assert(index > this.match, () => `snapshot at ${index} for a member that has ${this.match}`);
+    assert(
+      index > this.match,
+      () => `unnecessary snapshot at index ${index}: the member's match index is ${this.match}`,
+    );
     this.#reset('snapshot');
     this.pendingSnapshot = index;
     this.next = index + 1;
@@ -264,7 +267,10 @@ export class Progress {
 
   #check(): void {
     const { match, next, state } = this;
-    assert(Number.isSafeInteger(match) && Number.isSafeInteger(next), () => `${this.describe()}: not an index`);
+    assert(
+      Number.isSafeInteger(match) && Number.isSafeInteger(next),
+      () => `${this.describe()}: match and next must be safe integers`,
+    );
     assert(match >= 0 && match < next, () => `${this.describe()}: match must be below next`);
     assert(
       state === 'snapshot' ? this.pendingSnapshot > 0 && this.pendingSnapshot < next : this.pendingSnapshot === 0,
@@ -272,7 +278,7 @@ export class Progress {
     );
     assert(
       state === 'replicate' || this.inflights.count === 0,
-      () => `${this.describe()}: in flight outside replicate`,
+      () => `${this.describe()}: messages can only be in flight in the replicate state`,
     );
   }
 }
