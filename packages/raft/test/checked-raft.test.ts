@@ -57,7 +57,7 @@ const OTHERS: readonly unknown[] = [
   Object.create(null),
 ];
 
-test('a rejected call leaves the member unchanged', () => {
+test('a call with invalid arguments leaves the Raft state unchanged', () => {
   const raft = new Raft(CONFIG, INITIAL);
   const before = snapshotState(raft);
   const any = raft as unknown as Readonly<Record<string, (...values: readonly unknown[]) => unknown>>;
@@ -104,7 +104,7 @@ test('settings, the initial state and the results of random() are validated', ()
   }
 });
 
-test('configuration functions reject invalid arguments and encode only what they can decode', () => {
+test('the functions for configuration changes reject invalid arguments', () => {
   const any = core as unknown as Readonly<Record<string, (...values: readonly unknown[]) => unknown>>;
   const change = { changes: [{ type: 'remove', member: 1 }], transition: 'auto', context: new Uint8Array(0) };
   for (const value of OTHERS) {

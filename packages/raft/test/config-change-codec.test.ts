@@ -74,7 +74,7 @@ describe('the configuration change codec', () => {
     );
   });
 
-  it('round-trips or rejects any value in any field of a change', () => {
+  it('either rejects or round-trips a change with a randomly corrupted field', () => {
     fc.assert(
       fc.property(change, fc.nat(), fc.nat(), (change, where, what) => {
         let bytes: Uint8Array;
@@ -90,14 +90,14 @@ describe('the configuration change codec', () => {
     );
   });
 
-  it('produces the bytes that earlier versions have stored', () => {
+  it('produces the same bytes as earlier releases', () => {
     assert.deepEqual(encodeConfigChange(sample), sampleBytes);
     assert.deepEqual(decodeConfigChange(sampleBytes), sample);
     const leave: ConfigChange = { transition: 'auto', changes: [], context: new Uint8Array() };
     assert.deepEqual(encodeConfigChange(leave), Uint8Array.from([1, 0, 0, 0]));
   });
 
-  it('accepts only bytes that it produces itself (fuzz)', () => {
+  it('accepts only canonical encodings (fuzz)', () => {
     const edit = fc.record({
       kind: fc.constantFrom('set', 'insert', 'delete'),
       place: fc.nat(40),
@@ -141,7 +141,7 @@ describe('the configuration change codec', () => {
     refused([1, 0, 1, 4, 1, 0], /unknown type of change 4/);
   });
 
-  it('refuses numbers that are too large, too long or not in their shortest form', () => {
+  it('rejects integers that are too large or not minimally encoded', () => {
     refused(addVoter(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x1f), /padded varint, or one of more than 53 bits/);
     refused(addVoter(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10), /padded varint, or one of more than 53 bits/);
     refused(
@@ -162,7 +162,7 @@ describe('the configuration change codec', () => {
     refused([1, 0, 0x81, 0x08, 0], /too many changes \(1025,/);
   });
 
-  it('does not encode what it could not decode', () => {
+  it('refuses to encode an invalid change', () => {
     for (const member of [-1, 1.5, Number.NaN, 2 ** 53]) {
       assert.throws(() => encodeConfigChange({ ...sample, changes: [{ type: 'remove', member }] }), /assertion failed/);
     }
@@ -171,7 +171,7 @@ describe('the configuration change codec', () => {
     assert.throws(() => encodeConfigChange({ ...sample, changes }), /assertion failed/);
   });
 
-  it('copies the context, so that the entry stays unchanged', () => {
+  it('returns a copy of the "context" field, not a view of the input bytes', () => {
     const bytes = sampleBytes.slice();
     const decoded = decodeConfigChange(bytes);
     decoded.context.fill(0);

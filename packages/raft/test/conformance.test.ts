@@ -240,7 +240,7 @@ const fieldsOf = (testCase: DataDrivenCase): unknown[] => [
 const onlyCase = (text: string): DataDrivenCase => parseDataDriven(text)[0] ?? assert.fail('no case');
 
 describe('conformance: the harness', () => {
-  it('reads commands, arguments, input, output and doubled fences', () => {
+  it('parses commands, arguments, input and expected output from a test file', () => {
     const text =
       '# note\nfirst a=(1, 2) b=c bare\nx y\nz\n----\nout\n\nsecond\n----\n----\none\n\ntwo\n----\n----\n\nthird\n----\n';
     assert.deepEqual(parseDataDriven(text).map(fieldsOf), [

@@ -39,7 +39,7 @@ class NaiveInflights {
 }
 
 describe('Inflights', () => {
-  it('behaves like a list of messages', () => {
+  it('matches a reference model based on a plain list', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 20 }),
@@ -73,7 +73,7 @@ describe('Inflights', () => {
     );
   });
 
-  it('accepts one message that crosses the byte limit, and is then full', () => {
+  it('accepts a message that exceeds the byte limit, and then reports that it is full', () => {
     const window = new Inflights(10, 100);
     window.add(1, 1_000);
     assert.ok(window.full());
@@ -101,7 +101,7 @@ describe('Inflights', () => {
     }
   });
 
-  it('keeps the order when it grows while messages wrap around the ring', () => {
+  it('preserves message order when its ring buffer grows after wrapping around', () => {
     for (let turned = 1; turned < 8; turned++) {
       const window = new Inflights(100, Number.POSITIVE_INFINITY);
       for (let index = 1; index <= 8; index++) window.add(index, index);
@@ -117,7 +117,7 @@ describe('Inflights', () => {
     }
   });
 
-  it('counts an empty message', () => {
+  it('counts an empty message towards the message limit', () => {
     const window = new Inflights(1, 10);
     window.add(5, 0);
     assert.ok(window.full());
@@ -127,7 +127,7 @@ describe('Inflights', () => {
     assert.equal(window.count, 0);
   });
 
-  it('rejects out-of-order indexes and limits too small for any message', () => {
+  it('rejects out-of-order indexes and invalid limits', () => {
     const window = new Inflights(4, 10);
     window.add(5, 1);
     assert.throws(() => window.add(5, 1), /assertion failed/);

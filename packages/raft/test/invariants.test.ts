@@ -51,14 +51,14 @@ describe('checkState', () => {
       'a persisted index beyond the entries sent to the disk',
       (raft) => set(writable(raft).log, 'persistedIndex', 99),
     ],
-    ['[S2]', 'an entry of a later term than the member', (raft) => set(writable(raft), 'term', 1)],
+    ['[S2]', "an entry whose term is later than the member's current term", (raft) => set(writable(raft), 'term', 1)],
     ['[S3]', 'a leader that follows another leader', (raft) => set(writable(raft), 'leader', 2)],
     ['[S3]', 'a leader that voted for another member', (raft) => set(writable(raft), 'vote', 2)],
-    ['[S4]', 'a leader without its own progress', (raft) => raft.core.progress.clear()],
+    ['[S4]', 'a leader that does not track its own progress', (raft) => raft.core.progress.clear()],
     ['[S6]', 'a wrong count of uncommitted bytes', (raft) => set(writable(raft), 'uncommittedBytes', 7)],
     [
       '[S7]',
-      'a follower with a leader’s state',
+      'a follower that still has leader-only state',
       (raft) => {
         set(writable(raft), 'role', 'follower');
         set(writable(raft), 'leader', 0);
@@ -92,7 +92,7 @@ describe('checkTransition', () => {
     ['[T3]', 'the applied index decreases', (before) => ({ applied: before.applied + 1 })],
     ['[T4]', 'a committed entry changes', (before) => ({ commitTerm: before.commitTerm + 1 })],
     ['[T5]', 'a leader loses an entry', (before) => ({ lastIndex: before.lastIndex + 1 })],
-    ['[T6]', 'a follower leads without having been a candidate', () => ({ role: 'follower' })],
+    ['[T6]', 'a follower becomes leader without first being a candidate', () => ({ role: 'follower' })],
   ];
   for (const [id, name, wrongBefore] of cases) {
     it(`${id} fails when ${name}`, () => {

@@ -54,7 +54,7 @@ test('[C5] a leader whose process was stalled does not use an expired lease', ()
   assert.equal(cluster.member(1).raft.leader, 2);
 });
 
-test("[C5] a follower honours the leader's lease even if its ticks arrive in a burst", () => {
+test("[C5] a follower honours the leader's lease even when many clock ticks arrive at once", () => {
   const { cluster, clock, tick } = leaseHolder();
   cluster.cut(1, 3);
   clock.ticks += ELECTION_TICKS - 1;

@@ -266,11 +266,11 @@ function checkAgainstModel(list: readonly Step[], bytesMax: number): void {
   model.checkHeld();
 }
 
-test('the log matches a simple model, and never reports an entry as durable if a pending write replaces it', () => {
+test('the log matches a reference model under random operations', () => {
   fc.assert(fc.property(stepsOf(fc.nat(4)), fc.nat(20), checkAgainstModel), { numRuns: 1_000 });
 });
 
-test('the log matches the model when its entries span several packed chunks', () => {
+test('the log matches a reference model when the entries span several storage chunks', () => {
   fc.assert(fc.property(stepsOf(fc.integer({ min: 100, max: 300 })), fc.nat(20), checkAgainstModel), { numRuns: 50 });
 });
 
@@ -278,7 +278,7 @@ const sortedTerms = fc
   .array(fc.integer({ min: 1, max: 6 }), { maxLength: 12 })
   .map((terms) => terms.toSorted((a, b) => a - b));
 
-test('lastPositionAtOrBelowTerm finds the last position with at most the given term', () => {
+test('lastPositionAtOrBelowTerm() finds the last entry whose term is at most the given term', () => {
   fc.assert(
     fc.property(sortedTerms, fc.nat(14), fc.nat(7), (terms, index, term) => {
       let expected = Math.min(index, terms.length);
@@ -289,14 +289,14 @@ test('lastPositionAtOrBelowTerm finds the last position with at most the given t
   );
 });
 
-test('lastPositionAtOrBelowTerm stops at compacted entries, with term 0', () => {
+test('lastPositionAtOrBelowTerm() returns term 0 when it reaches compacted entries', () => {
   const log = logOf([5, 5, 6], { index: 10, term: 4 });
   assert.deepEqual(log.lastPositionAtOrBelowTerm(12, 4), { index: 10, term: 4 });
   assert.deepEqual(log.lastPositionAtOrBelowTerm(12, 3), { index: 9, term: 0 });
   assert.deepEqual(log.lastPositionAtOrBelowTerm(7, 9), { index: 7, term: 0 });
 });
 
-test('a higher last term is more up to date than a longer log (Raft paper 5.4.1)', () => {
+test('isUpToDate() compares logs by last term first, then by length (Raft paper 5.4.1)', () => {
   fc.assert(
     fc.property(sortedTerms, fc.nat(14), fc.nat(7), (terms, lastIndex, lastTerm) => {
       const ownTerm = terms.at(-1) ?? 0;
@@ -310,7 +310,7 @@ test('a higher last term is more up to date than a longer log (Raft paper 5.4.1)
   assert.equal(afterSnapshot.isUpToDate(10, 4), true);
 });
 
-test('indexes outside the log have no term, even after a truncation', () => {
+test('the log reports no term for an index that is out of range or was truncated', () => {
   const log = logOf([5, 5, 5], { index: 10, term: 4 });
   assert.equal(log.termAt(9), undefined);
   assert.equal(log.termAt(10), 4);
@@ -319,7 +319,7 @@ test('indexes outside the log have no term, even after a truncation', () => {
   assert.equal(log.termAt(13), undefined);
 });
 
-test('slices end at the byte limit, but contain at least one entry', () => {
+test('slice() respects the byte limit, but always returns at least one entry', () => {
   const log = logOf([1, 1, 1, 1]);
   assert.equal(log.slice(1, 2).length, 2);
   assert.equal(log.slice(1, 0).length, 1);

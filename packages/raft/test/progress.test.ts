@@ -35,39 +35,39 @@ function progressAt(start: Start): Progress {
 }
 
 describe('Progress: states', () => {
-  it('starts in the probe state, active and not paused', () => {
+  it('a follower starts out in the probe state, active and not paused', () => {
     assert.equal(progressAt({ next: 1 }).describe(), 'StateProbe match=0 next=1');
   });
 
-  it('probes after the match index and forgets in-flight messages', () => {
+  it('becomeProbe() discards in-flight messages and restarts just after the match index', () => {
     const progress = progressAt({ state: 'replicate', match: 3, next: 9 });
     assert.equal(progress.describe(), 'StateReplicate match=3 next=9 inflight=1');
     progress.becomeProbe();
     assert.equal(progress.describe(), 'StateProbe match=3 next=4');
   });
 
-  it('probes after the snapshot index once the snapshot has been sent', () => {
+  it('becomeProbe() continues just after the snapshot index if the snapshot was sent', () => {
     const progress = progressAt({ state: 'snapshot', match: 1, snapshot: 10 });
     assert.equal(progress.describe(), 'StateSnapshot match=1 next=11 paused pendingSnap=10');
     progress.becomeProbe();
     assert.equal(progress.describe(), 'StateProbe match=1 next=11');
   });
 
-  it('probes after the match index if the snapshot failed', () => {
+  it('becomeProbe() restarts just after the match index if the snapshot failed', () => {
     const progress = progressAt({ state: 'snapshot', match: 1, snapshot: 10 });
     progress.pendingSnapshot = 0;
     progress.becomeProbe();
     assert.equal(progress.describe(), 'StateProbe match=1 next=2');
   });
 
-  it('probes after the match index if it is beyond the snapshot', () => {
+  it('becomeProbe() ignores the snapshot index if the match index is higher', () => {
     const progress = progressAt({ state: 'snapshot', match: 1, snapshot: 10 });
     assert.ok(progress.maybeUpdate(20));
     progress.becomeProbe();
     assert.equal(progress.describe(), 'StateProbe match=20 next=21');
   });
 
-  it('starts replicating after the match index', () => {
+  it('becomeReplicate() starts sending just after the match index', () => {
     const progress = progressAt({ match: 4, next: 20 });
     progress.sentEntries(1, 1);
     assert.ok(progress.isPaused());
@@ -75,11 +75,11 @@ describe('Progress: states', () => {
     assert.equal(progress.describe(), 'StateReplicate match=4 next=5');
   });
 
-  it('refuses a snapshot that the member does not need', () => {
+  it('becomeSnapshot() throws if the follower does not need the snapshot', () => {
     assert.throws(() => progressAt({ match: 5 }).becomeSnapshot(5), /assertion failed/);
   });
 
-  it('describes all important fields', () => {
+  it('describe() shows the state, the indexes, the flags and the number of in-flight messages', () => {
     const progress = progressAt({ state: 'replicate', match: 4, next: 6, messagesMax: 2 });
     progress.learner = true;
     progress.recentlyActive = false;
@@ -89,7 +89,7 @@ describe('Progress: states', () => {
 });
 
 describe('Progress: acknowledgements', () => {
-  it('advance the match and next indexes, and resume sending', () => {
+  it('advance the match index and the next index', () => {
     const progress = progressAt({ match: 3, next: 5 });
     progress.sentEntries(1, 1);
     assert.ok(progress.maybeUpdate(4));
@@ -107,7 +107,7 @@ describe('Progress: acknowledgements', () => {
 });
 
 describe('Progress: append rejections', () => {
-  it('move the probe back to the hinted index, by at least one entry', () => {
+  it("move the next index back by at least one entry, following the follower's hint", () => {
     const cases = [
       { match: 0, next: 10, hint: 9, expected: 9 },
       { match: 0, next: 10, hint: 20, expected: 9 },
@@ -123,7 +123,7 @@ describe('Progress: append rejections', () => {
     }
   });
 
-  it('never move the probe to or below the match index [B22]', () => {
+  it('never move the next index back to or below the match index [B22]', () => {
     const progress = progressAt({ match: 5, next: 10 });
     assert.ok(progress.maybeDecrementTo(9, 2));
     assert.equal(progress.describe(), 'StateProbe match=5 next=6');
@@ -142,7 +142,7 @@ describe('Progress: append rejections', () => {
     assert.equal(progress.describe(), 'StateReplicate match=5 next=10 inflight=1');
   });
 
-  it('rewind the next index to just after the match index if the entry was in flight', () => {
+  it('rewind the next index to just after the match index in the replicate state', () => {
     for (const rejected of [6, 9, 30]) {
       const progress = progressAt({ state: 'replicate', match: 5, next: 10 });
       assert.ok(progress.maybeDecrementTo(rejected, 8));
@@ -167,7 +167,7 @@ describe('Progress: flow control', () => {
     }
   });
 
-  it("pipelines appends in the replicate state up to the window's message limit", () => {
+  it('pipelines appends up to the limit on in-flight messages', () => {
     const progress = progressAt({ state: 'replicate', match: 0, messagesMax: 2 });
     progress.sentEntries(3, 10);
     assert.equal(progress.describe(), 'StateReplicate match=0 next=4 inflight=1');
@@ -177,7 +177,7 @@ describe('Progress: flow control', () => {
     assert.equal(progress.describe(), 'StateReplicate match=0 next=5 paused inflight=2[full]');
   });
 
-  it("pipelines appends in the replicate state up to the window's byte limit", () => {
+  it('pipelines appends up to the limit on in-flight bytes', () => {
     const progress = progressAt({ state: 'replicate', match: 0, bytesMax: 100 });
     progress.sentEntries(1, 99);
     assert.ok(!progress.isPaused());
@@ -185,7 +185,7 @@ describe('Progress: flow control', () => {
     assert.ok(progress.isPaused());
   });
 
-  it('sends one empty append through a full window after each heartbeat response', () => {
+  it('allows one empty append per heartbeat response when the in-flight window is full', () => {
     const progress = progressAt({ state: 'replicate', match: 0, messagesMax: 1 });
     progress.sentEntries(1, 10);
     progress.probeSent = false;
@@ -195,7 +195,7 @@ describe('Progress: flow control', () => {
     assert.throws(() => progress.sentEntries(1, 10), /full window/);
   });
 
-  it('resumes after an acknowledgement', () => {
+  it('resumes sending after an acknowledgement', () => {
     const progress = progressAt({ state: 'replicate', match: 0, messagesMax: 1 });
     progress.sentEntries(2, 10);
     assert.ok(progress.maybeUpdate(2));
@@ -203,7 +203,7 @@ describe('Progress: flow control', () => {
     assert.equal(progress.describe(), 'StateReplicate match=2 next=3');
   });
 
-  it('stops while a snapshot is in flight', () => {
+  it('pauses sending while a snapshot is in flight', () => {
     const progress = progressAt({ state: 'snapshot', snapshot: 10 });
     assert.ok(progress.isPaused());
     assert.throws(() => progress.sentEntries(1, 1), /assertion failed/);
@@ -220,7 +220,7 @@ describe('Progress: the commit index', () => {
     assert.ok(progress.canBumpCommit(6));
   });
 
-  it('is not sent if the previous one covered all entries in flight', () => {
+  it('is not sent if it would not let the follower commit any more entries', () => {
     const progress = progressAt({ state: 'replicate', match: 0, next: 10 });
     progress.sentCommit(9);
     assert.ok(!progress.canBumpCommit(12));
@@ -257,7 +257,7 @@ describe('Progress: the commit index', () => {
     assert.ok(replicating.canBumpCommit(9));
   });
 
-  it('is part of a snapshot', () => {
+  it('is not sent separately when a snapshot already covers it', () => {
     const progress = progressAt({ state: 'snapshot', snapshot: 10 });
     assert.ok(!progress.canBumpCommit(20));
     progress.maybeUpdate(10);
@@ -332,8 +332,8 @@ function apply(progress: Progress, event: Event, sentMax: number): void {
   }
 }
 
-describe('Progress: random histories', () => {
-  it('keep the match index monotonic and below the next index, and the window within its limits', () => {
+describe('Progress: random event sequences', () => {
+  it('never violate the invariants of the match index, the next index or the in-flight window', () => {
     fc.assert(
       fc.property(fc.array(event, { maxLength: 80 }), fc.integer({ min: 1, max: 4 }), (events, messagesMax) => {
         const progress = progressAt({ match: 0, next: 10, messagesMax, bytesMax: 60 });
@@ -354,7 +354,7 @@ describe('Progress: random histories', () => {
     );
   });
 
-  it('always resume replication once every in-flight message has a response [B57]', () => {
+  it('never leave replication stalled once all in-flight messages are answered [B57]', () => {
     fc.assert(
       fc.property(fc.array(event, { maxLength: 60 }), (events) => {
         const progress = progressAt({ match: 0, next: 10, messagesMax: 2, bytesMax: 30 });

@@ -36,20 +36,20 @@ function asked(raft: Raft): readonly number[] {
     .map(({ to }) => to);
 }
 
-test('[C3] all configuration changes in the log but the last one count as committed', () => {
+test('[C3] a restarted member treats all but the last configuration change in its log as committed', () => {
   const raft = restart([normal(2), addVoter(3, 4), normal(4), addVoter(5, 5), normal(6)]);
   assert.equal(raft.commit, 3);
   assert.deepEqual(asked(raft), [2, 3, 4], 'the voters after the first change');
 });
 
-test('[C3] the proven commit index is written before other members rely on it', () => {
+test('[C3] a commit index inferred from the log at startup is synced to disk', () => {
   const raft = restart([addVoter(2, 4), addVoter(3, 5)]);
   const { hardState, mustSync } = raft.ready();
   assert.deepEqual(hardState, { term: 1, vote: 0, commit: 2 });
   assert.equal(mustSync, true);
 });
 
-test('a single configuration change after the commit index may still be replaced', () => {
+test('a restarted member does not assume that the only configuration change in its log is committed', () => {
   const raft = restart([normal(2), addVoter(3, 4), normal(4)]);
   assert.equal(raft.commit, 1);
   assert.deepEqual(asked(raft), [2, 3]);

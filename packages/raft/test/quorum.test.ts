@@ -25,7 +25,7 @@ const at =
     matches[id] ?? 0;
 
 describe('committedIndex', () => {
-  it('is the highest index stored by a majority in each half of the configuration', () => {
+  it('is the highest index stored by a quorum of voters', () => {
     fc.assert(
       fc.property(config, perMember(match), (config, matches) => {
         const matchOf = (id: MemberId): number => matches[id] ?? 0;
@@ -40,7 +40,7 @@ describe('committedIndex', () => {
     assert.equal(committedIndex(single(1, 2, 3), at({ 1: 100, 2: 10, 3: 9 })), 10);
   });
 
-  it('requires three of four voters, and two of two [B15]', () => {
+  it('requires a strict majority when the number of voters is even [B15]', () => {
     assert.equal(committedIndex(single(1, 2, 3, 4), at({ 1: 7, 2: 7 })), 0);
     assert.equal(committedIndex(single(1, 2, 3, 4), at({ 1: 7, 2: 7, 3: 5 })), 5);
     assert.equal(committedIndex(single(1, 2), at({ 1: 7 })), 0);
@@ -56,14 +56,14 @@ describe('committedIndex', () => {
     assert.deepEqual(asked, [1, 2, 2, 3]);
   });
 
-  it('waits for both halves of a joint configuration [B17]', () => {
+  it('requires a majority of both old and new voters in a joint configuration [B17]', () => {
     const joint = { voters: [1, 2, 3], votersOutgoing: [4, 5, 6] };
     assert.equal(committedIndex(joint, at({ 1: 9, 2: 9, 3: 9 })), 0);
     assert.equal(committedIndex(joint, at({ 4: 9, 5: 9, 6: 9 })), 0);
     assert.equal(committedIndex(joint, at({ 1: 9, 2: 9, 4: 8, 5: 8 })), 8);
   });
 
-  it('is unlimited without voters', () => {
+  it('is Infinity when there are no voters', () => {
     assert.equal(committedIndex(single(), at({})), Number.POSITIVE_INFINITY);
     assert.equal(committedIndex({ voters: [], votersOutgoing: [1] }, at({ 1: 3 })), 3);
   });
@@ -76,7 +76,7 @@ describe('committedIndex', () => {
 });
 
 describe('voteResult', () => {
-  it('is won, lost or pending, depending on the outstanding votes', () => {
+  it('returns "won", "lost" or "pending" depending on the votes cast so far', () => {
     fc.assert(
       fc.property(config, perMember(fc.constantFrom(true, false, undefined)), (config, votes) => {
         const voteOf = (id: MemberId): boolean | undefined => votes[id];
@@ -86,7 +86,7 @@ describe('voteResult', () => {
     );
   });
 
-  it('is never won by two disjoint sets of voters [B14]', () => {
+  it('never lets two disjoint sets of voters both win [B14]', () => {
     fc.assert(
       fc.property(fc.record({ voters: ids(6), votersOutgoing: ids(4) }), (config) => {
         const voters = [...new Set([...config.voters, ...config.votersOutgoing])];
@@ -104,7 +104,7 @@ describe('voteResult', () => {
     );
   });
 
-  it('needs the same sets of voters as a commit', () => {
+  it('agrees with committedIndex() on which sets of voters form a quorum', () => {
     fc.assert(
       fc.property(config, perMember(match), match, (config, matches, index) => {
         const committed = committedIndex(config, (id) => matches[id] ?? 0);
@@ -116,7 +116,7 @@ describe('voteResult', () => {
 });
 
 describe('majorityOf', () => {
-  it('is the smallest number that is more than half', () => {
+  it('returns the smallest integer greater than half the number of voters', () => {
     assert.deepEqual([1, 2, 3, 4, 5, 6, 7].map(majorityOf), [1, 2, 2, 3, 3, 4, 4]);
   });
 });

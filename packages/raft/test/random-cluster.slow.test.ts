@@ -237,7 +237,7 @@ class Run {
   }
 }
 
-test('[C1] [C2] [C3] [C4] [C5] clusters stay safe with random faults, and agree afterwards', () => {
+test('[C1] [C2] [C3] [C4] [C5] a cluster stays safe under random faults and converges afterwards', () => {
   const chosen = process.env['SEED'];
   const seeds = chosen === undefined ? Array.from({ length: RUNS }, (_, n) => FIRST_SEED + n) : [Number(chosen)];
   let reads = 0;

@@ -61,29 +61,29 @@ class Disks {
   }
 }
 
-test("a leader does not step down unless the other members' disks are clearly faster", () => {
+test("a leader with a slow disk stays leader unless the other members' disks are clearly faster", () => {
   for (const disks of [[HUNG], [SLOW, SLOW, SLOW], [2 * SLOW, SLOW, SLOW], [SLOW, SLOW, 0]]) {
     assert.equal(new Disks(...disks).ticksUntilResignation(), Infinity, disks.join());
   }
 });
 
-test('a leader steps down if a majority has faster disks', () => {
+test('a leader with a hung disk steps down if a majority of members have fast disks', () => {
   assert.equal(new Disks(HUNG, HUNG, 0, 0, 0).ticksUntilResignation(), ELECTION_TICKS + 1);
 });
 
-test('a leader steps down if all voters that it hears from have faster disks', () => {
+test('a leader with a hung disk steps down if all reachable followers have fast disks', () => {
   const disks = new Disks(HUNG, 0, 0);
   disks.cluster.cut(3, 1);
   assert.ok(disks.ticksUntilResignation() < 5 * ELECTION_TICKS);
 });
 
-test('a leader with a dead disk eventually steps down, even if it cannot hear from a majority', () => {
+test('a leader with a hung disk eventually steps down even if few reachable followers have fast disks', () => {
   const disks = new Disks(HUNG, HUNG, 0, 0, 0);
   disks.cluster.cut(5, 1);
   assert.equal(disks.ticksUntilResignation(), 32 * ELECTION_TICKS + 1);
 });
 
-test('a leader does not step down while slow disks persist the commit of a membership change', () => {
+test('a leader does not step down during a membership change when all disks are slow', () => {
   const disks = new Disks(SLOW, SLOW, SLOW);
   const leader = disks.cluster.member(1);
   const changes = [{ type: 'add-learner', member: 4 }] as const;
@@ -131,7 +131,7 @@ function failCampaigns(cluster: RaftCluster, terms: number): readonly number[] {
   return timeouts;
 }
 
-test('only a candidate doubles its timeout, up to a limit, and until it knows a leader', () => {
+test('a candidate doubles its election timeout after each failed election, up to a limit', () => {
   const { cluster } = new Disks(0, 0, 0);
   assert.deepEqual(failCampaigns(cluster, 7), [1, 2, 4, 8, 16, 32, 32]);
   cluster
@@ -140,7 +140,7 @@ test('only a candidate doubles its timeout, up to a limit, and until it knows a 
   assert.deepEqual(failCampaigns(cluster, 2), [1, 2]);
 });
 
-test('a candidate with a long timeout resends lost vote requests', () => {
+test('a candidate resends lost vote requests without waiting for its extended election timeout', () => {
   const disks = new Disks(0, 0, 0);
   disks.cluster.member(1).crash();
   // Member 3 never campaigns, as if its log were too short.
@@ -149,7 +149,7 @@ test('a candidate with a long timeout resends lost vote requests', () => {
   assert.ok(disks.ticksUntil(() => disks.roleOf(2) === 'leader') < 2 * ELECTION_TICKS);
 });
 
-test('after a split vote, candidates do not wait out a long timeout for an unreachable voter', () => {
+test('a candidate gives up early on a split vote if the remaining voter is unreachable', () => {
   const { cluster } = new Disks(0, 0, 0);
   const member = cluster.member(2);
   failCampaigns(cluster, 7);
@@ -159,7 +159,7 @@ test('after a split vote, candidates do not wait out a long timeout for an unrea
   assert.deepEqual([member.raft.role, member.raft.core.electionTimeout], ['follower', ELECTION_TICKS]);
 });
 
-test('the end of a long sync does not start several campaigns at once', () => {
+test('a member answers only one of the pre-vote requests that arrived during a slow disk sync', () => {
   const { cluster } = new Disks(0, 0, 0, 0);
   const member = cluster.member(3);
   const request = { to: 3, lastIndex: 2, lastTerm: 2, transfer: false };

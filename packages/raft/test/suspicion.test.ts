@@ -36,7 +36,7 @@ function views(cluster: RaftCluster): string {
   return cluster.up.map(({ raft }) => `${raft.term}:${raft.leader}`).join(' ');
 }
 
-test('the survivors immediately elect the lowest id, in whatever order their failure hints arrive', () => {
+test('the follower with the lowest id is elected immediately when a leader crash is suspected', () => {
   for (const signs of [[[2, 3]], [[3, 2]], [[2], [3]], [[3], [2]]]) {
     const cluster = led([1, 2, 3]);
     cluster.isolate(1);
@@ -45,7 +45,7 @@ test('the survivors immediately elect the lowest id, in whatever order their fai
   }
 });
 
-test('one of five voters wins the next term as soon as three have a failure hint', () => {
+test('a five-voter cluster elects a new leader as soon as three voters suspect a leader crash', () => {
   const together = led([1, 2, 3, 4, 5]);
   together.isolate(1);
   sign(together, [5, 4, 3, 2]);
@@ -58,7 +58,7 @@ test('one of five voters wins the next term as soon as three have a failure hint
   assert.equal(views(apart), '2:1 3:3 3:3 3:3 3:3');
 });
 
-test('a longer log takes precedence over a lower id', () => {
+test('after a leader crash, a member with a longer log is elected over a member with a lower id', () => {
   const cluster = led([1, 2, 3]);
   cluster.cut(1, 2);
   cluster.member(1).run((raft) => raft.propose(Uint8Array.of(1)));
@@ -68,7 +68,7 @@ test('a longer log takes precedence over a lower id', () => {
   assert.equal(views(cluster), '2:1 3:3 3:3');
 });
 
-test('a member with a campaign delay defers to a peer with an equal log, even after the delay', () => {
+test('a member that was told to delay its campaign lets an equally up-to-date peer win the election', () => {
   const cluster = led([1, 2, 3]);
   cluster.isolate(1);
   sign(cluster, [2], 1);
@@ -77,7 +77,7 @@ test('a member with a campaign delay defers to a peer with an equal log, even af
   assert.equal(views(cluster), '2:1 3:3 3:3');
 });
 
-test('a lost request is resent on the next tick', () => {
+test('a follower that suspects a leader crash resends a lost pre-vote request on the next tick', () => {
   const cluster = led([1, 2, 3]);
   for (const id of [1, 2]) cluster.isolate(id);
   sign(cluster, [2, 3]);
@@ -98,7 +98,7 @@ test('a member stops supporting a rival candidate that has become unresponsive',
   assert.equal(views(cluster), '2:1 2:1 3:3 3:3 3:3');
 });
 
-test('a learner neither starts an early election nor counts in one', () => {
+test('a learner that suspects a leader crash has no effect on the election', () => {
   const cluster = led([1, 3, 4], [2]);
   cluster.isolate(1);
   sign(cluster, [2, 3]);
@@ -107,7 +107,7 @@ test('a learner neither starts an early election nor counts in one', () => {
   assert.equal(views(cluster), '2:1 3:3 3:3 3:3');
 });
 
-test('a false failure hint changes no term, vote or leader, and the next heartbeat clears it', () => {
+test('wrongly suspecting a leader crash does not change the term, the vote or the leader', () => {
   const cluster = led([1, 2, 3]);
   for (const id of [2, 3, 2]) {
     sign(cluster, [id]);
@@ -118,7 +118,7 @@ test('a false failure hint changes no term, vote or leader, and the next heartbe
   }
 });
 
-test('a failure hint expires at the election timeout and does not postpone it', () => {
+test("suspecting a leader crash does not delay a follower's regular election timeout", () => {
   const cluster = led([1, 2, 3]);
   cluster.isolate(2);
   const { raft } = cluster.member(2);
@@ -130,7 +130,7 @@ test('a failure hint expires at the election timeout and does not postpone it', 
   assert.equal(raft.role, 'pre-candidate');
 });
 
-test('a leader whose reads are always pending still tells its followers that it has no lease', () => {
+test("a leader's pending reads do not delay the election after it fails", () => {
   const cluster = new RaftCluster({ config: { ...EMPTY_CONFIG, voters: [1, 2, 3] }, members: [1, 2, 3], settings: {} });
   cluster.member(1).run((raft) => raft.campaign());
   cluster.runUntilIdle();
