@@ -44,13 +44,13 @@ async function parrot(bytes: Uint8Array): Promise<number> {
   return typeof bound === 'object' && bound !== null ? bound.port : 0;
 }
 
-it('a handshake encodes an international host name as ASCII and never carries an overlong address', () => {
+it('helloAddress() converts international host names to ASCII and drops invalid or overlong addresses', () => {
   const given = ['例え.jp:1', 'Plain_Name:1', '[::1]:1', '\ud800:1', `${'x'.repeat(279)}:1`];
   assert.deepEqual(given.map(helloAddress), ['xn--r8jz45g.jp:1', 'Plain_Name:1', '[::1]:1', '', '']);
 });
 
-describe('a query', () => {
-  it("gets a member's response for the requested id, without a hello message", async () => {
+describe('a membership query', () => {
+  it('is answered without the caller identifying itself as a member', async () => {
     const member = await TestMember.start(1, { view: (about) => Buffer.from(`about ${about}`) });
     ends.push(() => member.network.close());
     assert.equal(await ask(member.port), 'about 7');
@@ -68,7 +68,7 @@ describe('a query', () => {
     assert.deepEqual([await ask(member.port), await ask(also)], ['x', 'x']);
   });
 
-  it('gets a response from a process that is not yet a member and ignores hello messages', async () => {
+  it('is answered by a process that has not joined a cluster yet', async () => {
     const port = await listener('fresh');
     assert.equal(await ask(port), 'fresh');
     const visitor = await knock(port);
@@ -77,13 +77,13 @@ describe('a query', () => {
     assert.equal(visitor.bytes().length, 0);
   });
 
-  it('can return a view of the maximum size', async () => {
+  it('can return a response of the maximum size', async () => {
     const longest = 'x'.repeat(MEMBER_LIST_BYTES_MAX - 1);
     assert.equal(await ask(await listener(longest)), longest);
     assert.throws(() => encodeView(platform, Buffer.alloc(MEMBER_LIST_BYTES_MAX)), RangeError);
   });
 
-  it('fails, and leaves the member running, if the view is too long', async () => {
+  it('fails without crashing the member if the response is too large', async () => {
     const member = await TestMember.start(1, { view: (about) => Buffer.alloc(about, 'x') });
     ends.push(() => member.network.close());
     await assert.rejects(ask(member.port, MEMBER_LIST_BYTES_MAX), /closed without a response|ECONNRESET/);
@@ -112,7 +112,7 @@ describe('a query', () => {
     );
   });
 
-  it('is rejected with a version error, in both directions, if the protocol versions differ', async () => {
+  it('fails with a version error if the two sides use different protocol versions', async () => {
     const view = Buffer.from(encodeView(platform, Buffer.from('view')));
     view[12] = 99;
     view.writeUInt32LE(platform.crc32(view.subarray(12), 0), 8);
