@@ -343,7 +343,7 @@ export class HandshakeReader {
     const [type] = this.#candidateTypes;
     if (type === undefined && String.fromCharCode(...bytes.subarray(0, 5)) === 'HTTP/') {
       throw new WireError(
-        'not a member: the address responds with HTTP, like a client port; --peer-advertise must use the peer port',
+        'not a member: got an HTTP response, which suggests a client port. Set --peer-advertise to the peer port',
       );
     }
     if (type === undefined) throw new WireError('not a member: wrong magic number');

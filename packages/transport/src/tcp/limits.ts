@@ -60,7 +60,10 @@ export function checkTcpLimits(limits: TcpLimits): void {
       limits.keepaliveMs > 0 && limits.silenceMs >= 3 * limits.keepaliveMs,
       'silenceMs must be at least three times keepaliveMs',
     ],
-    [limits.backoffFirstMs > 0 && limits.backoffFirstMs <= limits.backoffMaxMs, 'backoffFirstMs exceeds backoffMaxMs'],
+    [
+      limits.backoffFirstMs > 0 && limits.backoffFirstMs <= limits.backoffMaxMs,
+      'backoffFirstMs must be positive and at most backoffMaxMs',
+    ],
     [limits.frameBytesMax > 0 && limits.frameBytesMax < 2 ** 32, 'frameBytesMax must fit into 32 bits'],
     [limits.handoverBytes > 0, 'handoverBytes must be positive'],
     [limits.handshakeTimeoutMs > 0, 'handshakeTimeoutMs must be positive'],

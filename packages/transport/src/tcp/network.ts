@@ -187,7 +187,7 @@ export class TcpNetwork implements Network {
     // is unchanged.
     if (failed !== undefined || (this.#state as string) === 'closed') {
       for (const server of this.#servers) server.close();
-      throw failed === undefined ? new Error('closed while starting') : (failed.reason as Error);
+      throw failed === undefined ? new Error('the network was closed during startup') : (failed.reason as Error);
     }
 
     const [{ port } = { port: 0 }] = listening;

@@ -58,7 +58,7 @@ export function queryPeer(
         return;
       }
 
-      const cause = error ?? new Error('closed without a response');
+      const cause = error ?? new Error('connection closed without a response');
       const isRefused = hasReachedServer || (transport.isSecure && isTlsFailure(cause));
       reject(isRefused ? new QueryRefused(cause.message, { cause }) : cause);
     };

@@ -209,7 +209,7 @@ function readEntries(
 ): readonly Entry[] {
   const count = reader.count(ENTRY_HEADER_BYTES_MIN, 'entries');
   if (count === 0) return [];
-  if (!Number.isSafeInteger(previousIndex + count)) throw new WireError('an index is not a safe integer');
+  if (!Number.isSafeInteger(previousIndex + count)) throw new WireError('entry index exceeds the maximum safe integer');
 
   const entries: { index: number; term: number; type: Entry['type']; data: Uint8Array }[] = [];
   const lengths: number[] = [];
@@ -222,7 +222,9 @@ function readEntries(
     if ((bits & ENTRY_TERM_BIT) !== 0) {
       const termBefore = term;
       term = reader.varint();
-      if (term <= termBefore) throw new WireError(`invalid change of entry term from ${termBefore} to ${term}`);
+      if (term <= termBefore) {
+        throw new WireError(`a new entry term must be greater than the previous term: got ${term} after ${termBefore}`);
+      }
     }
     if (position === 0 && term < previousTerm) {
       throw new WireError(`entry term ${term} is lower than the previous term ${previousTerm}`);
@@ -232,7 +234,7 @@ function readEntries(
     dataBytes += length;
     // Check the total length after each entry, not just at the end. Otherwise corrupt lengths could push the sum beyond
     // 2^53.
-    if (dataBytes > reader.remaining) throw new WireError(`entries are longer than their frame`);
+    if (dataBytes > reader.remaining) throw new WireError('entry data extends past the end of the frame');
 
     const type = (bits & ENTRY_CONFIG_BIT) === 0 ? 'normal' : 'config';
     entries.push({ index: previousIndex + 1 + position, term, type, data: NO_BYTES });

@@ -147,7 +147,8 @@ export class PeerEncoder {
 
     if (first.index !== message.previousIndex + 1 || first.term < message.previousTerm) {
       throw new RangeError(
-        `entry ${first.index} of term ${first.term} does not follow ${message.previousIndex} of term ${message.previousTerm}`,
+        `entry ${first.index} (term ${first.term}) cannot follow ` +
+          `entry ${message.previousIndex} (term ${message.previousTerm})`,
       );
     }
 

@@ -96,7 +96,7 @@ describe('a membership query', () => {
     await assert.rejects(ask(await parrot(Buffer.alloc(0))), /closed without a response/);
     await assert.rejects(
       ask(await parrot(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'))),
-      /client port; --peer-advertise/,
+      /client port\. Set --peer-advertise/,
     );
     await assert.rejects(ask(await parrot(Buffer.from('SSH-2.0\r\n'))), /wrong magic/);
     const damaged = Buffer.from(encodeView(platform, Buffer.from('view')));
