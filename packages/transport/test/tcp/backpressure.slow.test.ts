@@ -53,7 +53,7 @@ for (const [name, transportOf] of [
   // Also test a write limit of 1 byte, far below the socket's high-water mark. A socket emits `drain` only after
   // reaching that mark. A sender that stopped at the lower limit and waited for `drain` would wait forever.
   for (const handoverBytes of [1, TCP_LIMITS.handoverBytes]) {
-    test(`[N1] a backlog arrives intact over ${name} with handoverBytes ${handoverBytes}`, async (t) => {
+    test(`[N1] queued frames arrive intact over ${name} with a ${handoverBytes}-byte socket write limit`, async (t) => {
       const transport = await transportOf(t);
       const dial = t.mock.method(transport, 'dial');
       const one = await start(t, 1, transport, { handoverBytes });
@@ -74,7 +74,7 @@ for (const [name, transportOf] of [
     });
   }
 
-  test(`close() delivers frames of nearly handoverBytes over ${name}`, async (t) => {
+  test(`close() flushes a nearly full write buffer over ${name}`, async (t) => {
     const transport = await transportOf(t);
     const one = await start(t, 1, transport, { closeGraceMs: 30_000 });
     const two = await start(t, 2, await transportOf(t), {});
@@ -86,7 +86,7 @@ for (const [name, transportOf] of [
   });
 }
 
-test('a link with a full socket buffer detects an unresponsive peer', async (t) => {
+test("an unresponsive peer is detected even when the socket's send buffer is full", async (t) => {
   const stalled = await stalledMember(2);
   t.after(() => {
     for (const socket of stalled.sockets) socket.destroy();

@@ -11,7 +11,7 @@ async function start(t: TestContext, id: number, options: Partial<TcpNetworkOpti
   return member;
 }
 
-test('a connected member stays connected, and a duplicate of it is rejected with a reason', async (t) => {
+test('a second process with the id of a connected member is rejected as a duplicate', async (t) => {
   const [peer, original, copy] = await Promise.all([start(t, 1), start(t, 2), start(t, 2)]);
   original.network.setPeers([peer]);
   await waitUntil(() => peer.log.introduced.length === 2, 'both channels connect');
@@ -22,7 +22,7 @@ test('a connected member stays connected, and a duplicate of it is rejected with
   assert.deepEqual(new Set(peer.log.introduced.map(({ address }) => address)), new Set([original.address]));
 });
 
-test('a member that moves after a power cut connects once its old connection has timed out', async (t) => {
+test('a member can connect from a new address once its old connection has timed out', async (t) => {
   const [peer, moved] = await Promise.all([start(t, 1), start(t, 2)]);
   (await knock(peer.port)).socket.write(helloBytes({ from: 2, to: 1 }));
   await waitUntil(() => peer.log.introduced.length === 1, 'the old connection is open');
@@ -32,7 +32,7 @@ test('a member that moves after a power cut connects once its old connection has
   assert.deepEqual(moved.log.refused, []);
 });
 
-test('a running member whose address was updated can open another channel', async (t) => {
+test('a running member can open a new connection after its address is updated', async (t) => {
   let address = 'old:1';
   const [peer, member] = await Promise.all([start(t, 1), start(t, 2, { currentAddress: () => address })]);
   member.network.setPeers([peer]);

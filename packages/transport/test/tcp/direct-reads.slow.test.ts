@@ -65,7 +65,7 @@ test('sockets share one read buffer without overwriting unconsumed chunks', asyn
   assert.equal(Buffer.concat(await waiting.receiver.toArray()).toString(), 'first');
 });
 
-test("the chunks of a paused socket still go through its owner's push()", async (t) => {
+test("data that arrives on a paused socket is buffered through the socket's push() method", async (t) => {
   const { sender, receiver } = await socketPair();
   const push = t.mock.method(receiver, 'push');
   readDirectly(receiver);

@@ -37,7 +37,7 @@ function parse(chunks: readonly Uint8Array[]): void {
 }
 
 describe('frames', () => {
-  test('are decoded unchanged wherever the stream is split', () => {
+  test('are decoded correctly no matter how the stream is split into chunks', () => {
     fc.assert(
       fc.property(
         fc.array(fc.array(payload, { minLength: 1, maxLength: 3 }), { maxLength: 8 }),
@@ -57,7 +57,7 @@ describe('frames', () => {
     );
   });
 
-  test('are decoded when they arrive byte by byte, skipping keepalives', () => {
+  test('are decoded correctly when they arrive one byte at a time', () => {
     const stream = Buffer.concat([
       KEEPALIVE_FRAME,
       streamOf([[Buffer.from('one')]]),
@@ -72,7 +72,7 @@ describe('frames', () => {
     assert.deepEqual(frames, ['one', 'two']);
   });
 
-  test('are views of the chunk that contains them', () => {
+  test('are decoded without being copied out of the received chunk', () => {
     const stream = streamOf([[Buffer.from('one')], [Buffer.from('two')]]);
     new FrameParser(platform, 100).push(stream, (frame) => {
       assert.equal(frame.buffer, stream.buffer);
@@ -80,7 +80,7 @@ describe('frames', () => {
     });
   });
 
-  test('stop being delivered once the receiver returns false', () => {
+  test("are no longer delivered once the receiver's callback returns false", () => {
     const frames: number[] = [];
     new FrameParser(platform, 100).push(streamOf([[Buffer.from('one')], [Buffer.from('two')]]), (frame) => {
       frames.push(frame.length);
@@ -103,7 +103,7 @@ describe('frames', () => {
     }
   });
 
-  test('are rejected right after the header if they are too long', () => {
+  test('are rejected as soon as the header declares an excessive length', () => {
     const header = Buffer.from('ffffffff00000000', 'hex');
     assert.throws(() => parse([header]), { code: 'length' });
     assert.throws(() => parse([...header].map((byte) => Uint8Array.of(byte))), { code: 'length' });
@@ -111,7 +111,7 @@ describe('frames', () => {
 });
 
 describe('FrameQueue', () => {
-  test('keeps the newest frames that fit, in order', () => {
+  test('keeps the newest frames, in order, when it overflows', () => {
     fc.assert(
       fc.property(
         fc.array(fc.option(fc.nat(50))),
@@ -160,7 +160,7 @@ describe('the handshake', () => {
     address: '[::1]:7001',
   } as const;
 
-  test('is decoded correctly wherever it is split', () => {
+  test('is decoded correctly no matter how it is split into chunks', () => {
     const bytes = Buffer.from(encodeHello(platform, hello));
     for (let cut = 0; cut < bytes.length; cut += 1) {
       const reader = new HandshakeReader(platform, 'hello');
@@ -192,7 +192,7 @@ describe('the handshake', () => {
     }
   });
 
-  test('is refused at the first wrong byte', () => {
+  test('is rejected as soon as an invalid byte arrives', () => {
     assert.throws(() => new HandshakeReader(platform, 'hello').push(Buffer.from('G')), WireError);
   });
 });
@@ -210,7 +210,7 @@ describe('addresses', () => {
     }
   });
 
-  test('in any other form are rejected with an error that shows the expected form', () => {
+  test('are rejected with an error that shows the expected format if they are malformed', () => {
     for (const address of [
       '',
       'localhost',

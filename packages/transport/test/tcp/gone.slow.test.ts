@@ -40,14 +40,14 @@ async function pair(t: TestContext, limits: Partial<TcpLimits>, isDirect = false
 }
 
 for (const isDirect of [true, false]) {
-  test(`a stopped peer is reported as gone without a backoff, ${isDirect ? 'when dialled directly' : 'behind a proxy'}`, async (t) => {
+  test(`a stopped peer is immediately reported as down ${isDirect ? 'when dialled directly' : 'behind a proxy'}`, async (t) => {
     const { member, peer } = await pair(t, NO_REDIAL, isDirect);
     await peer.network.close();
     await waitUntil(() => member.log.gone.includes(2), 'the peer is gone');
   });
 }
 
-test('a peer with open inbound connections is not reported as gone even if it refuses dials', async (t) => {
+test('a peer is not reported as down while an inbound connection from it is still open', async (t) => {
   const { member, proxy, count } = await pair(t, {});
   proxy.mode = 'reset';
   proxy.reset();
@@ -55,7 +55,7 @@ test('a peer with open inbound connections is not reported as gone even if it re
   assert.deepEqual(member.log.gone, []);
 });
 
-test('a peer that accepts the redial is not reported as gone', async (t) => {
+test('a peer is not reported as down if reconnecting succeeds', async (t) => {
   const { member, peer, proxy, count } = await pair(t, {});
   peer.network.setPeers([]);
   await waitUntil(() => member.network.stats().inboundConnections === 0, 'the peer has closed its connections');
@@ -66,7 +66,7 @@ test('a peer that accepts the redial is not reported as gone', async (t) => {
   assert.deepEqual(member.log.gone, []);
 });
 
-test('a peer is not reported as gone if the redial times out', async (t) => {
+test('a peer is not reported as down if reconnecting merely times out', async (t) => {
   const limits = { handshakeTimeoutMs: 200 };
   const { member, peer, proxy, count } = await pair(t, limits);
   const failed = count('network.dial-failed');

@@ -28,7 +28,7 @@ async function isFoundAt(host: string, port: number): Promise<boolean> {
   }
 }
 
-test('a server bound to a host name listens on the same port at all of its addresses', {
+test('a server bound to a host name listens on every address that the name resolves to', {
   skip: await withoutAddress('127.0.0.2'),
 }, async (t) => {
   const { port, servers } = await listenAtHost(
@@ -51,7 +51,7 @@ test('a host name that does not resolve to a local address is rejected', async (
   await assert.rejects(listenAtHost(create, { host: 'nowhere.invalid', port: 0 }), /ENOTFOUND|EAI_AGAIN/);
 });
 
-test('an address is used unchanged, and an empty one means all interfaces', async (t) => {
+test('listening on an IP address or on all interfaces needs no DNS lookup', async (t) => {
   for (const host of ['127.0.0.1', '']) {
     const { port, servers } = await listenAtHost(create, { host, port: 0 }, () => assert.fail('looked up'));
     t.after(() => servers.forEach((server) => server.close()));

@@ -68,7 +68,7 @@ networkContract('TcpNetwork', async () => {
 });
 
 describe('TcpNetwork', () => {
-  test('[N1] delivers frames of every channel in order, up to the largest size', async () => {
+  test('[N1] delivers frames of all allowed sizes in order on every channel', async () => {
     const [one, two] = await pair();
     const large = 'x'.repeat(TCP_LIMITS.frameBytesMax);
     for (const channel of CHANNELS) for (let number = 0; number < 100; number += 1) one.send(2, channel, `${number}`);
@@ -87,7 +87,7 @@ describe('TcpNetwork', () => {
     assert.equal(statsOf(one, 2).sentBytes, statsOf(two, 1).receivedBytes);
   });
 
-  test('drops and counts a frame that is too long, and keeps the connection', async () => {
+  test('drops an oversized frame without closing the connection', async () => {
     const [one, two] = await pair({ limits: { frameBytesMax: 1000 } });
     one.send(2, 'control', 'x'.repeat(1001));
     one.send(2, 'control', '');
@@ -97,7 +97,7 @@ describe('TcpNetwork', () => {
     assert.equal(one.network.stats().undeliverableFrames, 2);
   });
 
-  test('reaches a peer that starts a moment later, and is reached by it', async () => {
+  test('skips the reconnect backoff when a peer comes online and connects', async () => {
     const two = await start(2);
     const { port, address } = two;
     await two.network.close();
@@ -111,7 +111,7 @@ describe('TcpNetwork', () => {
     await waitUntil(() => connected(one, 2) && connected(again, 1), 'both are connected');
   });
 
-  test('reaches a restarted peer, without frames that were queued while dials failed', async () => {
+  test('reconnects to a restarted peer and discards the frames queued during the outage', async () => {
     const [one, two] = await pair();
     await two.network.close();
     await waitUntil(() => one.log.unreachable.includes(2), 'the loss is noticed');
@@ -127,7 +127,7 @@ describe('TcpNetwork', () => {
     assert.ok(statsOf(one, 2).dialFailures >= 1);
   });
 
-  test('opens the snapshot connection when needed, and closes it when idle without reporting a loss', async () => {
+  test('opens the snapshot connection on demand and closes it when idle', async () => {
     const [one, two] = await pair({ limits: QUICK });
     assert.equal(two.network.stats().inboundConnections, 2);
     one.send(2, 'snapshot', 'chunk');
@@ -139,7 +139,7 @@ describe('TcpNetwork', () => {
     assert.deepEqual(one.log.unreachable, []);
   });
 
-  test('keeps idle connections open with keepalives and receipts', async () => {
+  test('keeps idle connections open with keepalives', async () => {
     const [one, two] = await pair({ limits: QUICK });
     let ticks = 0;
     const timer = setInterval(() => {
@@ -151,7 +151,7 @@ describe('TcpNetwork', () => {
     assert.deepEqual(one.log.unreachable, []);
   });
 
-  test('[N3] drops the oldest frames beyond the limit while a reader is stalled, and limits its memory', async () => {
+  test('[N3] drops frames to keep the send queue bounded when a peer stops reading', async () => {
     const stalled = await stalledMember(3);
     const queue = { bytes: 1_000_000, frames: 1000 };
     const limits = { queues: { control: queue, append: queue, snapshot: queue }, handoverBytes: 100_000 };
@@ -188,7 +188,7 @@ describe('TcpNetwork', () => {
     assert.equal(queuedBytes, 0);
   });
 
-  test('disconnects from a peer that has stopped reading, and redials', async () => {
+  test('closes and reopens the connection to a peer that has stopped reading', async () => {
     const stalled = await stalledMember(2);
     const one = await start(1, { limits: QUICK });
     one.network.setPeers([{ id: 2, address: stalled.address }]);
@@ -199,7 +199,7 @@ describe('TcpNetwork', () => {
     stalled.server.close();
   });
 
-  test('[N2] control frames overtake 64 MiB of append frames', async () => {
+  test('[N2] lets control frames overtake a 64 MiB backlog of append frames', async () => {
     const [one, two] = await pair();
     const frame = Buffer.alloc(1024 * 1024, 'x');
     for (let number = 0; number < 63; number += 1) one.network.send(2, 'append', [frame]);
@@ -234,7 +234,7 @@ describe('TcpNetwork', () => {
     await one.network.close();
   });
 
-  test('reports a port in use clearly', async () => {
+  test('reports a clear error when its port is already in use', async () => {
     const one = await start(1);
     await assert.rejects(TestMember.start(2, { listenPort: one.port }), {
       message: `cannot listen for members on 127.0.0.1:${one.port}: address already in use`,

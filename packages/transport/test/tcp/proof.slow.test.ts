@@ -77,7 +77,7 @@ async function serving(t: TestContext, onSocket: (socket: Socket) => void): Prom
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('members with the same token exchange frames and views', async (t) => {
+test('members with the same join token can exchange frames and query each other', async (t) => {
   const [a, b] = [await start(t, 1, { transport: having(TOKEN) }), await start(t, 2, { transport: having(TOKEN) })];
   acquaint(a, b);
   await Promise.all([reaches(a, b), reaches(b, a)]);
@@ -91,9 +91,14 @@ for (const [what, transport, ours, theirs] of [
     'the peer has no join token',
     'the peer requires a join token, but this member has none',
   ],
-  ['another token', () => having(OTHER), 'the peer has a different join token', 'the peer has a different join token'],
+  [
+    'the wrong token',
+    () => having(OTHER),
+    'the peer has a different join token',
+    'the peer has a different join token',
+  ],
 ] as const) {
-  test(`a member with ${what} can neither send nor receive, and both sides report why`, async (t) => {
+  test(`a member with ${what} cannot exchange frames with a peer that requires the join token`, async (t) => {
     const [a, b] = [await start(t, 1, { transport: having(TOKEN) }), await start(t, 2, { transport: transport() })];
     acquaint(a, b);
     a.send(2, 'control', 'secret');
@@ -105,7 +110,7 @@ for (const [what, transport, ours, theirs] of [
   });
 }
 
-test('a bootstrapping member shows its cluster view only to callers with the join token', async (t) => {
+test('a bootstrapping member answers queries only from callers that have the join token', async (t) => {
   const [port = 0] = await freePorts(1);
   const listener = new QueryListener(platform, () => VIEW, undefined, having(TOKEN));
   await listener.listen({ host: '127.0.0.1', port });
@@ -114,7 +119,7 @@ test('a bootstrapping member shows its cluster view only to callers with the joi
   await assert.rejects(viewAt(`127.0.0.1:${port}`, plainTransport), /the peer requires a join token/);
 });
 
-test('a recorded handshake cannot be replayed in either direction and does not contain the token', async (t) => {
+test('a recorded handshake cannot be replayed and does not reveal the join token', async (t) => {
   const a = await start(t, 1, { transport: having(TOKEN) });
   const [sent, received]: [Buffer[], Buffer[]] = [[], []];
   const relay = await serving(t, (socket) => {
@@ -130,7 +135,7 @@ test('a recorded handshake cannot be replayed in either direction and does not c
   await assert.rejects(viewAt(recording, having(TOKEN)), /a different join token/);
 });
 
-test('a truncated token proof, or frames sent instead of one, are rejected', async (t) => {
+test('a connection is rejected if its proof of the join token is truncated or missing', async (t) => {
   const a = await start(t, 1, { transport: having(TOKEN) });
   for (const after of [frameOf('forged'), envelope(platform, 'proof', new Uint8Array(3))]) {
     await refusalOf(a, Buffer.concat([helloBytes({ to: 1 }), after]));
@@ -138,7 +143,7 @@ test('a truncated token proof, or frames sent instead of one, are rejected', asy
   assert.deepEqual([a.log.introduced, a.log.received], [[], []]);
 });
 
-test('an old release is served during an upgrade, and cut off once the cluster is at version 4', async (t) => {
+test('a release without join token support can connect only until the cluster reaches version 4', async (t) => {
   let version = 3;
   const upgraded = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => version });
   const old = await start(t, 2, { versions: OLD });
@@ -159,7 +164,7 @@ test('an old release is served during an upgrade, and cut off once the cluster i
   assert.equal(decodeHandshakeResponse(answer?.body ?? VIEW).refusal, 'version');
 });
 
-test('a member that is catching up rejects callers that claim an old release if none of its peers runs one', async (t) => {
+test("a caller cannot bypass a new member's join token check by posing as an old release", async (t) => {
   const joining = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => 1 });
   const claim = Buffer.concat([helloBytes({ to: 1, speaks: OLD }), frameOf('forged')]);
   await refusalOf(joining, claim);
@@ -170,7 +175,7 @@ test('a member that is catching up rejects callers that claim an old release if 
   assert.deepEqual(joining.log.received, []);
 });
 
-test('an unauthenticated refusal does not convince a member that it was removed', async (t) => {
+test('a member ignores a removal notice from an unauthenticated peer', async (t) => {
   const a = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => 4 });
   const removed = encodeHandshakeResponse(platform, { speaks: OLD, from: 2, refusal: 'removed' });
   a.network.setPeers([{ id: 2, address: await serving(t, (socket) => socket.resume().write(removed)) }]);
@@ -178,7 +183,7 @@ test('an unauthenticated refusal does not convince a member that it was removed'
   assert.deepEqual(a.log.refused, []);
 });
 
-test('while the token proof is optional, a member talks to peers with any token or none', async (t) => {
+test('when the join token is optional, a member accepts peers whose token is different or missing', async (t) => {
   for (const transport of [plainTransport, having(OTHER, true), having(TOKEN)]) {
     const [a, b] = [await start(t, 1, { transport: having(TOKEN, true) }), await start(t, 2, { transport })];
     acquaint(a, b);
@@ -186,7 +191,7 @@ test('while the token proof is optional, a member talks to peers with any token 
   }
 });
 
-test('verified certificates replace the token, and unverified ones do not', async (t) => {
+test('a verified TLS certificate makes the join token unnecessary', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('member', 'server');
   const pair = async (
@@ -206,7 +211,7 @@ test('verified certificates replace the token, and unverified ones do not', asyn
   assert.equal(await dialFailure((await pair({ verifyServers: false }))[0]), 'the peer has a different join token');
 });
 
-test('an old release is served where only the dialling side verifies a certificate', async (t) => {
+test('an old release can connect over TLS during an upgrade when client certificates are optional', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('member', 'server');
   const credentials = await TlsCredentials.load({ certFile, keyFile, caFile: ca.caFile, requireCertificate: false });
@@ -219,7 +224,7 @@ test('an old release is served where only the dialling side verifies a certifica
   await Promise.all([reaches(upgraded, old), reaches(old, upgraded)]);
 });
 
-test('while the token proof is optional, an unauthenticated caller still learns nothing about the token', async (t) => {
+test('an optional join token is not leaked to unauthenticated callers', async (t) => {
   const transport = having(TOKEN, true);
   const a = await start(t, 1, { transport });
   const [query, nonce] = [encodeQuery(platform, 0), new Uint8Array(16)];

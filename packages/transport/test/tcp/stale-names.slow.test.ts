@@ -73,19 +73,19 @@ const unknown: LookupFunction = (_name, _options, done) => void setImmediate(() 
 
 describe('a peer with a stale DNS name', { skip }, () => {
   const faults: Record<string, { lookup?: LookupFunction; heir?: Options }> = {
-    'never connects': { lookup: () => {} },
+    'takes forever to resolve': { lookup: () => {} },
     'does not resolve': { lookup: unknown },
     'points to a closed port': {},
     'points to another member': { heir: {} },
     'points to another cluster': { heir: { clusterId: 78, memberId: 2 } },
   };
   for (const [fault, { lookup = lookupOf(OLD_IP), heir }] of Object.entries(faults)) {
-    for (const proof of ['nothing', 'a token', 'TLS']) {
-      it(`is reached if the name ${fault} (authenticated by ${proof})`, async (t) => {
+    for (const proof of ['none', 'join token', 'TLS']) {
+      it(`is still reachable when the name ${fault} (authentication: ${proof})`, async (t) => {
         const name = nameWith(t, lookup);
         const ca = new TestCa(t, 'ca');
         const as = async (host: string): Promise<Options> => {
-          if (proof === 'nothing') return {};
+          if (proof === 'none') return {};
           return { transport: proof === 'TLS' ? await withTls(t, ca, host) : withToken('secret') };
         };
         const [one, two] = [await start(t, 1, await as('one.test')), await start(t, 2, await as(name))];
@@ -97,7 +97,7 @@ describe('a peer with a stale DNS name', { skip }, () => {
     }
   }
 
-  it('is reached even if the connections to its old address never closed', async (t) => {
+  it('is reachable even if the connections to its old address are still open', async (t) => {
     let isGone = false;
     const name = nameWith(t, (...call) => (isGone ? unknown : lookupOf(OLD_IP))(...call));
     const limits = { keepaliveMs: 20 };
@@ -110,7 +110,7 @@ describe('a peer with a stale DNS name', { skip }, () => {
     await reaches(one, two, 4);
   });
 
-  it('needs a certificate for its name, not for the IP address', async (t) => {
+  it('must still present a certificate that matches its DNS name', async (t) => {
     const ca = new TestCa(t, 'ca');
     const failures: string[] = [];
     const one = await start(t, 1, { transport: await withTls(t, ca, 'one.test', failures) });
@@ -127,7 +127,7 @@ describe('a peer with a stale DNS name', { skip }, () => {
     'a process without the token': () => ({ memberId: 2 }),
   };
   for (const [who, options] of Object.entries(strangers)) {
-    it(`is reached despite slow DNS when it dials through a NAT whose address belongs to ${who}`, async (t) => {
+    it(`is still reachable when it shares a NAT address with ${who}`, async (t) => {
       const name = nameWith(t, (...call) => void setTimeout(() => lookupOf(OLD_IP)(...call), isSlow ? 600 : 0));
       let isSlow = true;
       const one = await start(t, 1, { transport: withToken('secret') });

@@ -79,7 +79,7 @@ async function stillServes(): Promise<void> {
   visitor.socket.destroy();
 }
 
-describe('a member’s port', () => {
+describe("a member's peer port", () => {
   beforeEach(async () => {
     member = await TestMember.start(1, { isRemoved: (id) => id === 13, limits: QUICK });
   });
@@ -88,7 +88,7 @@ describe('a member’s port', () => {
     await Promise.all([member, ...others.splice(0)].map(({ network }) => network.close()));
   });
 
-  test('survives random bytes, an HTTP request, a TLS hello and a huge length', async () => {
+  test('keeps working after receiving random bytes, HTTP, TLS or an oversized length field', async () => {
     const visits = [
       Buffer.from(Array.from({ length: 5000 }, (_, position) => (position * 2_654_435_761) >>> 24)),
       Buffer.from('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n'),
@@ -101,7 +101,7 @@ describe('a member’s port', () => {
     await stillServes();
   });
 
-  test('closes a connection that does not finish its handshake in time, even if it keeps sending', async () => {
+  test('closes a connection whose handshake takes too long, even if data is still arriving', async () => {
     await member.network.close();
     member = await TestMember.start(1, { limits: { ...QUICK, handshakeTimeoutMs: 150 } });
     const silent = await knock(member.port);
@@ -120,7 +120,7 @@ describe('a member’s port', () => {
     await waitUntil(() => member.log.introduced.length > 0, 'the member serves');
   });
 
-  test('[N4] rejects other clusters, wrong recipients and removed members, each with its own reason', async () => {
+  test('[N4] gives a specific reason when rejecting a wrong cluster, wrong recipient or removed member', async () => {
     const refusals = [
       [{ to: 1, clusterId: CLUSTER_ID + 1 }, 'other-cluster'],
       [{ to: 2 }, 'other-member'],
@@ -135,7 +135,7 @@ describe('a member’s port', () => {
     assert.deepEqual(member.log.introduced, []);
   });
 
-  test('refuses unknown versions, whatever else the hello contains', async () => {
+  test('rejects a handshake with an unknown protocol version', async () => {
     const bytes = Buffer.from(helloBytes({ to: 1 }));
     const body = Buffer.concat([Buffer.from([101, 100]), Buffer.from('and fields that only version 100 knows')]);
     bytes.writeUInt32LE(body.length, 4);
@@ -143,7 +143,7 @@ describe('a member’s port', () => {
     assert.equal(refusalOf(await sendsAndIsClosed(Buffer.concat([bytes.subarray(0, 12), body]))), 'version');
   });
 
-  test('accepts an unknown member', async () => {
+  test('accepts a connection from a member that it does not know yet', async () => {
     await stillServes();
     assert.deepEqual(member.log.introduced, [{ id: 50, address: 'elsewhere:1' }]);
   });
@@ -164,7 +164,7 @@ describe('a member’s port', () => {
     await closesBecause(/4294967295 bytes, maximum/u);
   });
 
-  test('closes a connection whose frame the member cannot decode', async () => {
+  test('closes a connection that sends an undecodable frame', async () => {
     member.log.onFrame = () => {
       throw new WireError('unknown message code 99');
     };
@@ -180,7 +180,7 @@ describe('a member’s port', () => {
     await closesBecause(/silent/u);
   });
 
-  test('closes the older of two connections of the same member and channel', async () => {
+  test('closes the older connection when a member connects twice on the same channel', async () => {
     const older = await joinsAndSends(frameOf('older'));
     await waitUntil(() => member.texts('control').includes('older'), 'the older one was heard');
     const newer = await joinsAndSends(frameOf('newer'));
@@ -190,7 +190,7 @@ describe('a member’s port', () => {
   });
 });
 
-describe('a member that is refused', () => {
+describe('a member rejected by a peer', () => {
   beforeEach(async () => {
     member = await TestMember.start(1, { isRemoved: (id) => id === 13 });
   });
@@ -206,14 +206,14 @@ describe('a member that is refused', () => {
     assert.deepEqual(removed.log.refused[0], { peer: 1, reason: 'removed' });
   });
 
-  test('learns that it was removed while it was connected', async () => {
+  test('learns that it was removed even if it is already connected', async () => {
     const { host, leaving } = await removedWhileConnected();
     host.network.setPeers([]);
     await waitUntil(() => leaving.log.refused.length > 0, 'it is told');
     assert.deepEqual(leaving.log.refused[0], { peer: 2, reason: 'removed' });
   });
 
-  test('keeps its connection while it is still a peer, and gets its last responses', async () => {
+  test('still receives responses until it is dropped from the peer list', async () => {
     const { host, leaving } = await removedWhileConnected();
     host.network.setPeers([leaving]);
     for (const text of ['its last response', 'and another one']) {
@@ -225,7 +225,7 @@ describe('a member that is refused', () => {
     await waitUntil(() => leaving.log.refused.length > 0, 'it is told');
   });
 
-  test('learns that it belongs to another cluster', async () => {
+  test('learns that the peer belongs to a different cluster', async () => {
     const stranger = await other(2, { clusterId: CLUSTER_ID + 1 });
     stranger.network.setPeers([member]);
     await waitUntil(() => stranger.log.refused.length > 0, 'it is told');

@@ -83,7 +83,7 @@ describe('members of different releases', () => {
     assert.equal(commonVersion({ lowest: 3, highest: 4 }, { lowest: 1, highest: 2 }), undefined);
   });
 
-  test('connect to a member of the first release without delay', async () => {
+  test('connect without delay when one of them runs the first release', async () => {
     const old = await firstRelease(2);
     const newer = await member(1);
     newer.network.setPeers([{ id: 2, address: old.address }]);
@@ -92,7 +92,7 @@ describe('members of different releases', () => {
     assert.equal(newer.network.stats().peers[0]?.dialFailures, 0);
   });
 
-  test('use the newer version after the other member was upgraded', async () => {
+  test('switch to the newer protocol version once the older member is upgraded', async () => {
     const old = await firstRelease(2);
     const newer = await member(1);
     newer.network.setPeers([{ id: 2, address: old.address }]);
@@ -103,7 +103,7 @@ describe('members of different releases', () => {
     assert.equal(upgraded.log.versions[0], VERSIONS.highest);
   });
 
-  test('respond to the first release in its own protocol version', async () => {
+  test('use protocol version 1 to answer a handshake from the first release', async () => {
     const newer = await member(1);
     const visitor = await knock(newer.port);
     visitor.socket.write(helloBytes({ to: 1, speaks: { lowest: 1, highest: 1 } }));
@@ -113,7 +113,7 @@ describe('members of different releases', () => {
     visitor.socket.destroy();
   });
 
-  test('accept a hello message with fields from a newer version', async () => {
+  test('accept a handshake that has extra fields from a newer protocol version', async () => {
     const present = await member(1);
     const hello = Buffer.from(helloBytes({ to: 1, speaks: later }));
     const body = Buffer.concat([hello.subarray(12), Buffer.from('more')]);
@@ -135,7 +135,7 @@ describe('members of different releases', () => {
     assert.deepEqual([present.log.refused, next.log.refused], [[], []]);
   });
 
-  test('report both version ranges and a remedy if they have no version in common', async () => {
+  test('report both version ranges and suggest a fix if they share no protocol version', async () => {
     const present = await member(1);
     const distant = await member(2, { versions: { lowest: 98, highest: 99 } });
     distant.network.setPeers([present]);

@@ -148,7 +148,7 @@ describe('MemoryNetwork', () => {
     assert.notDeepEqual(runOf(5), runOf(6));
   });
 
-  test('lets channels overtake each other, but keeps the order within a channel', () => {
+  test('preserves frame order within a channel, but not across channels', () => {
     const world = new World(7);
     const [one, two] = world.members(2) as [Member, Member];
     world.network.setLatency(0, 100);
@@ -182,7 +182,7 @@ describe('MemoryNetwork', () => {
     assert.deepEqual(world.network.stats().duplicatedFrames, 2);
   });
 
-  test('cuts one direction, loses frames in flight, and informs the sender', () => {
+  test('drops frames in only one direction after a one-way cut', () => {
     const world = new World();
     const [one, two] = world.members(2) as [Member, Member];
     send(one, 2, 'under way');
@@ -198,7 +198,7 @@ describe('MemoryNetwork', () => {
     assert.deepEqual(two.events, ['1 control healed']);
   });
 
-  test('partitions groups from each other, and isolates members that are in no group', () => {
+  test('blocks traffic between partitions and isolates members that are in no partition', () => {
     const world = new World();
     const members = world.members(4);
     world.network.partition([[1, 2], [3]]);
@@ -231,7 +231,7 @@ describe('MemoryNetwork', () => {
     assert.deepEqual(three.events, ['refused by 1: other-cluster']);
   });
 
-  test('notices a frame that was changed after sending', () => {
+  test('detects when a sender modifies a frame after sending it', () => {
     const world = new World();
     const [one] = world.members(2) as [Member];
     const bytes = Buffer.from('before');
@@ -240,7 +240,7 @@ describe('MemoryNetwork', () => {
     assert.throws(() => world.scheduler.run(), /modified a frame/u);
   });
 
-  test('overwrites a frame that the receiver kept without copying', () => {
+  test('overwrites delivered frames to expose receivers that fail to copy them', () => {
     const world = new World();
     const [one] = world.members(1) as [Member];
     const kept: Uint8Array[] = [];

@@ -31,7 +31,7 @@ describe('fields', () => {
     );
   });
 
-  test('consecutive fields round-trip across slabs', () => {
+  test('consecutive fields round-trip across buffer boundaries', () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -81,13 +81,13 @@ describe('fields', () => {
     }
   });
 
-  test('an impossible count is refused before it is used', () => {
+  test('an item count too large for the frame is rejected', () => {
     const writer = new WireWriter(platform);
     writer.varint(Number.MAX_SAFE_INTEGER);
     assert.throws(() => frameReader(writer.take()).count(1, 'things'), WireError);
   });
 
-  test('a value that cannot be encoded throws and does not affect the next frame', () => {
+  test('a failure to encode a value does not affect the next frame', () => {
     const writer = new WireWriter(platform);
     writer.u8(7);
     for (const value of [-1, 0.5, Number.NaN, 2 ** 53]) assert.throws(() => writer.varint(value), RangeError);

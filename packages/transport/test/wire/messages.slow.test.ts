@@ -185,7 +185,7 @@ describe('peer messages', () => {
     });
   }
 
-  test('any value in any field of a message round-trips or is rejected', () => {
+  test('the codec either rejects or round-trips a message with a randomly corrupted field', () => {
     fc.assert(
       fc.property(anyMessage, fc.nat(), fc.nat(), (message, where, what) => {
         let frame: Uint8Array;
@@ -247,7 +247,7 @@ describe('peer messages', () => {
     );
   });
 
-  test('an install-snapshot message is local to the receiver and cannot be sent', () => {
+  test('an install-snapshot message is internal and cannot be sent over the network', () => {
     const formerCode = 9;
     const frame = Uint8Array.from([formerCode, 1, 5, 1, 0, 0, 0, 0, 0]);
     assert.throws(() => decodePeerMessage(platform, frame, parties), /unknown message code 9/);
@@ -281,7 +281,7 @@ describe('append messages', () => {
     for (const [position, chunk] of first.entries()) if (position > 0) assert.equal(second[position], chunk);
   });
 
-  test('entries with the same indexes from a different log are re-encoded', () => {
+  test('cached encodings are not reused for different entries with the same indexes', () => {
     const encoder = new PeerEncoder(platform);
     frameOf(appendOf([entry(5, 2, 'old'), entry(6, 2, 'old')]), encoder);
     const message = appendOf([entry(5, 2, 'new'), entry(6, 2, 'new')]);
@@ -312,7 +312,7 @@ describe('append messages', () => {
     assert.ok(chunks.includes(large.data));
   });
 
-  test('decoded entries share one copy of their data, which outlives the frame', () => {
+  test("decoded entries keep their data after the frame's buffer is overwritten", () => {
     const frame = frameOf(appendOf([entry(1, 1, 'one'), entry(2, 1, 'two')]));
     const decoded = decodePeerMessage(platform, frame, { from: 1, to: 2 });
     frame.fill(0);
