@@ -33,8 +33,9 @@ export const removedFailure: Failure = failure('removed', 'rejected', 'this memb
 export const duplicateFailure: Failure = failure(
   'data-folder',
   'rejected',
-  'another process is connected as this member, so one of the two runs on a copy of the data directory. ' +
-    '`quorate member list` shows its address. Stop the copy for good ("Move or copy a member" in docs/operating/membership.md)',
+  'another process is connected as this member, so one of the two is using a copy of the data directory. ' +
+    "`quorate member list` shows the other process's address. Permanently stop the process that uses the copy " +
+    '(see "Move or copy a member" in docs/operating/membership.md)',
 );
 
 /**
@@ -149,9 +150,10 @@ function unknownPeerFailure(
     return failure(
       'data-folder',
       'rejected',
-      `member ${memberIdText(id)} belongs to this cluster and is unknown to member ${memberIdText(self)}, which is alone in it: its data directory was lost after ` +
-        `others had been added, and they lack its writes since then. Move this data directory aside, remove member ${memberIdText(self)} at ` +
-        'another member, and add it again (docs/operating/replacing-etcd.md)',
+      `member ${memberIdText(id)} belongs to this cluster and is unknown to member ${memberIdText(self)} (this member), ` +
+        "which is running alone. This member's original data directory was lost after other members were added, " +
+        'and those members do not have the writes made here since. Move this data directory aside, then use ' +
+        `another member to remove member ${memberIdText(self)} and add it again (docs/operating/replacing-etcd.md)`,
     );
   }
   return undefined;

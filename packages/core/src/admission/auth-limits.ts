@@ -43,7 +43,7 @@ export class AuthLimits {
     }
     const added = addedBytes(state, change);
     if (added === 0 || stateBytes(state) + added <= this.#bytesMax) return undefined;
-    const message = `users and roles would take more than ${this.#bytesMax} bytes; delete some, or revoke permissions`;
+    const message = `users and roles would take more than ${this.#bytesMax} bytes: delete unused users or roles, or revoke permissions`;
     return failure('configuration-refused', 'rejected', message);
   }
 
@@ -54,7 +54,9 @@ export class AuthLimits {
   checkLease(store: Store, user: string, pending: number): Failure | undefined {
     const leases = store.usageOf(user).leases + pending;
     if (leases < this.#leasesMax || store.auth.users.get(user)?.roles.includes(ROOT) === true) return undefined;
-    const message = `this user has ${leases} leases, and may have ${this.#leasesMax}: revoke some, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)`;
+    const message =
+      `this user has ${leases} leases and the limit is ${this.#leasesMax}: ` +
+      'revoke unused leases, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)';
     return failure('configuration-refused', 'rejected', message);
   }
 

@@ -54,10 +54,12 @@ export function checkMerges(
   const texts = [...values, ...merges.map(({ value }) => value)];
   if (isSmall && texts.reduce((sum, text) => sum + propertiesIn(text), 0) <= PROPERTIES_MAX) return undefined;
 
-  const allowed = `${PROPERTIES_MAX} properties outside arrays in all values and patches, and values of ${VALUE_BYTES_MAX} bytes`;
+  const allowed =
+    `${PROPERTIES_MAX} properties across all values and patches (not counting those inside arrays) ` +
+    `and ${VALUE_BYTES_MAX} bytes of existing values`;
   return failure(
     'configuration-refused',
     'invalid',
-    `the merge is too large; allowed: ${allowed}. Use a put, or smaller values`,
+    `the merge is too large; allowed: ${allowed}. Use a put instead, or store smaller values`,
   );
 }

@@ -25,7 +25,8 @@ const ANY_MARKER = putOf(ONCE_MARKER_PREFIX, new Uint8Array(0));
 const MARKER_MUST_EXPIRE = failure(
   'configuration-refused',
   'invalid',
-  `a key below ${ONCE_MARKER_PREFIX} is a record of once: it needs a plain put with a lease that this user was granted for at most ${TTL_SECONDS_MAX} s`,
+  `keys under ${ONCE_MARKER_PREFIX} are reserved for "once" records: writing one requires a plain put ` +
+    `with a lease that belongs to this user and has a TTL of at most ${TTL_SECONDS_MAX} s`,
 );
 
 /**
@@ -72,7 +73,9 @@ export function checkMarkerMemory(
     const [used, left] = [store.usageOf(user).markers[kind] + pending[kind], Math.max(0, Math.floor(free[kind]))];
     if (used <= left) continue;
     const limit = kind === 'bytes' ? 'quota' : 'heap limit';
-    const message = `this user's records of once take ${used} bytes, and may take as much as the ${limit} has left, ${left} bytes: they end within 20 minutes; use once with smaller values, or raise the ${limit}`;
+    const message =
+      `this user's "once" records use ${used} bytes, more than the ${left} bytes still free under the ${limit}. ` +
+      `The records expire within 20 minutes. Use "once" with smaller values, or raise the ${limit}`;
     return failure('configuration-refused', 'invalid', message);
   }
   return undefined;

@@ -142,8 +142,9 @@ function* initialise(
 const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and restore again';
 
 const RENAME_ADVICE =
-  "if this is that member's only directory, start it under that name (QUORATE_NAME, quorate-etcd's --name, or the " +
-  '`name` option). To copy or rename a member, restore a backup with --name. A new member needs an empty directory';
+  "if this is that member's only data directory, start with that member's name (QUORATE_NAME, quorate-etcd's " +
+  '--name, or the `name` option). To copy or rename a member, restore a backup with --name. ' +
+  'A new member needs an empty directory';
 /** The member's name if `open()` is given none. */
 const DEFAULT_NAME = 'default';
 const EMBEDDED_ADVICE = 'To serve an embedded store, see docs/operating/growing.md';
@@ -249,8 +250,9 @@ function* refuseIfKnown(): BootSequence<void> {
   const caller = (yield { kind: 'await-caller', forMs: AWAIT_PEER_CONNECTION_MS }) as ConnectingPeer | undefined;
   if (caller === undefined) return;
   throw new StartRefused(
-    `join returned nothing, but member ${memberIdText(caller.from)} of cluster ${memberIdText(caller.clusterId)} knows this member already: ` +
-      "let join return the result of cluster.join(), or { found: 'alone' } where there is no cluster",
+    `the "join" callback returned nothing, but member ${memberIdText(caller.from)} ` +
+      `of cluster ${memberIdText(caller.clusterId)} already knows this member: ` +
+      "return the result of cluster.join(), or { found: 'alone' } if there is no cluster",
   );
 }
 

@@ -66,7 +66,7 @@ export function decideBootstrap(
   const responded = new Set([memberId, ...sameCluster.map((view) => view.memberId)]).size;
   const quorum = majorityOf(size);
   if (responded >= size || (isLastCall && responded >= quorum)) return { kind: 'go', value: undefined };
-  return { kind: 'wait', reason: `${responded} of ${size} members are up, ${quorum} are needed` };
+  return { kind: 'wait', reason: `only ${responded} of ${size} members are up, and a quorum requires ${quorum}` };
 }
 
 export interface JoiningPlan {
@@ -142,7 +142,7 @@ function matchMembers(plan: JoiningPlan, view: PeerView): JoinTarget | string {
   const self = members.find((member) => areEqual(member.peerUrls, plan.peerUrls));
   if (self === undefined) return `no member of the cluster has the peer URLs ${plan.peerUrls.join(',')}`;
   if (members.length !== plan.listed.length) {
-    return `member count is unequal: the cluster has ${members.length}, --initial-cluster ${plan.listed.length}`;
+    return `member count is unequal: the cluster has ${members.length} members, but --initial-cluster lists ${plan.listed.length}`;
   }
   const unlisted = members.find((member) => !plan.listed.some((urls) => areEqual(urls, member.peerUrls)));
   if (unlisted !== undefined) return `unmatched member while checking PeerURLs: ${unlisted.peerUrls.join(',')}`;

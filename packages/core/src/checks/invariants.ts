@@ -16,19 +16,22 @@ export function assertVerdict(
 
   assert(
     result !== 'equal' || witnesses.every(({ hash }) => hash !== undefined),
-    '[V2] an equal check has the hash of every member',
+    '[V2] a check can only pass with a hash from every member',
   );
 
   for (const { id, hash } of witnesses) {
     if (!differing.includes(id) || previous?.differing.includes(id) === true) continue;
     const against = voters.filter((voter) => voter.hash !== undefined && voter.hash !== hash);
-    assert(against.length >= quorum, '[V2] only a majority finds that a member differs');
-    assert(weight >= 2, '[V2] only two independent witnesses find that a member differs');
+    assert(against.length >= quorum, '[V2] marking a member as diverged requires a majority');
+    assert(weight >= 2, '[V2] marking a member as diverged requires two independent witnesses');
   }
 
   if (stopped === undefined || stopped === previous?.stopped) return;
-  assert(previous?.stopped === undefined, '[V3] at most one member is stopped');
-  assert(differing.includes(stopped) && !isAlarmed, '[V3] only a differing member is stopped, and not during an alarm');
+  assert(previous?.stopped === undefined, '[V3] at most one member may be stopped');
+  assert(
+    differing.includes(stopped) && !isAlarmed,
+    '[V3] only a diverged member may be stopped, and never during an alarm',
+  );
   const remaining = voters.filter(({ id, isUp }) => isUp && !differing.includes(id));
-  assert(remaining.length >= quorum, '[V3] a quorum runs without the stopped member');
+  assert(remaining.length >= quorum, '[V3] stopping a member must leave a quorum running');
 }

@@ -90,17 +90,21 @@ export function stateDiverged(detail: string): Failure {
 }
 
 export function responseTooLarge(bytes: number, bytesMax: number): Failure {
-  const limit = `members send each other at most ${bytesMax}: ask the leader, or for less`;
+  const limit = `the limit between members is ${bytesMax} bytes: send such requests to the leader, or request less data`;
   return failure('answer-too-large', 'unknown', `applied, but its answer has ${bytes} bytes, and ${limit}`);
 }
 
 export function tooManyResults(resultsMax: number): Failure {
-  const limit = `${resultsMax} key-values, the most that this member's JavaScript heap allows, or takes too long to read: ask for fewer`;
+  const limit = `${resultsMax} key-values (the limit for this member's JavaScript heap) or takes too long to read: request fewer keys`;
   return failure('answer-too-large', 'unknown', `applied, but its answer has more than ${limit}`);
 }
 
 export function commandTooLarge(bytes: number, bytesMax: number): Failure {
-  return failure('request-too-large', 'invalid', `a command has at most ${bytesMax} bytes, not ${bytes}`);
+  return failure(
+    'request-too-large',
+    'invalid',
+    `the command is too large: ${bytes} bytes exceeds the limit of ${bytesMax}`,
+  );
 }
 
 /**

@@ -158,8 +158,17 @@ export const REPLICA_LIMITS: ReplicaLimits = {
 
 const { appendBytesMax, inflightBytesMax, uncommittedBytesMax } = REPLICA_LIMITS;
 assert(QUOTA_GROWTH * ALARM_CLEAR_FRACTION < 1, () => 'a quota that grows must not clear the alarm');
-assert(COMMAND_BYTES_MAX < inflightBytesMax, () => 'one command must fit the window of a follower');
-assert(appendBytesMax <= inflightBytesMax, () => 'one append must fit the window of a follower');
-assert(inflightBytesMax <= uncommittedBytesMax, () => 'the window must not exceed what may be uncommitted');
-assert(LOG_MEMORY_STEP_BYTES * 4 <= LOG_MEMORY_BYTES, () => 'steps must be small compared with the log in memory');
-assert(LOG_MEMORY_BYTES < LOG_MEMORY_BYTES_MAX, () => 'followers that catch up must be allowed more log than usual');
+assert(COMMAND_BYTES_MAX < inflightBytesMax, () => "a single command must fit into a follower's in-flight window");
+assert(appendBytesMax <= inflightBytesMax, () => "a single append must fit into a follower's in-flight window");
+assert(
+  inflightBytesMax <= uncommittedBytesMax,
+  () => 'the in-flight window must not exceed the limit on uncommitted bytes',
+);
+assert(
+  LOG_MEMORY_STEP_BYTES * 4 <= LOG_MEMORY_BYTES,
+  () => 'the log compaction step must be much smaller than the in-memory log',
+);
+assert(
+  LOG_MEMORY_BYTES < LOG_MEMORY_BYTES_MAX,
+  () => 'the in-memory log limit for lagging followers must exceed the normal limit',
+);

@@ -90,12 +90,15 @@ export function planAdd(view: ClusterView, { formerId = 0, ...request }: AddRequ
   const present = view.directory.byName(request.name);
   if (present !== undefined && isSameDataDirectory(present, request)) return { kind: 'exists', member: present };
   if (present !== undefined && view.isActive(present.id) && !view.isUnreachable(present.id)) {
-    return refused('member-exists', `${request.name} is a member already and is running from another data directory`);
+    return refused('member-exists', `${request.name} is already a member and is running from another data directory`);
   }
 
   const conflicting = view.directory.byPeerAddress(request.peerAddress);
   if (conflicting !== undefined && conflicting.name !== request.name) {
-    return refused('member-exists', `${request.peerAddress} is the address of ${conflicting.name}`);
+    return refused(
+      'member-exists',
+      `peer address ${request.peerAddress} is already used by member ${conflicting.name}`,
+    );
   }
   if (present === undefined && isFull(view)) return MEMBER_LIST_FULL;
 
@@ -124,8 +127,8 @@ export function planJoining(view: ClusterView, member: ListedMember, replaces: M
 
 function rejoinRefusal(name: string): Failure {
   const message =
-    `${name} was removed by an operator. A member rejoins by itself only after a removal for absence, or one that allows it ` +
-    '(quorate member remove --rejoin). To add this member again, empty its data directory';
+    `${name} was removed by an operator. A member can rejoin automatically only if it was removed for being absent ` +
+    'or with `quorate member remove --rejoin`. To add this member again, empty its data directory';
   return failure('invalid-argument', 'invalid', message);
 }
 
@@ -149,13 +152,19 @@ export function planAddByUrls(
   if (unsafe !== undefined && request.isStrict === true) return unsafe;
   const conflicting = view.directory.byPeerUrls(peerUrls);
   if (conflicting !== undefined) {
-    return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(conflicting.id)} is there`);
+    return refused(
+      'member-exists',
+      `member ${memberIdText(conflicting.id)} already uses one of the peer URLs ${peerUrls.join(',')}`,
+    );
   }
   if (unsafe !== undefined) return unsafe;
 
   const learners = view.config.learners.filter((id) => view.directory.get(id)?.promoteWhenCaughtUp !== true).length;
   if (request.isLearner && learners >= learnersMax) {
-    return refused('too-many-learners', `the cluster has ${learners} learners, at most ${learnersMax} are allowed`);
+    return refused(
+      'too-many-learners',
+      `cannot add a learner: the cluster already has ${learners}, and the limit is ${learnersMax}`,
+    );
   }
   if (isFull(view)) return MEMBER_LIST_FULL;
 
@@ -191,7 +200,10 @@ function checkQuorumAfterAdd(
   const quorum = majorityOf(voters.length + 1);
   const started = countStarted(view, voters);
   if (!isLearner && started < quorum) {
-    return refused('not-enough-started', `${started} voters have been started; with another one ${quorum} are needed`);
+    return refused(
+      'not-enough-started',
+      `cannot add a voter: the new quorum would be ${quorum}, but only ${started} of the voters have started`,
+    );
   }
 
   const isHealthy = (id: MemberId): boolean =>
@@ -200,7 +212,10 @@ function checkQuorumAfterAdd(
   if (up >= quorum) return undefined;
 
   const since = isStrict ? ` and have been connected for ${STABLE_MS / 1000} s` : '';
-  const refusal = refused('unhealthy', `${up} voters are up${since}; with another one ${quorum} are needed`);
+  const refusal = refused(
+    'unhealthy',
+    `cannot add a member: ${quorum} voters are required, but only ${up} are up${since}`,
+  );
   return { ...refusal, transient: isStrict ? false : 'new-leader' };
 }
 
@@ -216,14 +231,17 @@ export function planUpdate(view: ClusterView, id: MemberId, urls: readonly strin
   if (JSON.stringify(peerUrls).length > JSON.stringify(member.peerUrls).length && isFull(view)) return MEMBER_LIST_FULL;
   const conflicting = view.directory.byPeerUrls(peerUrls, id);
   if (conflicting !== undefined) {
-    return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(conflicting.id)} is there`);
+    return refused(
+      'member-exists',
+      `member ${memberIdText(conflicting.id)} already uses one of the peer URLs ${peerUrls.join(',')}`,
+    );
   }
   return { kind: 'update', publication: { id, peerAddress, peerUrls } };
 }
 
 const MEMBER_LIST_FULL = refused(
   'configuration-refused',
-  `the names and addresses of the members take more than ${MEMBER_LIST_FULL_BYTES} bytes; remove members first`,
+  `the member list has reached its size limit of ${MEMBER_LIST_FULL_BYTES} bytes: remove members first`,
 );
 
 /** Removed ids do not count, because nothing can free their space. */
@@ -232,7 +250,7 @@ function isFull({ directory }: ClusterView): boolean {
 }
 
 function invalidUrls(urls: readonly string[]): RefusedPlan {
-  const message = `"${urls.join(',')}" are not valid peer URLs: http://host:port is expected, each once`;
+  const message = `invalid peer URLs "${urls.join(',')}": expected http://host:port, without duplicates`;
   return { kind: 'refused', failure: failure('invalid-argument', 'invalid', message), transient: false };
 }
 
@@ -300,7 +318,7 @@ function checkQuorum(view: ClusterView, removed: MemberId): RefusedPlan | undefi
   const up = voters.filter((id) => view.isUp(id)).length;
   const quorum = majorityOf(voters.length);
   if (up >= quorum) return undefined;
-  const message = `only ${up} of the ${voters.length} voters that would remain are up; ${quorum} are needed`;
+  const message = `only ${up} of the ${voters.length} voters that would remain are up, but a quorum requires ${quorum}`;
   return { ...refused('configuration-refused', message), transient: 'silence' };
 }
 
@@ -309,7 +327,7 @@ function checkRemoval(view: ClusterView, removed: MemberId): RefusedPlan | undef
   const quorum = majorityOf(others.length);
   const started = countStarted(view, others);
   if (started < quorum) {
-    const message = `${started} of the ${others.length} voters that would remain have been started; ${quorum} are needed`;
+    const message = `only ${started} of the ${others.length} voters that would remain have started, but a quorum requires ${quorum}`;
     return refused('not-enough-started', message);
   }
 
@@ -317,8 +335,8 @@ function checkRemoval(view: ClusterView, removed: MemberId): RefusedPlan | undef
   const isDown = removed !== view.self && (view.isUnreachable(removed) || !view.isActive(removed));
   const stable = currentAndFutureVoters(view).filter((id) => view.isStable(id)).length;
   if (!isDown && stable - 1 < quorum) {
-    const message = `${stable} voters have been connected for ${STABLE_MS / 1000} s`;
-    return refused('unhealthy', `${message}; without one of them ${quorum} are needed`);
+    const message = `only ${stable} voters have been connected for at least ${STABLE_MS / 1000} s`;
+    return refused('unhealthy', `cannot remove a voter: ${message}, and ${quorum} must remain after the removal`);
   }
 
   const unsafe = checkQuorum(view, removed);
@@ -355,7 +373,7 @@ export function overlongField(request: Partial<AddRequest>): string | undefined 
 }
 
 function validate(request: AddRequest): Failure | undefined {
-  if (request.name === '') return failure('invalid-argument', 'invalid', 'a member needs a name');
+  if (request.name === '') return failure('invalid-argument', 'invalid', 'a member name is required');
   const overlong = overlongField(request);
   if (overlong !== undefined) return failure('invalid-argument', 'invalid', overlong);
   // Control characters could forge a log line, or send escape codes to a terminal.
@@ -367,7 +385,7 @@ function validate(request: AddRequest): Failure | undefined {
   const addresses = [peerAddress, ...(clientAddress === '' ? [] : [clientAddress])];
   const wrong = addresses.find((address) => !/^.+:\d{1,5}$/.test(address));
   if (wrong === undefined) return undefined;
-  return failure('invalid-argument', 'invalid', `"${wrong}" is not an address: host:port is expected`);
+  return failure('invalid-argument', 'invalid', `"${wrong}" is not an address: expected host:port`);
 }
 
 function refused(code: Failure['code'], message: string): RefusedPlan {

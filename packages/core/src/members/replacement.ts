@@ -28,7 +28,8 @@ export function planReplace(
   newId: MemberId,
 ): AddPlan {
   const { directory, config } = view;
-  if (!/^[\da-f]{32}$/.test(instance)) return refused('invalid-argument', 'an instance id has 32 hexadecimal digits');
+  if (!/^[\da-f]{32}$/.test(instance))
+    return refused('invalid-argument', 'the instance id must be 32 hexadecimal digits');
 
   const present = directory.get(id);
   if (present === undefined) {
@@ -44,7 +45,7 @@ export function planReplace(
     return refused('member-exists', `${present.name} is running from another data directory`);
   }
   if (store.alarms().some(({ alarm }) => alarm === 'corrupt')) {
-    return refused('unhealthy', 'the alarm CORRUPT is on, so the state of the other members is in doubt too');
+    return refused('unhealthy', "the alarm CORRUPT is on, so the other members' data cannot be trusted either");
   }
 
   // A learner without an instance id has never started, and may never do so.

@@ -51,7 +51,7 @@ export interface AdminHandlerDependencies {
   requestTurn(): void;
 }
 
-const timedOut: Failure = failure('timeout', 'rejected', 'the request could not be decided in time');
+const timedOut: Failure = failure('timeout', 'rejected', 'timed out waiting for the request to complete');
 
 export class AdminHandler {
   readonly #options: AdminHandlerOptions;
@@ -283,7 +283,11 @@ export class AdminHandler {
       case 'config-invalid':
         this.#deps.requests.end(
           request,
-          failure('configuration-refused', 'rejected', 'the change does not fit the present configuration'),
+          failure(
+            'configuration-refused',
+            'rejected',
+            'the membership change is not valid for the current cluster configuration',
+          ),
         );
         break;
     }
@@ -308,14 +312,14 @@ export class AdminHandler {
       this.#handOvers.push(request);
       return;
     }
-    const reason = 'no other voter is up to take over the leadership';
+    const reason = 'cannot remove the leader: no other voter is available to take over';
     const refusal = failure('configuration-refused', 'rejected', reason);
     this.#refuse(request, { failure: refusal, transient: 'new-leader' });
   }
 
   #transfer(request: AdminRequest, target: MemberId): void {
     if (this.#deps.state().directory.differs(target)) {
-      const reason = `leadership cannot move: the data of member ${memberIdText(target)} differs from the majority's`;
+      const reason = `cannot transfer leadership: the data of member ${memberIdText(target)} differs from the majority's`;
       this.#deps.requests.end(request, failure('bad-transferee', 'rejected', reason));
     } else if (target === this.#options.memberId) {
       this.#succeed(request, target);
@@ -323,7 +327,7 @@ export class AdminHandler {
       const refusal = failure(
         'bad-transferee',
         'rejected',
-        `leadership cannot move: member ${memberIdText(target)} is not a voter`,
+        `cannot transfer leadership: member ${memberIdText(target)} is not a voter`,
       );
       this.#deps.requests.end(request, refusal);
     } else if (this.#beginTransfer(target)) {
@@ -331,10 +335,8 @@ export class AdminHandler {
       this.#transfers.push(request);
     } else {
       const who =
-        target === NO_MEMBER
-          ? 'no other voter is up'
-          : `member ${memberIdText(target)} is not another voter that is up`;
-      const refusal = failure('configuration-refused', 'rejected', `leadership cannot move: ${who}`);
+        target === NO_MEMBER ? 'no other voter is up' : `member ${memberIdText(target)} is not available to take over`;
+      const refusal = failure('configuration-refused', 'rejected', `cannot transfer leadership: ${who}`);
       const isAlone = this.#deps.state().config.voters.length === 1;
       this.#refuse(request, { failure: refusal, transient: isAlone ? 'new-leader' : 'silence' });
     }
@@ -369,7 +371,8 @@ export class AdminHandler {
       // Check that the update took effect. The member list ignores the update if another member has taken one of the
       // URLs in the meantime.
       const isTaken = publication.peerUrls !== undefined && publication.peerUrls.join(',') !== urls;
-      if (isTaken) request.done(failure('member-exists', 'rejected', 'another member has one of the URLs'));
+      if (isTaken)
+        request.done(failure('member-exists', 'rejected', 'one of the peer URLs is already used by another member'));
       else this.#succeed(request, publication.id);
     };
     this.#deps.requests.propose(result.index, this.#proposalListener(request, result.term, applied));

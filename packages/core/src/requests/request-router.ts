@@ -205,7 +205,11 @@ export class RequestRouter {
     // Validate before proposing: the sender may run another release, and an invalid entry would stay in the log
     // permanently.
     if (!this.#isCommand(payload)) {
-      this.#refuse(from, requestId, failure('invalid-argument', 'invalid', 'this is not a command'));
+      this.#refuse(
+        from,
+        requestId,
+        failure('invalid-argument', 'invalid', 'the forwarded request is not a valid command'),
+      );
       return;
     }
 
@@ -282,7 +286,7 @@ export class RequestRouter {
   #receiveAdmin(from: MemberId, requestId: number, payload: Uint8Array): void {
     const operation = decodeOperation(payload);
     if (operation === undefined) {
-      this.#refuse(from, requestId, failure('invalid-argument', 'invalid', 'malformed request about the membership'));
+      this.#refuse(from, requestId, failure('invalid-argument', 'invalid', 'malformed membership request'));
       return;
     }
 

@@ -235,7 +235,10 @@ export class Requests {
 
   wait(request: Request): void {
     if (this.#waiting.length >= WAITING_REQUESTS_MAX) {
-      this.end(request, failure('busy', 'rejected', `more than ${WAITING_REQUESTS_MAX} requests wait to be proposed`));
+      this.end(
+        request,
+        failure('busy', 'rejected', `more than ${WAITING_REQUESTS_MAX} requests are waiting to be proposed`),
+      );
       return;
     }
     this.#waiting.push(request);
@@ -363,7 +366,7 @@ export class Requests {
    */
   forward(request: Request, to: MemberId, term: number, lostTick: number): number | undefined {
     if (this.#forwarded.size >= WAITING_REQUESTS_MAX) {
-      this.end(request, failure('busy', 'rejected', `more than ${WAITING_REQUESTS_MAX} requests are under way`));
+      this.end(request, failure('busy', 'rejected', `more than ${WAITING_REQUESTS_MAX} requests are in flight`));
       return undefined;
     }
 

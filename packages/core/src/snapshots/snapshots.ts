@@ -233,7 +233,10 @@ export class Snapshots {
       this.#deps.raft.reportSnapshot(message.to, 'failed');
       return;
     }
-    assert(!this.#deps.state().directory.differs(this.#options.memberId), '[V4] a differing member sends no snapshot');
+    assert(
+      !this.#deps.state().directory.differs(this.#options.memberId),
+      '[V4] a diverged member must not send a snapshot',
+    );
     const state = this.#deps.state().freeze(this.#options.memberId);
     assert(
       state.metadata.index === message.snapshot.index,
@@ -288,7 +291,7 @@ export class Snapshots {
    */
   takeArrived(index: number): ArrivedSnapshot {
     const arrived = this.#arrived;
-    assert(arrived?.metadata.index === index, () => `no snapshot of index ${index} has arrived`);
+    assert(arrived?.metadata.index === index, () => `no snapshot was received for index ${index}`);
     this.#arrived = undefined;
     this.#taker.abort();
     this.#coveredWorkBytes = 0;

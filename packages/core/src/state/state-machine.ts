@@ -245,7 +245,9 @@ export class StateMachine {
     // The two conditions share one error message, for speed. With two messages that both contain `index`, V8 would
     // convert `index` to a string on every call, even if no check fails.
     if (index !== this.#index + 1 || !(term >= this.#term)) {
-      assertionFailed(`applying entry ${index} of term ${term} after entry ${this.#index} of term ${this.#term}`);
+      assertionFailed(
+        `entries applied out of order: entry ${index} of term ${term} follows entry ${this.#index} of term ${this.#term}`,
+      );
     }
     this.#index = index;
     this.#term = term;

@@ -130,7 +130,8 @@ function as(cluster: VirtualCluster, user: string, operations: readonly Command[
 }
 
 const grants = (from: number, count: number) => Array.from({ length: count }, (_, n) => grant(BigInt(from + n)));
-const REFUSED = 'this user has 5 leases, and may have 5: revoke some, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)';
+const REFUSED =
+  'this user has 5 leases and the limit is 5: revoke unused leases, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)';
 
 describe('leases owned by a user', () => {
   it('cannot exceed the per-user limit, even with concurrent grants or a new leader', () => {
@@ -240,14 +241,14 @@ describe('the records written by once()', () => {
     const withTtl = { lease: 9n, update: { computation: undefined, ttlMs: 1_000 } };
     for (const options of [{}, { lease: 2n }, withTtl, { ignoreLease: true }, { lease: 1n, ignoreValue: true }]) {
       for (const put of [record(0, 0, options), txn([], [], [record(0, 0, options)])]) {
-        assert.match(as(cluster, 'anna', [put]).join(), /is a record of once/);
+        assert.match(as(cluster, 'anna', [put]).join(), /are reserved for "once" records/);
       }
     }
     assert.deepEqual(as(cluster, 'anna', [record(0, 1, { lease: 3n }), record(1, 1)]), ['error', 'put']);
     assert.deepEqual(as(cluster, 'root', [record(2, 1, {})]), ['put']);
     const long = { kind: 'lease-grant', lease: 1n, ttlSeconds: 100_000, timeMs: 0 } as const;
     const outcomes = as(cluster, 'anna', [{ kind: 'lease-revoke', lease: 1n }, long, record(3, 1)]);
-    assert.match(outcomes.join(), /is a record of once/);
+    assert.match(outcomes.join(), /are reserved for "once" records/);
   });
 
   it('cannot exceed the per-user size limit, even with concurrent writes or a new leader', () => {
@@ -260,7 +261,7 @@ describe('the records written by once()', () => {
     );
     assert.equal(outcomes.filter((outcome) => outcome === 'put').length, 21);
     cluster.theLeader.kill();
-    assert.match(as(cluster, 'anna', [record(99, 1)]).join(), /this user's records of once take \d+ bytes/);
+    assert.match(as(cluster, 'anna', [record(99, 1)]).join(), /this user's "once" records use \d+ bytes/);
     assert.deepEqual(as(cluster, 'root', [putOf('other', Buffer.alloc(500_000))]), ['put']);
     as(cluster, 'anna', [{ kind: 'lease-revoke', lease: 1n }, grant(2n)]);
     assert.deepEqual(as(cluster, 'anna', [record(99, 1, { lease: 2n })]), ['put']);

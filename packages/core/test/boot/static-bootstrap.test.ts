@@ -52,7 +52,7 @@ describe('a member that bootstraps from a static member list', () => {
 
   it('keeps waiting as long as no other member responds', () => {
     const verdict = decideBootstrap(plan, [], true);
-    assert.deepEqual(verdict, { kind: 'wait', reason: '1 of 3 members are up, 2 are needed' });
+    assert.deepEqual(verdict, { kind: 'wait', reason: 'only 1 of 3 members are up, and a quorum requires 2' });
   });
 
   it('can start for the first time after the other members have formed the cluster', () => {

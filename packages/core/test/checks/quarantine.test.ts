@@ -105,7 +105,7 @@ test('a quarantined member does not take over leadership, even if the leader off
   convict(cluster, bad);
   const transfer = (target: number): string =>
     outcomeOf(cluster, (done) => cluster.theLeader.replica?.administer({ kind: 'transfer', target }, done));
-  assert.match(transfer(bad.id), /^leadership cannot move: the data of member \w+ differs/);
+  assert.match(transfer(bad.id), /^cannot transfer leadership: the data of member \w+ differs/);
   const { term } = cluster.theLeader.replica?.raft ?? {};
   cluster.theLeader.replica?.raft.transferLeadership(bad.id);
   cluster.run(2 * ELECTION_MS);

@@ -151,7 +151,7 @@ describe('planAdd', () => {
 
   it('refuses an invalid client address, and accepts an empty one', () => {
     const plan = planAdd(cluster(), request({ clientAddress: 'host' }), NEW_ID);
-    assert.equal(plan.kind === 'refused' && plan.failure.message, '"host" is not an address: host:port is expected');
+    assert.equal(plan.kind === 'refused' && plan.failure.message, '"host" is not an address: expected host:port');
     assert.equal(planAdd(cluster(), request({ clientAddress: '' }), NEW_ID).kind, 'change');
   });
 
