@@ -44,7 +44,10 @@ export class BatchValidator {
 
     if (reset !== undefined) {
       // Reject a reset to an older snapshot, which would drop acknowledged entries [B5] [B64].
-      assert(reset.index >= before.commit, `reset to ${reset.index} behind commit ${before.commit}`);
+      assert(
+        reset.index >= before.commit,
+        `cannot reset the log to index ${reset.index}, which is behind commit index ${before.commit}`,
+      );
       before = { ...before, commit: reset.index };
       last = reset;
       recordBytes += RESET_BYTES + HARD_STATE_BYTES;
@@ -84,7 +87,8 @@ export class BatchValidator {
     if (!(state.commit >= before.commit)) {
       assertionFailed(`commit index went backwards from ${before.commit} to ${state.commit}`);
     }
-    if (!(state.commit <= lastIndex)) assertionFailed(`commit ${state.commit} beyond the log's end ${lastIndex}`);
+    if (!(state.commit <= lastIndex))
+      assertionFailed(`commit index ${state.commit} is beyond the last log index ${lastIndex}`);
     const sameVote = state.term !== before.term || before.vote === 0 || state.vote === before.vote;
     if (!sameVote) assertionFailed(`vote changed from ${before.vote} to ${state.vote} in term ${state.term}`);
   }
@@ -96,8 +100,11 @@ function throwInvalidEntry({ index, term, data }: Entry, commit: number, lastInd
     Number.isSafeInteger(index) && Number.isSafeInteger(term),
     `invalid index or term: entry ${index} of term ${term}`,
   );
-  assert(data.length <= ENTRY_DATA_BYTES_MAX, `entry ${index} has ${data.length} bytes`);
-  assert(index > commit, `entry ${index} would replace a committed one (commit ${commit})`);
-  assert(index <= lastIndex || term >= lastTerm, `entry ${index} of term ${term} after term ${lastTerm}`);
-  return assertionFailed(`entry ${index} leaves a gap after ${lastIndex}`);
+  assert(data.length <= ENTRY_DATA_BYTES_MAX, `entry ${index} is too large: ${data.length} bytes`);
+  assert(index > commit, `entry ${index} would replace a committed entry (commit index ${commit})`);
+  assert(
+    index <= lastIndex || term >= lastTerm,
+    `entry ${index} has term ${term}, lower than the previous entry's term ${lastTerm}`,
+  );
+  return assertionFailed(`entry ${index} would leave a gap after index ${lastIndex}`);
 }

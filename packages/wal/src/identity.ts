@@ -83,7 +83,7 @@ export function decodeIdentity(platform: Platform, bytes: Uint8Array, file: stri
   const found = parsed as Readonly<Record<string, unknown>>;
   const { formatVersion, clusterId, memberId, name, instance } = found;
   if (typeof formatVersion === 'number' && formatVersion !== FORMAT_VERSION) {
-    const detail = `format version ${formatVersion}, this program reads ${FORMAT_VERSION}`;
+    const detail = `unsupported format version ${formatVersion}: expected ${FORMAT_VERSION}`;
     throw new WalError('version', file, 0, detail);
   }
 
@@ -105,7 +105,7 @@ function isId(value: unknown): value is number {
 export function writeIdentity(disk: Disk, platform: Platform, identity: Identity, done: DiskDone): void {
   assert(isId(identity.clusterId) && isId(identity.memberId), 'ids must be safe integers');
   const text = asciiJson({ ...fields(identity), checksum: checksum(platform, identity) });
-  assert(text.length <= IDENTITY_BYTES_MAX, 'name or instance too long');
+  assert(text.length <= IDENTITY_BYTES_MAX, 'the member name or instance id is too long');
 
   const bytes = encode(platform, text);
   inOrder(

@@ -139,7 +139,7 @@ class Recovery {
         'corrupt',
         this.#path,
         this.#offset,
-        'term and vote are missing: no segment that is left has them',
+        'none of the remaining segments contains the term and vote',
       );
     }
 
@@ -181,7 +181,7 @@ class Recovery {
       else if (position === sequences.length - 1) {
         yield* this.#checkNeverUsed(path, sequence);
         this.#unusedSegment = path;
-      } else throw new WalError('corrupt', path, 0, 'segment header lost: there is a later segment');
+      } else throw new WalError('corrupt', path, 0, 'the segment header is missing, although a later segment exists');
     }
 
     this.#checkLogExists(headers);
@@ -195,7 +195,7 @@ class Recovery {
   #readHeader(path: string, sequence: number): SegmentHeader | undefined {
     const first = this.#disk.read(path, 0, SECTOR_BYTES);
     if (firstNonZero(first, 0, first.length) === first.length) return undefined;
-    if (first.length < SEGMENT_HEADER_BYTES) throw new WalError('corrupt', path, 0, 'segment header cut off');
+    if (first.length < SEGMENT_HEADER_BYTES) throw new WalError('corrupt', path, 0, 'the segment header is truncated');
     if (!isHeaderIntact(this.#platform, first) && this.#isZeroFrom(path, SEGMENT_HEADER_BYTES)) return undefined;
     const expected = { clusterId: this.#options.clusterId, memberId: this.#options.memberId, sequence };
     return decodeSegmentHeader(this.#platform, first.subarray(0, SEGMENT_HEADER_BYTES), path, expected);
@@ -258,7 +258,12 @@ class Recovery {
       const before = { index: header.beginIndex, term: header.beginTerm };
       this.#refuseIf(this.#replay.begin(before, header.sequence === 1), path, 40);
     } else if (header.beginIndex !== this.#replay.last.index || header.beginTerm !== this.#replay.last.term) {
-      throw new WalError('corrupt', path, 40, `begins after index ${header.beginIndex}, the log before ends elsewhere`);
+      throw new WalError(
+        'corrupt',
+        path,
+        40,
+        `this segment begins after index ${header.beginIndex}, which does not match the end of the previous segment`,
+      );
     }
 
     this.#segments.push(segmentInfo(header.sequence, header.beginIndex));
@@ -268,7 +273,7 @@ class Recovery {
         'corrupt',
         path,
         reader.sizeBytes,
-        `the file is truncated, it had ${header.capacityBytes} bytes`,
+        `the file is truncated: expected ${header.capacityBytes} bytes`,
       );
     }
 
@@ -367,6 +372,6 @@ class Recovery {
 }
 
 function dataLossError(path: string, offset: number, proof: number): WalError {
-  const detail = `data is lost here: the frame at byte ${proof} was written when it was durable`;
+  const detail = `data is missing here, although the frame at byte ${proof} shows that the data had been synced to disk`;
   return new WalError('corrupt', path, offset, detail);
 }

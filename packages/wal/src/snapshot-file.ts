@@ -264,7 +264,7 @@ export function* readSnapshot(
   let totalBytes = 0;
   for (;;) {
     const length = blockLength(readExactly(window, file, offset, BLOCK_HEADER_BYTES));
-    if (length > BLOCK_BYTES_MAX) throw new WalError('corrupt', file, offset, `a block of ${length} bytes`);
+    if (length > BLOCK_BYTES_MAX) throw new WalError('corrupt', file, offset, `invalid block length: ${length} bytes`);
 
     const block = readExactly(window, file, offset, length === 0 ? BLOCK_END_BYTES : BLOCK_HEADER_BYTES + length);
     const blockStart = block.subarray(0, BLOCK_HEADER_BYTES);
@@ -293,7 +293,7 @@ export function* readSnapshot(
 
 function readExactly(window: ReadWindow, file: string, offset: number, length: number): Uint8Array {
   const bytes = window.bytes(offset, length);
-  if (bytes.length !== length) throw new WalError('corrupt', file, offset + bytes.length, 'file ends early');
+  if (bytes.length !== length) throw new WalError('corrupt', file, offset + bytes.length, 'unexpected end of file');
   return bytes;
 }
 

@@ -57,6 +57,6 @@ describe('the identity file', () => {
     world.succeed((done) => world.disk.create(IDENTITY_FILE, 0, done));
     assert.throws(() => readIdentity(world.disk, nodePlatform), /identity\.json at byte 0: not JSON/);
     world.succeed((done) => world.disk.write(IDENTITY_FILE, 0, [text], done));
-    assert.throws(() => readIdentity(world.disk, nodePlatform), /format version 2, this program reads 1/);
+    assert.throws(() => readIdentity(world.disk, nodePlatform), /unsupported format version 2: expected 1/);
   });
 });

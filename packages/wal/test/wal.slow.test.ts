@@ -193,8 +193,8 @@ describe('write-ahead log', () => {
       [/gap/, { entries: entries(6, 6, 2) }],
       [/committed/, { entries: entries(2, 2, 3) }],
       [/gap/, { entries: [entry(5, 2), entry(7, 2)] }],
-      [/term 1 after term 2/, { entries: entries(5, 5, 1) }],
-      [/commit 5 beyond/, { hardState: hardState(2, 3, 5) }],
+      [/term 1, lower than the previous entry's term 2/, { entries: entries(5, 5, 1) }],
+      [/commit index 5 is beyond/, { hardState: hardState(2, 3, 5) }],
       [/commit index went backwards from 2 to 1/, { hardState: hardState(2, 3, 1) }],
       [/term went backwards from 2 to 1/, { hardState: hardState(1, 3, 2) }],
       [/vote changed from 3 to 4/, { hardState: hardState(2, 4, 2) }],
@@ -461,7 +461,7 @@ describe('write-ahead log: recovery of an invalid directory', () => {
     header.writeUInt32LE(2, 8);
     header.writeUInt32LE(crc32Of(header.subarray(0, 60)), 60);
     world.succeed((done) => world.disk.write(file, 0, [header], done));
-    assert.throws(() => world.recover(), refuses('version', /format version 2, this program reads 1/));
+    assert.throws(() => world.recover(), refuses('version', /unsupported format version 2: expected 1/));
   });
 
   test('accepts a last segment that contains only a partial header', () => {

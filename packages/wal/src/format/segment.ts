@@ -87,7 +87,7 @@ export function decodeSegmentHeader(
   if (!isHeaderIntact(platform, bytes)) throw new WalError('corrupt', path, 0, 'segment header damaged');
   const version = readU32(bytes, 8);
   if (version !== FORMAT_VERSION) {
-    throw new WalError('version', path, 8, `format version ${version}, this program reads ${FORMAT_VERSION}`);
+    throw new WalError('version', path, 8, `unsupported format version ${version}: expected ${FORMAT_VERSION}`);
   }
 
   const header: SegmentHeader = {

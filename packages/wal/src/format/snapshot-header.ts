@@ -72,12 +72,12 @@ export function snapshotHeaderBytes(file: string, prefix: Uint8Array): number {
   }
   const version = readU32(prefix, 8);
   if (version !== FORMAT_VERSION) {
-    throw new WalError('version', file, 8, `format version ${version}, this program reads ${FORMAT_VERSION}`);
+    throw new WalError('version', file, 8, `unsupported format version ${version}: expected ${FORMAT_VERSION}`);
   }
   const length = readU32(prefix, 12);
   const lengthMin = FIXED_BYTES + 1 + 4 * LISTS.length + CHECKSUM_BYTES;
   if (length < lengthMin || length > SNAPSHOT_HEADER_BYTES_MAX) {
-    throw new WalError('corrupt', file, 12, `a header of ${length} bytes`);
+    throw new WalError('corrupt', file, 12, `invalid header length: ${length} bytes`);
   }
   return length;
 }
@@ -107,7 +107,13 @@ export function readSnapshotHeader(platform: Platform, file: string, bytes: Uint
     throw new WalError('corrupt', file, 0, 'snapshot header damaged');
   }
   const config = decodeConfig(bytes, end);
-  if (config === undefined) throw new WalError('corrupt', file, FIXED_BYTES, 'configuration does not fit the header');
+  if (config === undefined)
+    throw new WalError(
+      'corrupt',
+      file,
+      FIXED_BYTES,
+      'the size of the cluster configuration does not match the header length',
+    );
   return {
     ids: { clusterId: readU64(bytes, 16), memberId: readU64(bytes, 24) },
     metadata: { index: readU64(bytes, 32), term: readU64(bytes, 40), config },
