@@ -71,11 +71,11 @@ function addMigrate(program: Command, io: CliIo): void {
     .option('--from-user <name:password>', 'root credentials for the etcd cluster')
     .option('--to-user <name:password>', 'root credentials for the Quorate cluster')
     .option('--users <file>', "also copy users and roles, and write the users' new passwords to this file")
-    .option('--until-synced', 'cut over as soon as everything is copied, without waiting for an interrupt')
+    .option('--until-synced', 'cut over as soon as everything is copied, without waiting for Ctrl-C')
     .addOption(
       new Option(
         '--replace-target [keys]',
-        "allow a non-empty target, deleting up to this many keys that are not in the source (default: the source's key count)",
+        'allow migrating into a non-empty target, deleting at most this many of its keys (default: the number of keys in the source)',
       ).argParser(parseCount),
     )
     .option(
@@ -120,7 +120,7 @@ function addMigrate(program: Command, io: CliIo): void {
 function addSave(snapshot: Command, io: CliIo): void {
   addUserOption(addTlsOptions(snapshot.command('save')))
     .description('Save the current state of a cluster to a file.')
-    .argument('<file>', 'output file, or - for standard output; pipes and devices are written to directly')
+    .argument('<file>', 'output file, pipe or device, or "-" for standard output')
     .addOption(endpointOption('member to connect to (if repeated, the first up-to-date member is used)'))
     .addOption(timeoutOption('timeout for saving the backup', SAVE_TIMEOUT_MS, '1h'))
     .option('--overwrite', 'replace an existing file')
@@ -163,11 +163,14 @@ function addRestore(snapshot: Command, io: CliIo): void {
     .option('--data-dir <directory>', 'data directory to create; must be empty if it exists (default: NAME.etcd)')
     .option(
       '--wal-dir <directory>',
-      'ignored with a warning: the write-ahead log is always stored in the data directory',
+      'accepted for etcdutl compatibility, but ignored with a warning (the log is stored in the data directory)',
     )
-    .option('--initial-memory-map-size <bytes>', 'ignored: Quorate does not use memory-mapped files')
+    .option(
+      '--initial-memory-map-size <bytes>',
+      'accepted for etcdutl compatibility, but ignored (Quorate does not use memory-mapped files)',
+    )
     .addOption(writeOutOption())
-    .option('--name <name>', 'name of the restored member; start the member with the same name', 'default')
+    .option('--name <name>', 'name of the restored member (must match the name that it is started with)', 'default')
     .option(
       '--initial-cluster <list>',
       'members of the new cluster (name=http://host:port,...); ' +
@@ -175,7 +178,7 @@ function addRestore(snapshot: Command, io: CliIo): void {
     )
     .option(
       '--initial-cluster-token <token>',
-      'token that distinguishes clusters restored from the same file',
+      'token that gives the new cluster a different ID from other clusters restored from the same file',
       'etcd-cluster',
     )
     .option('--initial-advertise-peer-urls <list>', "this member's peer URLs (default: those in --initial-cluster)")
@@ -231,7 +234,7 @@ function addConvert(snapshot: Command, io: CliIo): void {
 function writeOutOption(): Option {
   return new Option(
     '-w, --write-out <format>',
-    'output format, for etcdutl compatibility; json is the same as --json',
+    'output format, for etcdutl compatibility ("json" is equivalent to --json)',
   ).choices(['simple', 'table', 'json']);
 }
 

@@ -209,7 +209,7 @@ interface GetCommandOptions extends ClientFlags, PointInTimeOptions {
 function addKeys(program: Command, io: CliIo): void {
   const put = clientCommand(program, 'put', 'Create or overwrite a key. Values can contain arbitrary bytes.')
     .argument('<key>')
-    .argument('[value]', 'value to store; reads standard input if omitted or -')
+    .argument('[value]', 'value to store, or "-" to read it from standard input (default: standard input)')
     .option('--file <path>', 'read the value from this file')
     .option('--create', 'fail if the key already exists')
     .action(
@@ -241,7 +241,7 @@ function addKeys(program: Command, io: CliIo): void {
     .addOption(
       new Option(
         '--consistency <kind>',
-        "read consistency; serializable reads the member's local data, which may be stale",
+        'read consistency level ("serializable" reads the member\'s local data, which may be stale)',
       )
         .choices(['linearizable', 'serializable'])
         .default('linearizable'),
@@ -315,7 +315,7 @@ function addCluster(program: Command, io: CliIo): void {
   const show = clientCommand(program, 'status', "Show each member's role, term, log indexes, lag and leader.")
     .option(
       '--strict',
-      'exit with code 1 on any problem, such as a failing backup; configuration warnings do not affect the exit code',
+      'exit with code 1 if the cluster has a problem, such as a failing backup (configuration warnings do not count)',
     )
     .action(async (options: ClientFlags & { readonly strict?: boolean }) => {
       const { status } = await import('./cluster/status.js');
@@ -365,10 +365,10 @@ function addMember(member: Command, io: CliIo): void {
   const add = clientCommand(
     member,
     'add',
-    'Add a member as a learner. The member does not have to be running yet. If `quorate serve` later joins under ' +
-      'this name, it replaces the learner and becomes a voter, even without --promote.',
+    'Add a member as a learner. The member does not have to be running yet. A server that later joins under ' +
+      'this name with `quorate serve` replaces the learner and becomes a voter, even without --promote.',
   )
-    .argument('<name>', 'name of the new member; must match its --name')
+    .argument('<name>', 'name of the new member (must match the --name that it is started with)')
     .argument('<peer-address>', "host:port of the new member's Raft transport")
     .option('--client-address <host:port>', "host:port of the new member's HTTP interface")
     .option('--promote', 'promote the learner to a voter as soon as it has caught up')

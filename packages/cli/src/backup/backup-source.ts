@@ -44,7 +44,7 @@ const STALE_ADVICE =
 
 /** Advice for a member that responds with `no leader` despite --stale. */
 export const REFUSAL_ADVICE =
-  'without a leader, saving a backup requires the root password; if the member has restarted and has no user data, run the command on its machine instead. --force-new-cluster requires neither (docs/operating/emergencies/lost-majority.md)';
+  "saving a backup without a leader requires the root password. If the member has restarted and has not loaded its users, run the command on the member's own machine. Alternatively, recover with --force-new-cluster (docs/operating/emergencies/lost-majority.md)";
 
 export function isNoLeader(error: unknown): boolean {
   return error instanceof ClientError && error.etcdName === 'NoLeader';

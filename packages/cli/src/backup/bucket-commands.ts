@@ -191,7 +191,7 @@ async function findExpiredTimelines(io: CliIo, archive: Archive, catalog: Catalo
   } catch (cause) {
     if (!(cause instanceof ArchiveError)) throw cause;
     const advice = ['ambiguous', 'wrong-key'].includes(cause.kind)
-      ? '. For prune, --timeline selects the timeline to delete'
+      ? '. Note that for prune, --timeline selects the timeline to delete'
       : '';
     const message = `nothing was deleted, because the backup may not be restorable: ${cause.message}${advice}`;
     throw new CliFailure(EXIT.failed, message, { cause });
@@ -223,8 +223,8 @@ function refuseIfMiddleTimeline({ timelines }: Catalog, { id, record, children }
   if (parent === undefined || children.length === 0) return;
   throw new CliFailure(
     EXIT.failed,
-    `without timeline ${id}, its parent ${parent.id} and its child ${children.join(' and ')} would look like two unrelated clusters: ` +
-      'delete the parent first, or the child',
+    `cannot delete timeline ${id}: its parent ${parent.id} and its child ${children.join(' and ')} ` +
+      'would look like two unrelated clusters. Delete the parent or the child first',
   );
 }
 

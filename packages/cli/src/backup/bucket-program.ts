@@ -8,14 +8,15 @@ import { addExamples } from '../connection/client-command.js';
 import type { ListFlags, PruneFlags, VerifyFlags } from './bucket-commands.js';
 import type { BucketRestoreFlags } from './bucket-restore.js';
 
-const TIMELINE_HELP = 'timeline to use if the backup contains several (default: the timeline with no children)';
+const TIMELINE_HELP =
+  'timeline to use if the backup contains several (default: the one that no other timeline has superseded)';
 
 export function addBucketCommands(program: Command, io: CliIo): void {
   const backup = program
     .command('backup')
     .description('List, restore, verify and prune continuous backups in a bucket. Does not require a running member.');
   addExamples(
-    bucketCommand(backup, 'list', 'Show the times and revisions that can be restored.')
+    bucketCommand(backup, 'list', 'Show the times and revisions that a backup can be restored to.')
       .option('--fulls', 'also show each full backup')
       .action(async (flags: ListFlags) => (await import('./bucket-commands.js')).list(io, flags)),
     'quorate backup list --env-file node1.env',
@@ -25,10 +26,7 @@ export function addBucketCommands(program: Command, io: CliIo): void {
 
   addExamples(
     bucketCommand(backup, 'verify', 'Verify a backup by restoring it in memory and comparing state hashes.')
-      .option(
-        '--all',
-        'replay from the oldest full backup, including earlier timelines (default: from the second-newest full backup)',
-      )
+      .option('--all', 'verify from the oldest full backup instead of the second newest, and include earlier timelines')
       .option('--timeline <id>', TIMELINE_HELP)
       .action(async (flags: VerifyFlags) => (await import('./bucket-commands.js')).verifyBackup(io, flags)),
     'quorate backup verify --env-file node1.env',
@@ -38,7 +36,7 @@ export function addBucketCommands(program: Command, io: CliIo): void {
     bucketCommand(
       backup,
       'prune',
-      'Delete timelines that were superseded by a restore more than QUORATE_BACKUP_KEEP ago.',
+      'Delete superseded backup timelines once the retention period (QUORATE_BACKUP_KEEP) has passed.',
     )
       .option('--timeline <id>', 'delete only this timeline, regardless of its age (requires --yes)')
       .option('--yes', 'confirm deletion of the timeline selected by --timeline')
@@ -54,8 +52,12 @@ function addRestore(backup: Command, io: CliIo): void {
     'restore',
     'Restore a backup into a data directory for the first member of a new cluster.',
   )
-    .addOption(atOption('restore the last uploaded state at or before this time').conflicts(['revision', 'latest']))
-    .addOption(new Option('--revision <n>', 'restore this revision').argParser(parseRevision).conflicts('latest'))
+    .addOption(
+      atOption('restore the most recent state that was backed up as of this time').conflicts(['revision', 'latest']),
+    )
+    .addOption(
+      new Option('--revision <n>', 'restore the state at this revision').argParser(parseRevision).conflicts('latest'),
+    )
     .option('--latest', 'restore the latest state in the bucket')
     .option('--dry-run', 'rebuild the state and print a summary without writing anything')
     .option(
@@ -63,10 +65,16 @@ function addRestore(backup: Command, io: CliIo): void {
       'data directory to create; must be empty if it exists (default: QUORATE_DATA_DIR)',
     )
     .option('--name <name>', 'name of the restored member (default: QUORATE_NAME if set, otherwise "default")')
-    .option('--peer-address <host:port>', 'peer address of the restored member (default: from its settings)')
+    .option(
+      '--peer-address <host:port>',
+      "peer address of the restored member (default: the address in the member's settings)",
+    )
     .option('--timeline <id>', TIMELINE_HELP)
-    .option('--writer <id...>', 'ID of the backup writer to follow if the timeline has forked')
-    .option('--full <name>', 'full backup to start from; use this if a newer one is damaged')
+    .option(
+      '--writer <id...>',
+      'ID of the backup writer whose history to restore if several writers uploaded conflicting histories',
+    )
+    .option('--full <name>', 'name of the full backup to restore from (useful if a newer full backup is damaged)')
     .addHelpText('after', TIME_HELP)
     .action(async (flags: BucketRestoreFlags) => (await import('./bucket-restore.js')).restoreBackup(io, flags));
   addExamples(
@@ -85,7 +93,7 @@ function bucketCommand(backup: Command, name: string, description: string): Comm
     .option('--url <url>', 'backup location: s3://bucket/prefix or file:///directory (default: QUORATE_BACKUP_URL)')
     .option(
       '--key-file <path>',
-      'file containing the backup encryption keys, or "none" (default: QUORATE_BACKUP_KEY_FILE)',
+      'file containing the backup encryption keys, or "none" if the backup is unencrypted (default: QUORATE_BACKUP_KEY_FILE)',
     )
     .option('--json', 'print the output as JSON');
 }

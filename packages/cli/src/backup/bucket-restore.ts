@@ -113,7 +113,7 @@ function targetOf({ at, revision, latest }: BucketRestoreFlags): RestoreTarget {
   if (latest === true) return { kind: 'latest' };
   throw new CliFailure(
     EXIT.usage,
-    'specify a restore point with --at, --revision or --latest; quorate backup list shows the available range',
+    'no restore point specified: pass --at, --revision or --latest (`quorate backup list` shows the available range)',
   );
 }
 

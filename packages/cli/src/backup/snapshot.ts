@@ -91,7 +91,7 @@ function describeMismatch(
   if (BigInt(clusterId) !== expectation.clusterId) {
     return (
       `the backup came from cluster ${memberIdText(clusterId)}, ` +
-      `but the freshness check was answered by cluster ${expectation.clusterId.toString(16)}`
+      `but the endpoint previously responded as cluster ${expectation.clusterId.toString(16)}`
     );
   }
   if (revision < expectation.revision) {

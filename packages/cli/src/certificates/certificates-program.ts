@@ -24,11 +24,11 @@ export function addCertificates(program: Command, io: CliIo): void {
     )
     .argument(
       '[members...]',
-      'member names, as in QUORATE_NAME (default: the members already in the directory, or node1 to node3)',
+      'names of the members to issue certificates for, matching their QUORATE_NAME (default: the members that already have certificates, or node1 to node3)',
     )
     .option(
       '--dir <directory>',
-      'certificate directory, for use as QUORATE_TLS_DIR (default: ./certificates; with --revoke, QUORATE_TLS_DIR if set)',
+      'certificate directory, for use as QUORATE_TLS_DIR (default: ./certificates). With --revoke, QUORATE_TLS_DIR overrides this default',
     )
     .addOption(
       new Option(
@@ -46,7 +46,7 @@ export function addCertificates(program: Command, io: CliIo): void {
     .addOption(
       new Option(
         '--days <n>',
-        'validity of member and client certificates, in days (default: the previous validity, or 365)',
+        'validity of member and client certificates, in days (default: 365 for new certificates, unchanged on renewal)',
       ).argParser(parseDays),
     )
     .addOption(
@@ -64,7 +64,7 @@ export function addCertificates(program: Command, io: CliIo): void {
       const json = flags.json === true;
       if (flags.revoke !== undefined) {
         if (members.length > 0) {
-          throw new CliFailure(EXIT.usage, `repeat the flag for each name: --revoke ${members[0]}`);
+          throw new CliFailure(EXIT.usage, `--revoke must be repeated for each name: use --revoke ${members[0]}`);
         }
         const { revoke } = await import('./revoke.js');
         // A revocation must reach the directory that the members read.

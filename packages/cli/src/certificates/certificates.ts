@@ -101,7 +101,7 @@ function checkNames({ members, clients }: Names): void {
     if (RESERVED_NAME.test(name)) {
       throw new CliFailure(
         EXIT.usage,
-        `${name} is reserved: choose any name except ca, members-ca, client and *.member`,
+        `${name} is reserved: the names "ca", "members-ca", "client" and "*.member" cannot be used`,
       );
     }
   }
@@ -130,7 +130,8 @@ function namesToIssue(
     if (clients.length === 0) {
       throw new CliFailure(
         EXIT.usage,
-        "the directory's member certificates are incomplete, revoked or not issued by Quorate's CA: pass the member names to reissue them",
+        "the directory's member certificates are incomplete, revoked or not issued by Quorate's CA. " +
+          'To reissue the certificates, pass the member names as arguments',
       );
     }
   }
@@ -146,7 +147,7 @@ function checkKinds({ members, clients }: Names, issued: ReadonlyMap<string, Iss
     if (taken !== undefined) {
       throw new CliFailure(
         EXIT.usage,
-        `${taken} cannot be a ${kind}: ${taken}.crt already exists as a different kind of certificate`,
+        `${taken} cannot be used as a ${kind} name: ${taken}.crt already exists as a different kind of certificate`,
       );
     }
   }
@@ -231,7 +232,9 @@ async function loadOrCreateCa(io: CliIo, dir: string, files: AuthorityFiles, day
   const file = path.join(dir, certFile);
   if (days > 0 && daysLeft(existing) <= 0) throw new Error(`${file} expired at ${date}: replace the CA first`);
   if (days > 0 && daysLeft(existing) < days) {
-    io.err(`warning: ${file} expires at ${date}, and so do the new certificates: replace the CA before then\n`);
+    io.err(
+      `warning: ${file} expires at ${date}, so the new certificates will also expire then: replace the CA before that date\n`,
+    );
   }
   return existing;
 }

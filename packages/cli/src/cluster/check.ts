@@ -44,7 +44,7 @@ export function copiedStateNote({
 }: Pick<CheckStatus, 'result' | 'members' | 'witnesses'>): string {
   const hashes = members.flatMap(({ hash }) => hash ?? []);
   if (result !== 'different' || witnesses !== 1 || new Set(hashes).size === hashes.length) return '';
-  return 'matching hashes are not independent evidence: those members may have copied the same damaged state\n';
+  return 'the members with matching hashes may have copied the same damaged state, so a match does not prove that their data is correct\n';
 }
 
 function failureMessage(status: CheckStatus): string {

@@ -39,7 +39,7 @@ export function addTop(program: Command, io: CliIo): void {
     )
     .option(
       '--depth <number>',
-      'number of key segments to group prefixes by; segments end with / or :',
+      'number of leading key segments that form a prefix (segments are separated by "/" or ":")',
       countParser(16),
       2,
     )

@@ -61,7 +61,7 @@ function parseAbsoluteTime(text: string, nowMs: number): number | undefined {
   const wallMs = Date.parse(wall);
   // Date.parse() turns February 30 into a day of March.
   if (Number.isNaN(wallMs) || new Date(wallMs).toISOString() !== wall) {
-    throw new InvalidArgumentError('There is no such date or time.');
+    throw new InvalidArgumentError('That date or time does not exist.');
   }
   return wallMs - (offsetMs ?? offsetOfWallClock(wallMs));
 }

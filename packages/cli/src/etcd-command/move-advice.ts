@@ -25,7 +25,7 @@ const REFUSAL = [
   'Run the commands below as the user that runs this member. For a container, run them on the host, using host paths.',
   'The commands keep the etcd directory under a new name. For the full procedure, see docs/operating/moving-from-etcd.md',
   'If the directory is a mount point, mv fails and nothing is lost. ' +
-    'In that case, restore into a new subdirectory and use it as the data directory.',
+    'In that case, restore into a new subdirectory of the mount point and use it as the data directory.',
 ];
 const SINGLE_MEMBER_STEPS = [
   'Disable automatic restarts of this member, run these commands, and start the member again:',

@@ -27,7 +27,7 @@ export function etcdctlCondition(text: string): Condition {
   const [key, operand] = [unquote(quotedKey), unquote(quoted)];
   if (target.startsWith('val')) return when.value(key, comparison, operand);
   if (target === 'lease') {
-    throw usageError(text, 'compares a lease, which is not supported; allowed: value, version, create and mod');
+    throw usageError(text, 'uses an unsupported lease comparison; allowed: value, version, create and mod');
   }
 
   if (!/^\d{1,15}$/.test(operand.toString())) throw usageError(text, 'must compare against a non-negative integer');

@@ -50,12 +50,12 @@ function addListing(program: Command, io: CliIo): void {
   addExamples(exported, 'quorate export > everything.jsonl', 'quorate export users/ | gzip > users.jsonl.gz');
   exported.addHelpText(
     'after',
-    '\nExpiring keys include "ttlMs": the remaining TTL, rounded up to whole seconds, which starts running on import.' +
+    '\nExpiring keys include "ttlMs", the remaining TTL rounded up to whole seconds. The countdown resumes on import.' +
       '\nKeys attached to an explicitly granted or shared lease also include "lease".',
   );
 
   const imported = clientCommand(program, 'import', 'Import keys exported by quorate, etcdctl or Consul.')
-    .argument('[file]', 'file to import; reads standard input if omitted or -')
+    .argument('[file]', 'file to import, or "-" for standard input (default: standard input)')
     .action(async (file: string | undefined, options: ClientFlags) => {
       const { importKeys } = await import('./import.js');
       await importKeys(io, file, options);
@@ -132,7 +132,7 @@ function addLockCommands(program: Command, io: CliIo, exit: SetExitCode): void {
   const elect = clientCommand(
     program,
     'elect',
-    'Join an election and run a command while elected leader. If no command is given, remain leader until Ctrl-C.',
+    'Campaign in an election and run a command once elected. If no command is given, remain leader until Ctrl-C.',
   )
     .argument('<name>')
     .argument('[command...]', 'command to run and its arguments, placed after --')

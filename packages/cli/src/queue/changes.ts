@@ -102,7 +102,7 @@ export async function changeJobs(
     print(io, options, { [done]: count }, `${done} ${count} ${count === 1 ? 'job' : 'jobs'}\n`);
     if (all !== undefined || missing.length === 0) return;
     const what = state === undefined ? 'job' : `${state} job`;
-    throw new CliFailure(EXIT.notFound, printable(`${name} has no ${what} ${missing.join(', ')}`));
+    throw new CliFailure(EXIT.notFound, printable(`queue ${name} has no ${what} with ID ${missing.join(', ')}`));
   });
 }
 

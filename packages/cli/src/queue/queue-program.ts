@@ -44,7 +44,7 @@ function addReports(queue: Command, io: CliIo): void {
     .addOption(
       new Option(
         '--state <state>',
-        'list only jobs in this state; retained results are listed only with --state done',
+        'list only jobs in this state (completed jobs are listed only with --state done)',
       ).choices(STATES),
     )
     .option('--group <name>', 'list only jobs in this group')
@@ -64,7 +64,7 @@ function addJobChanges(queue: Command, io: CliIo): void {
   const add = clientCommand(queue, 'add', 'Add a job and print its ID.')
     .argument('<queue>')
     .argument('<value>', 'job payload, as JSON')
-    .option('--id <id>', 'job ID; a job with a duplicate ID is not added (default: random)')
+    .option('--id <id>', 'job ID, used to prevent duplicate jobs (default: a random ID)')
     .option('--delay <duration>', 'delay before the job can start', (value) => parseDuration(value))
     .option(
       '--priority <number>',
@@ -96,7 +96,11 @@ function addJobChanges(queue: Command, io: CliIo): void {
     'quorate queue retry webhooks --all --group shop-7',
   );
 
-  jobCommand('promote', 'Make delayed jobs ready to run immediately.', new Option('--all', 'promote all delayed jobs'));
+  jobCommand(
+    'promote',
+    'Make delayed jobs ready to run immediately.',
+    new Option('--all', 'make all delayed jobs ready to run'),
+  );
 
   const remove = jobCommand(
     'remove',

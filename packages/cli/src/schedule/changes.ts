@@ -16,11 +16,11 @@ export async function changeSchedule(
   await withStore(io, options, async (store) => {
     const { processes } = await requireSchedule(store, name);
     if ((await store.scheduled(name)[change]()) === false) {
-      const reason = `schedule ${printable(name)} cannot be ${CHANGES[change]}: this requires a process that runs it with release 0.5.0 or later`;
+      const reason = `schedule ${printable(name)} cannot be ${CHANGES[change]}: it was not registered by release 0.5.0 or later`;
       throw new CliFailure(EXIT.notFound, reason);
     }
     if (change === 'trigger' && processes.length === 0) {
-      io.err('no process is running this schedule; the run will start when one is available\n');
+      io.err('no process is running this schedule; the run will start when a process is available\n');
     }
   });
 

@@ -40,8 +40,8 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
     .option('--json', 'format the output of --print-config as JSON')
     .option(
       '--force-new-cluster',
-      "restart as a single-member cluster with this member's data, " +
-        'after a majority of members is permanently lost (see docs/operating/emergencies/lost-majority.md)',
+      "recover from a permanent loss of quorum by restarting as a single-member cluster with this member's data " +
+        '(see docs/operating/emergencies/lost-majority.md)',
     );
   addSettings(false);
   command.helpOption('-h, --help', 'print this help');

@@ -57,10 +57,10 @@ export async function checkTime(
     if (timeMs > untilMs) continue;
     // A time before the clock fault is unreliable too, unless a correctly timestamped change lies between the two.
     if (timeMs <= fromMs && (await revisionAt(fromMs + 1000)) !== revision) continue;
-    const note = `it showed ${formatLocalTime(fromMs)} when changes were already dated ${formatLocalTime(untilMs)}`;
+    const note = `it showed ${formatLocalTime(fromMs)} after earlier changes had been timestamped ${formatLocalTime(untilMs)}`;
     throw new CliFailure(
       EXIT.failed,
-      `a member's clock is or was wrong: ${note}, so the requested time cannot be mapped to a revision reliably; use --revision`,
+      `cannot map the requested time to a revision, because a member's clock is or was wrong: ${note}; use --revision`,
     );
   }
 

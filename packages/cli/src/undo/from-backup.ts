@@ -70,7 +70,7 @@ export async function readBackup(
     const catalog = await readCatalog(archive);
     // The timeline is a random id in the cluster's own state. Its ancestors hold the time before a restore.
     if (!catalog.timelines.some(({ id, record }) => id === timeline && record?.clusterId === live.clusterId)) {
-      const cluster = `cluster ${memberIdText(live.clusterId)} writes timeline ${timeline}`;
+      const cluster = `cluster ${memberIdText(live.clusterId)} uses timeline ${timeline}`;
       throw new CliFailure(
         EXIT.failed,
         `${config.backupUrl} is not the backup of this cluster: ${cluster}, which this backup does not contain`,
@@ -94,8 +94,8 @@ export async function readBackup(
     const advice =
       read === timeline
         ? 'to revert to the end of the backup, pass that revision to --revision'
-        : 'use an earlier --at, or restore the end of the backup elsewhere and export the keys';
-    throw new CliFailure(EXIT.failed, `the backup ends before that time, at ${end}; ${advice}`);
+        : 'use an earlier --at, or restore the latest backup into a separate cluster and export the keys';
+    throw new CliFailure(EXIT.failed, `the requested time is after the end of the backup (${end}); ${advice}`);
   }
 
   if (target.kind === 'time') io.err(`at ${formatLocalTime(target.timeMs)}: revision ${moment.revision}\n`);
@@ -138,8 +138,8 @@ async function requireOwnBackup(
   if (!hasLastFile || !isInStep) {
     const problem =
       `${url} is not this cluster's current backup: it ends at entry ${lastIndex} and does not match the cluster's ` +
-      `uploads up to entry ${uploadedIndex}. If this member is lagging, connect to the leader. If this is an old ` +
-      'backup location or files are missing, restore it elsewhere and export the keys';
+      `uploads up to entry ${uploadedIndex}. If this member is lagging, connect to the leader. If the backup is ` +
+      'outdated or incomplete, restore it into a separate cluster and export the keys';
     throw new CliFailure(EXIT.failed, writes === undefined ? problem : `${problem}; ${writes}`);
   }
   if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same location`]);

@@ -112,8 +112,9 @@ async function requireSameCluster(
   if (source === 'history') saveUnwritten(context.io, revision, 'may be missing', missing);
   const problem = `${missing.length} keys may differ from their state at revision ${revision}`;
   if (isReplaced) throw new CliFailure(EXIT.failed, `the cluster has been restored or replaced, so ${problem}`);
-  const causes = 'clients deleted them again, or the cluster is unavailable or has lost writes';
-  if (raftTerm !== identity.raftTerm) throw new CliFailure(EXIT.failed, `after an election, ${problem}: ${causes}`);
+  const causes = 'clients may have deleted the keys again, or the cluster may be unavailable or have lost writes';
+  if (raftTerm !== identity.raftTerm)
+    throw new CliFailure(EXIT.failed, `a leader election occurred during the undo, and ${problem}: ${causes}`);
   // Only warn: queue workers may already have consumed the restored jobs.
   context.io.err(`quorate: warning: ${problem}: ${causes}\n`);
 }
@@ -280,7 +281,9 @@ function createRetryPolicy(run: UndoContext, comparison: Comparison, hasWritten:
     if (lastReported !== awaited) {
       lastReported = awaited;
       const reason =
-        comparison.source === 'history' ? ', because this command may have the last copy of the old values' : '';
+        comparison.source === 'history'
+          ? ', because this command may hold the only remaining copy of the old values'
+          : '';
       run.context.io.err(`quorate: ${isFull ? QUOTA_MESSAGE : error.message}; waiting for ${awaited}${reason}\n`);
     }
 

@@ -32,7 +32,10 @@ function addAuth(auth: Command, io: CliIo): void {
 
 function addUser(user: Command, io: CliIo): void {
   const add = clientCommand(user, 'add', 'Add a user.')
-    .argument('<name[:password]>', 'user name and password; if omitted, the password is read from standard input')
+    .argument(
+      '<name[:password]>',
+      'user name and password (the password is read from standard input if only a name is given)',
+    )
     .option('--no-password', 'create a user without a password, for client certificate authentication')
     .action(async (name: string, options: ClientFlags & { readonly password: boolean }) =>
       (await import('./users.js')).addUser(io, name, options),
@@ -40,7 +43,10 @@ function addUser(user: Command, io: CliIo): void {
   addExamples(add, 'quorate user add anna < password.txt', 'quorate user add --no-password backup');
 
   clientCommand(user, 'passwd', "Change a user's password, and invalidate the user's tokens.")
-    .argument('<name[:password]>', 'user name and password; if omitted, the password is read from standard input')
+    .argument(
+      '<name[:password]>',
+      'user name and password (the password is read from standard input if only a name is given)',
+    )
     .action(async (name: string, options: ClientFlags) =>
       (await import('./users.js')).changePassword(io, name, options),
     );
@@ -73,13 +79,13 @@ function addUser(user: Command, io: CliIo): void {
     );
 
   clientCommand(user, 'leases', "Show the number of leases per user, or list one user's leases.")
-    .argument('[name]', 'user name; deleted users are also accepted')
+    .argument('[name]', 'name of an existing or deleted user')
     .action(async (name: string | undefined, options: ClientFlags) =>
       (await import('./user-leases.js')).showLeases(io, name, options),
     );
 
   const revoke = clientCommand(user, 'revoke-leases', "Revoke all of a user's leases and delete the attached keys.")
-    .argument('<name>', 'user name; deleted users are also accepted')
+    .argument('<name>', 'name of an existing or deleted user')
     .action(async (name: string, options: ClientFlags) =>
       (await import('./user-leases.js')).revokeLeases(io, name, options),
     );
@@ -126,9 +132,12 @@ function addRole(role: Command, io: CliIo): void {
   const grant = addKeyRangeArguments(
     clientCommand(role, 'grant-permission', 'Grant a key permission or a cluster permission to a role.')
       .argument('<role>')
-      .argument('<access>', 'permission type: read, write or readwrite for keys; backup or monitor for the cluster'),
+      .argument(
+        '<access>',
+        'permission type: "read", "write" or "readwrite" for keys, or "backup" or "monitor" for the cluster',
+      ),
     '[key]',
-    'key or start of the key range; required for read, write and readwrite',
+    'key or start of the key range (required for "read", "write" and "readwrite" permissions)',
   ).action(
     async (
       name: string,
@@ -156,7 +165,7 @@ function addRole(role: Command, io: CliIo): void {
         new Option('--cluster', 'treat <key> as the name of a cluster permission').conflicts(['prefix', 'fromKey']),
       ),
     '<key>',
-    'key or start of the key range; with --cluster, the permission name (backup or monitor)',
+    'key or start of the key range; with --cluster, the permission name ("backup" or "monitor")',
   ).action(async (name: string, key: string, end: string | undefined, options: ClientFlags & KeyFlags) =>
     (await import('./users.js')).revokePermission(io, name, keysOf(key, end, options), options),
   );

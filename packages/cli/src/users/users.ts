@@ -34,7 +34,7 @@ export async function enable(io: CliIo, options: ClientFlags): Promise<void> {
     } catch (error) {
       const name = error instanceof ClientError ? error.etcdName : undefined;
       if (name === 'RootUserNotExist') {
-        throw new CliFailure(EXIT.failed, 'the root user does not exist: create it with quorate user add root');
+        throw new CliFailure(EXIT.failed, 'the root user does not exist: create it with `quorate user add root`');
       }
       if (name !== 'RootRoleNotExist') throw error;
 
@@ -171,7 +171,7 @@ function clusterSelection(name: ClusterPermission, { key, end, prefix, fromKey }
 function selectionOf({ key, end, prefix, fromKey }: KeyArguments): KeySelection {
   if (key === undefined) throw new CliFailure(EXIT.usage, "missing required argument 'key'");
   if (end !== undefined && (prefix === true || fromKey === true)) {
-    throw new CliFailure(EXIT.usage, 'specify only one of a range end, --prefix and --from-key');
+    throw new CliFailure(EXIT.usage, 'the [end] argument, --prefix and --from-key are mutually exclusive');
   }
   if (prefix === true) return { prefix: key };
   if (fromKey === true) return { from: key };

@@ -109,7 +109,7 @@ for (const role of ['voter', 'learner']) {
     const file = backupFile(t);
     const { code, err } = await plainQuorate(['snapshot', 'save', file, '-e', address]);
     assert.deepEqual([code, existsSync(file)], [4, false]);
-    assert.match(err, /the backup came from cluster \w+, but the freshness check was answered by cluster 2/);
+    assert.match(err, /the backup came from cluster \w+, but the endpoint previously responded as cluster 2/);
   });
 }
 

@@ -53,7 +53,7 @@ function noteOf(witnesses: number, ...hashes: number[]): string {
 }
 
 test('quorate check warns when members with matching hashes may have copied the same damaged data', () => {
-  assert.match(noteOf(1, 7, 7, 8), /are not independent evidence/);
+  assert.match(noteOf(1, 7, 7, 8), /a match does not prove that their data is correct/);
   assert.deepEqual([noteOf(2, 7, 7, 8), noteOf(1, 7, 8), noteOf(1, 7, 7, 7)], ['', '', '']);
 });
 

@@ -45,7 +45,7 @@ testModes('the queue commands can inspect and modify jobs', async (t, mode) => {
     assert.deepEqual(await run('promote', 'mail', 'a', 'b'), {
       code: 3,
       out: 'promoted 1 job\n',
-      err: 'quorate: mail has no delayed job a\n',
+      err: 'quorate: queue mail has no delayed job with ID a\n',
     });
     assert.equal(await out('remove', 'mail', '--all', 'waiting', '--json'), '{"removed":2}\n');
     assert.deepEqual([await out('resume', 'mail'), await out('jobs', 'mail')], ['resumed mail\n', 'no jobs\n']);

@@ -36,7 +36,7 @@ testModes('the schedule commands can inspect and modify a schedule', async (t, m
     await waitUntil(async () => (await schedule.status())?.processes.length === 0, 'the process has left');
     assert.equal(
       (await run('trigger', name)).err,
-      'no process is running this schedule; the run will start when one is available\n',
+      'no process is running this schedule; the run will start when a process is available\n',
     );
     assert.match(await out('show', name), / no processes .*\n\nPLANNED.*\n20\S+Z +- +trigger +- +- +- +waiting\n/);
     assert.deepEqual([await out('destroy', name), await out('list')], [`destroyed ${shown}\n`, 'no schedules\n']);
