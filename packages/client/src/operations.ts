@@ -12,7 +12,7 @@ import { conditionsOf } from './conditions.js';
 export const operationsOf: Check<readonly Operation[]> = checks.listOf((name, value) => {
   const operation = checkAndCopyMessage(name, value, RequestOp);
   const isAny = Object.values(operation).some((request) => request !== undefined);
-  if (!isAny) throw invalidRequest(`${name} is not an operation; create it with \`op\``);
+  if (!isAny) throw invalidRequest(`${name} is not an operation; create it with the \`op\` helper`);
   return operation;
 }, 'a list of operations created with `op`');
 

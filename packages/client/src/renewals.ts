@@ -80,7 +80,7 @@ export class Renewals {
         }
         // Fail over, because the member, or a proxy in front of it, may respond to pings and still renew nothing.
         if (kind === 'usual') this.#calls.avoid(renewals.stream.endpoint);
-        renewals.ended.abort('no response to a renewal');
+        renewals.ended.abort('no response to a lease renewal');
       });
     };
     armTimer(renewals.responses);
@@ -102,7 +102,7 @@ export class Renewals {
   }
 
   #end(kind: StreamKind): void {
-    this.#streams.get(kind)?.ended.abort('no lease needs the stream');
+    this.#streams.get(kind)?.ended.abort('there are no more leases to renew');
     this.#streams.delete(kind);
   }
 
@@ -162,5 +162,5 @@ export class Renewals {
 }
 
 function noResponseError(): ClientError {
-  return new ClientError(GRPC_CODES.UNAVAILABLE, 'unknown', 'the server did not respond to the renewal');
+  return new ClientError(GRPC_CODES.UNAVAILABLE, 'unknown', 'the server did not respond to the lease renewal');
 }

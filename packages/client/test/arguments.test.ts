@@ -269,10 +269,13 @@ describe('arguments', () => {
       () => txn['do']?.([op.get('a')]),
       /^operations\[0\] is \[Array\]; allowed: a single etcdserverpb.RequestOp/,
     );
-    await refused(() => txn['do']?.(Promise.resolve()), /^operations\[0\] is not an operation; create it with `op`/);
+    await refused(
+      () => txn['do']?.(Promise.resolve()),
+      /^operations\[0\] is not an operation; create it with the `op` helper/,
+    );
     await refused(() => txn['do']?.({ requestPut: { key: 'a' } }), /^operations\[0\].requestPut.key is 'a'/);
     await refused(() => txn['otherwise']?.(undefined), /^operations\[0\] is missing/);
-    await refused(() => txn['when']?.({}), /^conditions\[0\] has no key; create it with `when`/);
+    await refused(() => txn['when']?.({}), /^conditions\[0\] has no key; create the condition with the `when` helper/);
     await refused(() => txn['when']?.([when.absent('a')]), /^conditions\[0\] is \[Array\]/);
     const nested = { requestTxn: { success: [] as unknown[] } };
     nested.requestTxn.success.push(nested);

@@ -270,7 +270,10 @@ describe('responses', () => {
     peer.write(head(1), ...pieces(3 * PIECES));
     await peer.settle();
     for (let index = 0; index < PIECES; index += 1) await stream.next();
-    assert.equal((await failure(stream.next())).message, 'the server sent more than flow control allows');
+    assert.equal(
+      (await failure(stream.next())).message,
+      'the server sent more data than the flow-control window allows',
+    );
   });
 
   test('response headers for a canceled call still update the HPACK table', async (t) => {
@@ -320,7 +323,7 @@ describe('failures', () => {
     [[reset(1, ErrorCode.internalError)], 'UNAVAILABLE', 'unknown', /reset the stream/],
     [[head(1), reset(1, ErrorCode.refusedStream)], 'UNAVAILABLE', 'unknown', /refused the stream/],
     [[head(1), frame(FrameType.data, Flag.endStream, 1, EMPTY_MESSAGE)], 'UNAVAILABLE', 'unknown', /without a status/],
-    [[head(1), data(1, EMPTY_MESSAGE), lastHeaders(1, { a: 'b' })], 'UNKNOWN', 'unknown', /without a status/],
+    [[head(1), data(1, EMPTY_MESSAGE), lastHeaders(1, { a: 'b' })], 'UNKNOWN', 'unknown', /have no gRPC status/],
     [[head(1), data(1, EMPTY_MESSAGE), lastHeaders(1, { 'grpc-status': '' })], 'UNKNOWN', 'unknown', /^$/],
     [[head(1), lastHeaders(1)], 'INTERNAL', 'unknown', /no message/],
     [[head(1), data(1, Buffer.alloc(10))], 'INTERNAL', 'unknown', /more than one message/],
@@ -355,15 +358,15 @@ describe('failures', () => {
     [[frame(FrameType.data, Flag.padded, 1, Buffer.of(1))], /padding/],
     [[frame(FrameType.data, Flag.padded, 1)], /padding/],
     [[frame(FrameType.headers, Flag.endHeaders, 1, Buffer.of(0xff, 0x10))], /not in the table/],
-    [[openBlock, data(1, EMPTY_MESSAGE)], /interrupted header block/],
+    [[openBlock, data(1, EMPTY_MESSAGE)], /header block interrupted/],
     [[openBlock, ...continued(100, 0)], /too many fragments/],
     [[openBlock, ...continued(65, 16_384)], /exceeds 1048576 bytes/],
     [continued(1, 1), /unexpected frame/],
     [[frame(FrameType.pushPromise, Flag.endHeaders, 1, u32(2))], /unexpected frame/],
-    [[windowUpdate(0, 2 ** 31 - 1)], /window larger than/],
-    [[windowUpdate(0, 0)], /WINDOW_UPDATE of 0/],
-    [[frame(FrameType.ping, Flag.none, 0)], /PING of the wrong size/],
-    [[frame(FrameType.goAway, Flag.none, 0)], /GOAWAY of the wrong size/],
+    [[windowUpdate(0, 2 ** 31 - 1)], /window exceeds/],
+    [[windowUpdate(0, 0)], /WINDOW_UPDATE with an increment of 0/],
+    [[frame(FrameType.ping, Flag.none, 0)], /invalid PING frame size/],
+    [[frame(FrameType.goAway, Flag.none, 0)], /invalid GOAWAY frame size/],
     [[frame(FrameType.settings, 0, 0, settingsPayload([[Setting.maxFrameSize, 1]]))], /MAX_FRAME_SIZE/],
   ];
   test('a malformed frame closes the connection, and the next call reconnects', async (t) => {

@@ -105,7 +105,7 @@ test('a connection error suggests checking the load balancer or proxy if the end
     socket.end('HTTP/1.1 400 Bad Request\r\n\r\n');
   });
   for (const [server, expected] of [
-    [balancer, /during the TLS handshake; if it is a load balancer/],
+    [balancer, /during the TLS handshake\. If the endpoint is a load balancer/],
     [proxy, /a proxy must forward TCP or gRPC/],
   ] as const) {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

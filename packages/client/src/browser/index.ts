@@ -73,7 +73,7 @@ export async function connect(
   const options = others ? { ...others, ...first } : first;
 
   const { endpoints } = options as HttpOptions;
-  if (!Array.isArray(endpoints) || endpoints.length === 0) throw invalidRequest('connect requires an address');
+  if (!Array.isArray(endpoints) || endpoints.length === 0) throw invalidRequest('connect() requires an address');
   const addresses = endpoints.map((one: string) => {
     const address = one.trim().replace(/\/$/, '');
     return address === '' || address.includes('://') ? address : `http://${address}`;

@@ -127,7 +127,7 @@ export function isTransient(error: ClientError): boolean {
 /** Returns the failure for an HTTP status with which a proxy refuses a request for the size of its body or headers. */
 export function tooLargeErrorOf(httpStatus: number): ErrorStatus | undefined {
   if (httpStatus !== 413 && httpStatus !== 431) return undefined;
-  const message = `HTTP status ${httpStatus}: the request is larger than the server, or a proxy in front of it, allows`;
+  const message = `HTTP status ${httpStatus}: the request exceeds the size limit of the server or of a proxy in front of it`;
   return { grpcCode: GRPC_CODES.INVALID_ARGUMENT, message, refusal: 'RequestTooLarge' };
 }
 

@@ -78,7 +78,7 @@ export function certificateRejectedError({ certificateProblem: unfitness }: TlsC
 export function earlyCloseError(origin: string, isSecure: boolean): Error {
   const advice = isSecure ? 'the server closed the connection during the TLS handshake' : HTTPS_ADVICE;
   return new Error(
-    `no HTTP/2 response from ${origin}; ${advice}; if it is a load balancer, it may have no ready member`,
+    `no HTTP/2 response from ${origin}: ${advice}. If the endpoint is a load balancer, it may have no healthy backend`,
   );
 }
 

@@ -195,7 +195,7 @@ export class GrpcCall implements Interruptible, MessageSink {
     this.reportProgress(frameBytes);
     if (!this.#hasHeaders) return this.cancel(GRPC_CODES.INTERNAL, 'the server sent data before its headers');
     if (this.#uncreditedBytes > STREAM_WINDOW_BYTES) {
-      return this.cancel(GRPC_CODES.INTERNAL, 'the server sent more than flow control allows');
+      return this.cancel(GRPC_CODES.INTERNAL, 'the server sent more data than the flow-control window allows');
     }
     if (this.#isPaused) (this.#pausedData ??= new Inbox()).append(bytes, start, end);
     else this.#read(bytes, start, end);
@@ -273,4 +273,4 @@ export class GrpcCall implements Interruptible, MessageSink {
   }
 }
 
-const NO_STATUS: CallStatus = { grpcCode: GRPC_CODES.UNKNOWN, message: 'the response has trailers without a status' };
+const NO_STATUS: CallStatus = { grpcCode: GRPC_CODES.UNKNOWN, message: 'the response trailers have no gRPC status' };

@@ -52,12 +52,15 @@ export class Receiver implements FrameSink {
     if (this.#partialBlock !== undefined) {
       expect(
         type === FrameType.continuation && streamId === this.#partialBlock.streamId,
-        'an interrupted header block',
+        'header block interrupted by another frame',
       );
       return this.#continuation(this.#partialBlock, flags, bytes, start, end);
     }
 
-    expect(this.hasSettings || (type === FrameType.settings && flags === Flag.none), 'a frame before SETTINGS');
+    expect(
+      this.hasSettings || (type === FrameType.settings && flags === Flag.none),
+      'expected SETTINGS as the first frame',
+    );
     switch (type) {
       case FrameType.data:
         return this.#data(flags, streamId, bytes, start, end);
@@ -68,22 +71,25 @@ export class Receiver implements FrameSink {
         return this.#reset(streamId, readU32(bytes, start));
       case FrameType.windowUpdate:
         expectSize(end - start === 4, 'WINDOW_UPDATE');
-        expect(readU31(bytes, start) > 0, 'a WINDOW_UPDATE of 0');
+        expect(readU31(bytes, start) > 0, 'received a WINDOW_UPDATE with an increment of 0');
         return this.#sender.applyWindowUpdate(streamId, readU31(bytes, start));
       case FrameType.settings:
       case FrameType.ping:
       case FrameType.goAway:
-        expect(streamId === 0, 'a connection frame on a stream');
+        expect(streamId === 0, 'received a connection-level frame with a non-zero stream ID');
         return this.#connectionFrame(type, flags, bytes.subarray(start, end));
       default:
         // PRIORITY and unknown frames are ignored (RFC 9113 4.1).
-        expect(type !== FrameType.pushPromise && type !== FrameType.continuation, 'an unexpected frame');
+        expect(type !== FrameType.pushPromise && type !== FrameType.continuation, 'received an unexpected frame');
     }
   }
 
   /** Returns a stream's call, or undefined if the call has ended. */
   #callOf(streamId: number): GrpcCall | undefined {
-    expect(streamId % 2 === 1 && streamId < this.#sender.nextStreamId, 'a frame on a stream that was never opened');
+    expect(
+      streamId % 2 === 1 && streamId < this.#sender.nextStreamId,
+      'received a frame on a stream that was never opened',
+    );
     return this.#sender.streams.get(streamId);
   }
 
@@ -160,7 +166,7 @@ export class Receiver implements FrameSink {
  */
 function unpaddedEnd(flags: number, bytes: Buffer, start: number, from: number, end: number): number {
   const to = (flags & Flag.padded) === 0 ? end : end - (bytes[start] ?? 0);
-  expect(from <= to, 'padding that is longer than its frame');
+  expect(from <= to, 'frame padding exceeds the frame length');
   return to;
 }
 
@@ -169,5 +175,5 @@ function expect(isRight: boolean, fault: string): void {
 }
 
 function expectSize(isRight: boolean, frame: string): void {
-  if (!isRight) throw new ConnectionError(ErrorCode.frameSizeError, `${frame} of the wrong size`);
+  if (!isRight) throw new ConnectionError(ErrorCode.frameSizeError, `invalid ${frame} frame size`);
 }

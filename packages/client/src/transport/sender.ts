@@ -174,6 +174,6 @@ export class Sender {
 
 function checkWindow(bytes: number): void {
   if (bytes > WINDOW_BYTES_MAX) {
-    throw new ConnectionError(ErrorCode.flowControlError, 'a flow-control window larger than 2^31-1');
+    throw new ConnectionError(ErrorCode.flowControlError, 'the flow-control window exceeds 2^31-1 bytes');
   }
 }
