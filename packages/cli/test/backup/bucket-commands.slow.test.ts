@@ -137,7 +137,7 @@ it('restoring to a past revision creates a new cluster with its own backup timel
   assert.equal((await site.json<{ keys: number }>('restore --latest --dry-run')).keys, 1);
 });
 
-it("the most recently restored cluster becomes the backup's current timeline", async (t) => {
+it("after two restores, the backup's current timeline is the one created by the second restore", async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.json('restore --revision 2');

@@ -175,7 +175,7 @@ function certificateIn(dir: string, name: string): X509Certificate {
   return new X509Certificate(readFileSync(path.join(dir, `${name}.crt`)));
 }
 
-test('--revoke lists all certificates issued to a name in a CRL that OpenSSL accepts', async (t) => {
+test('--revoke adds every certificate issued under the given name to a CRL that OpenSSL accepts', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);
   // A directory of release 0.3.0 has no record.

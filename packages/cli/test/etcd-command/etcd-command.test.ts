@@ -305,7 +305,7 @@ describe('peer URLs with different host names in --initial-cluster and --initial
     }
   });
 
-  it('are marked for DNS resolution before startup', async () => {
+  it('trigger a DNS check before startup', async () => {
     const line = '--initial-advertise-peer-urls http://127.0.0.1:1 --initial-cluster default=http://localhost:1';
     assert.deepEqual(planned(line).urlMismatch?.listed, ['http://localhost:1']);
     assert.equal(planned('--initial-cluster default=http://localhost:2380').urlMismatch, undefined);

@@ -34,7 +34,7 @@ async function pasteAdvice(dir: string, ...flags: string[]): Promise<readonly st
   return stdout.trimEnd().split('\n');
 }
 
-test('the suggested migration commands work for an etcd data directory with shell characters in its path', async (t) => {
+test("the suggested migration commands work when the data directory's path contains shell metacharacters", async (t) => {
   const dir = path.join(folderOf(t), "it's $HOME; `x`");
   mkdirSync(path.join(dir, 'member', 'snap'), { recursive: true });
   mkdirSync(`${dir}.before-quorate`);

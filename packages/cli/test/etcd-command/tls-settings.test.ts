@@ -37,7 +37,7 @@ test('a TLS directory configures the client and peer ports unless individual fil
   );
 });
 
-test('allowed names and hosts are configured separately for the client and peer ports', () => {
+test('allowed certificate names and hosts are configured separately for the client and peer ports', () => {
   const { clients, members } = planned({ tlsDir: 'tls', tlsAllowedHosts: 'a', peerTlsAllowedHosts: 'b' });
   assert.deepEqual([clients?.allowedHosts, members?.allowedHosts], [['a'], ['b']]);
   assert.deepEqual(planned({ tlsDir: 'tls', peerTlsAllowedNames: 'c,d' }).members?.allowedNames, ['c', 'd']);

@@ -20,7 +20,7 @@ import { bytesOfArgument, isText, textOfBytes } from '../../src/common/argument-
 
 const execute = promisify(execFile);
 
-testModes('put, get and del write, read and delete a key with special characters', async (t, { quorate, runEtcd }) => {
+testModes('the put, get and del commands handle keys with special characters', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   const key = 'a/b c:d,ä';
   assert.deepEqual(await quorate(['put', key, 'v 1', '-e', address]), { code: 0, out: 'created\n', err: '' });
@@ -46,7 +46,7 @@ testModes('put, get and del write, read and delete a key with special characters
   assert.deepEqual(await quorate(['del', key, '-e', address]), { code: 3, out: '', err: 'quorate: key not found\n' });
 });
 
-testModes('put accepts a value that starts with a dash after --', async (t, { quorate, runEtcd }) => {
+testModes('put accepts a value with a leading dash after the "--" separator', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   assert.equal((await quorate(['put', '-e', address, '--', 'k', '-5'])).code, 0);
   assert.equal((await quorate(['get', '-e', address, 'k'])).out, '-5\n');
@@ -56,7 +56,7 @@ async function* pieces(...bytes: readonly Buffer[]): AsyncGenerator<Buffer> {
   yield* bytes;
 }
 
-testModes('put accepts a value with a leading dash when it follows "--"', async (t, { quorate, runEtcd }) => {
+testModes('a large binary value round-trips unchanged through stdin and stdout', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   const value = Buffer.alloc(300_000, Buffer.from([0xff, 0, 0x0a, 0xfe, 0x0d]));
   const input = (): AsyncIterable<Uint8Array> => pieces(value.subarray(0, 7), value.subarray(7));

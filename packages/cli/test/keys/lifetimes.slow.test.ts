@@ -27,7 +27,7 @@ for (const [command, cause, code] of [
   ['lock', 'a normal exit', 0],
 ] as const) {
   testModes(
-    `${command} ${code === 0 ? 'does not terminate' : 'terminates'} child and orphaned processes after ${cause}`,
+    `quorate ${command} ${code === 0 ? 'does not terminate' : 'terminates'} the command's child processes after ${cause}`,
     async (t, { env, quorate, runEtcd }) => {
       const { address } = await runEtcd(t);
       const script =

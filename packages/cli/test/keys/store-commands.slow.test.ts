@@ -96,26 +96,29 @@ testModes('txn accepts etcdctl syntax', async (t, { quorate, runEtcd }) => {
   assert.equal((await run('--then', 'put json "text"', '--then', 'get json')).out, 'then\nput\n"text"\n');
 });
 
-testModes('lock runs a command while holding the lock and returns its exit code', async (t, { quorate, runEtcd }) => {
-  const { address } = await runEtcd(t);
-  const file = path.join(mkdtempSync(path.join(folder, 'lock-')), 'order');
-  const script = `const { appendFileSync } = require('node:fs');
+testModes(
+  "quorate lock runs a command while holding the lock and exits with the command's exit code",
+  async (t, { quorate, runEtcd }) => {
+    const { address } = await runEtcd(t);
+    const file = path.join(mkdtempSync(path.join(folder, 'lock-')), 'order');
+    const script = `const { appendFileSync } = require('node:fs');
     appendFileSync(${JSON.stringify(file)}, 'begin ');
     setTimeout(() => { appendFileSync(${JSON.stringify(file)}, 'end '); process.exit(Number(process.env.QUORATE_LOCK_REVISION) > 0 ? 7 : 1); }, 50);`;
-  const run = (): Promise<CliResult> => quorate(['lock', '-e', address, 'job', '--', process.execPath, '-e', script]);
-  assert.deepEqual(
-    (await Promise.all([run(), run(), run()])).map(({ code }) => code),
-    [7, 7, 7],
-  );
-  assert.equal(readFileSync(file, 'utf8'), 'begin end begin end begin end ');
-  const elected = await quorate(['elect', '-e', address, 'job', '--', process.execPath, '-e', 'process.exit(3)']);
-  assert.equal(elected.code, 3);
-  const missing = await quorate(['lock', '-e', address, 'job', '--', '/no/such/program']);
-  assert.deepEqual([missing.code, /\/no\/such\/program/.test(missing.err)], [2, true]);
-});
+    const run = (): Promise<CliResult> => quorate(['lock', '-e', address, 'job', '--', process.execPath, '-e', script]);
+    assert.deepEqual(
+      (await Promise.all([run(), run(), run()])).map(({ code }) => code),
+      [7, 7, 7],
+    );
+    assert.equal(readFileSync(file, 'utf8'), 'begin end begin end begin end ');
+    const elected = await quorate(['elect', '-e', address, 'job', '--', process.execPath, '-e', 'process.exit(3)']);
+    assert.equal(elected.code, 3);
+    const missing = await quorate(['lock', '-e', address, 'job', '--', '/no/such/program']);
+    assert.deepEqual([missing.code, /\/no\/such\/program/.test(missing.err)], [2, true]);
+  },
+);
 
 testModes(
-  'elect without a command holds leadership until it receives a signal',
+  'quorate elect holds leadership until it receives a signal if no command is given',
   async (t, { env, quorate, runEtcd }) => {
     const { address } = await runEtcd(t);
     const start = (...argv: readonly string[]): ChildProcess =>

@@ -174,7 +174,7 @@ describe('a migration', () => {
     assert.deepEqual(new Set(copied.map((one) => one.lease)), new Set([lease.id]));
   });
 
-  test('preserves the order of election candidates when that order changes between two migration attempts', async (t) => {
+  test('picks up changes to the order of election candidates when it resumes after an interruption', async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(60);
     for (const key of ['e/1', 'e/2', 'e/3']) await source.kv.put(key, key, { lease: lease.id });

@@ -83,7 +83,7 @@ test('every setting can also be passed as a flag named after its environment var
   );
 });
 
-test('repeating a flag adds to a list setting and overrides any other setting', (t) => {
+test('a repeated flag collects all values for a list setting, and otherwise uses the last value', (t) => {
   const lists =
     '--join a:1,b:1 --service-raft-join-addr b:1,c:1 --http-hosts * --http-hosts a --http-hosts b --http-origins http://a --http-origins http://b';
   const { stdout } = workplace(t).run(

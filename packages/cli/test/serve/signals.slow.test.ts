@@ -45,7 +45,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   });
 }
 
-test('a second signal terminates the process immediately if it arrives at least a second after the first', {
+test('a repeated stop signal forces an immediate exit if at least one second has passed', {
   skip: POSIX,
 }, async (t) => {
   const program = `

@@ -267,7 +267,7 @@ function maintenanceOf({ client }: ClientStore): { status(): Promise<object> } {
   return Object.getPrototypeOf(client.maintenance) as ClientStore['client']['maintenance'];
 }
 
-test('undo saves a restored key to a file if the key is missing again afterwards', async (t) => {
+test("undo saves a key's old value to a file if the key disappears right after being restored", async (t) => {
   for (const [lost, step, exit] of [
     [[], 1, 0],
     [['a/0001'], 1, 1],
