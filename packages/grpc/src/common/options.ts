@@ -128,7 +128,7 @@ export function resolveLimits(options: GrpcServerOptions): ServerLimits {
   for (const name of Object.keys(DEFAULTS)) {
     const value = (options as Readonly<Record<string, unknown>>)[name] ?? limits[name];
     if (typeof value !== 'number' || !(value >= 1) || value > Number.MAX_SAFE_INTEGER) {
-      throw new RangeError(`${name} must be a number of at least 1`);
+      throw new RangeError(`option "${name}" must be a number greater than or equal to 1`);
     }
     limits[name] = value;
   }
@@ -138,7 +138,7 @@ export function resolveLimits(options: GrpcServerOptions): ServerLimits {
     resolved.callWindowBytes <= 0x7fffffff && resolved.connectionWindowBytes <= 0x7fffffff,
     'flow-control windows must not exceed 2^31-1 bytes',
   );
-  check(resolved.connectionWindowBytes >= 65_535, 'connectionWindowBytes cannot be below 65,535 (RFC 9113 6.9.2)');
+  check(resolved.connectionWindowBytes >= 65_535, 'connectionWindowBytes must be at least 65,535 (RFC 9113 6.9.2)');
   check(resolved.heldBytesMax >= 2 * resolved.messageBytesMax, 'heldBytesMax must be at least twice messageBytesMax');
   check(
     resolved.socketQueueBytesMax >= resolved.socketQueueBytesHigh,

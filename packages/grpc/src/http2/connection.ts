@@ -276,7 +276,9 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
   #preface(chunk: Buffer): number {
     const taken = Math.min(CLIENT_PREFACE.length - this.#prefaceBytes, chunk.length);
     const expected = CLIENT_PREFACE.subarray(this.#prefaceBytes, this.#prefaceBytes + taken);
-    if (expected.compare(chunk, 0, taken) !== 0) throw new ConnectionError(ErrorCode.protocolError, 'not HTTP/2');
+    if (expected.compare(chunk, 0, taken) !== 0) {
+      throw new ConnectionError(ErrorCode.protocolError, 'invalid HTTP/2 connection preface');
+    }
     this.#prefaceBytes += taken;
     return taken;
   }

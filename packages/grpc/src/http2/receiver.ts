@@ -87,7 +87,7 @@ export class Receiver implements FrameSink {
       case FrameType.settings:
         return this.#settings(flags, streamId, bytes, start, end);
       case FrameType.pushPromise:
-        throw protocolError('PUSH_PROMISE from a client');
+        throw protocolError('clients must not send PUSH_PROMISE frames');
       case FrameType.ping:
         return this.#ping(flags, streamId, bytes, start, end);
       case FrameType.goAway:
@@ -105,7 +105,7 @@ export class Receiver implements FrameSink {
   }
 
   #data(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
-    if (streamId === 0) throw protocolError('DATA on stream 0');
+    if (streamId === 0) throw protocolError('DATA frame is not allowed on stream 0');
 
     const frameBytes = end - start;
     this.#windowBytes -= frameBytes;
@@ -151,7 +151,9 @@ export class Receiver implements FrameSink {
 
   /** Handles DATA for a stream that has ended or has never begun (RFC 9113 5.1). */
   #dataAfterEnd(streamId: number): void {
-    if (streamId > this.lastStreamId || streamId % 2 === 0) throw protocolError('DATA on an idle stream');
+    if (streamId > this.lastStreamId || streamId % 2 === 0) {
+      throw protocolError('DATA frame is not allowed on an idle stream');
+    }
     this.#deps.countControlFrame();
     const ending = this.#deps.closed.ending(streamId);
     if (ending === StreamEnding.resetByUs) return;
@@ -160,7 +162,7 @@ export class Receiver implements FrameSink {
   }
 
   #headers(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
-    if (streamId % 2 === 0) throw protocolError(`HEADERS on stream ${streamId}`);
+    if (streamId % 2 === 0) throw protocolError(`HEADERS frame has invalid stream id ${streamId}`);
     const priorityBytes = (flags & Flag.priority) !== 0 ? PRIORITY_BYTES : 0;
     const from = start + ((flags & Flag.padded) !== 0 ? 1 : 0) + priorityBytes;
     const to = end - paddingBytes(flags, bytes, start, end);
@@ -181,7 +183,9 @@ export class Receiver implements FrameSink {
 
   #continuation(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     const open = this.#partialBlock;
-    if (open === undefined || open.streamId !== streamId) throw protocolError('CONTINUATION without HEADERS');
+    if (open === undefined || open.streamId !== streamId) {
+      throw protocolError('CONTINUATION frame without a preceding HEADERS frame');
+    }
     open.append(bytes, start, end);
     if ((flags & Flag.endHeaders) === 0) return this.#deps.setHeaderBlockBytes(open.bytes);
     this.#partialBlock = undefined;
@@ -230,7 +234,7 @@ export class Receiver implements FrameSink {
 
   /** Checks a PRIORITY frame's form and ignores its content (RFC 9113 5.3.2). */
   #priority(streamId: number, payloadBytes: number): void {
-    if (streamId === 0) throw protocolError('PRIORITY on stream 0');
+    if (streamId === 0) throw protocolError('PRIORITY frame is not allowed on stream 0');
     this.#deps.countControlFrame();
     if (payloadBytes === PRIORITY_BYTES) return;
     const call = this.#deps.calls.get(streamId);
@@ -239,7 +243,7 @@ export class Receiver implements FrameSink {
   }
 
   #resetStream(streamId: number, payloadBytes: number): void {
-    if (streamId === 0) throw protocolError('RST_STREAM on stream 0');
+    if (streamId === 0) throw protocolError('RST_STREAM frame is not allowed on stream 0');
     if (payloadBytes !== 4) throw frameSizeError('RST_STREAM');
     const call = this.#deps.calls.get(streamId);
     if (call !== undefined) return this.#deps.resetByClient(call);
@@ -283,7 +287,9 @@ export class Receiver implements FrameSink {
   }
 
   #mustNotBeIdle(streamId: number, frame: string): void {
-    if (streamId > this.lastStreamId || streamId % 2 === 0) throw protocolError(`${frame} on an idle stream`);
+    if (streamId > this.lastStreamId || streamId % 2 === 0) {
+      throw protocolError(`${frame} frame is not allowed on an idle stream`);
+    }
   }
 
   /**
@@ -319,5 +325,5 @@ function frameSizeError(frame: string): ConnectionError {
 }
 
 function streamClosed(): ConnectionError {
-  return new ConnectionError(ErrorCode.streamClosed, 'frame on a closed stream');
+  return new ConnectionError(ErrorCode.streamClosed, 'received a frame on a closed stream');
 }
