@@ -105,7 +105,7 @@ describe('arguments', () => {
     await refused(() => make['range']?.({ prefix: user.id }), /must not be undefined/);
   });
 
-  test('an empty prefix, an empty start key and a read without bounds each select all keys', async () => {
+  test('a request selects all keys if its prefix or start key is empty', async () => {
     await client.kv.range();
     await client.kv.range({ limit: 5 });
     await client.kv.scan({ keysOnly: true }).next();
@@ -126,7 +126,7 @@ describe('arguments', () => {
     );
   });
 
-  test('unknown comparisons and values that are neither strings nor bytes are rejected', async () => {
+  test('invalid comparison operators and invalid value types are rejected', async () => {
     const kv = client.kv as unknown as Loose;
     const make = { ...op, ...when } as unknown as Loose;
     const values = [
@@ -160,7 +160,7 @@ describe('arguments', () => {
     await refused(() => make['lease']?.('a', '=', 5), /^lease is 5; allowed: a bigint/);
   });
 
-  test('buffers are copied when they are passed in', async () => {
+  test('buffer arguments are copied, so later changes to them have no effect', async () => {
     const key = Buffer.from('key');
     const value = Buffer.from('value');
     const range = { key, rangeEnd: Buffer.from('kez') };

@@ -200,7 +200,7 @@ describe('etcd with TLS or authentication', { skip: skipOf('etcd') }, () => {
     await servers.stop();
   });
 
-  test('the client fetches an auth token, and replaces it when it becomes invalid', async () => {
+  test('the client fetches a new auth token when the current token becomes invalid', async () => {
     const { SERVICES } = await import('@quorate/proto');
     const auth = SERVICES['etcdserverpb.Auth'];
     const servers = await startServers('etcd');

@@ -161,7 +161,7 @@ describe('requests', () => {
     });
   }
 
-  test('many large messages arrive intact if the server pads its frames and allows few streams', async (t) => {
+  test('large messages arrive intact when the server pads its frames and limits concurrent streams', async (t) => {
     const server = await answeringServer((_, request) => ({ prevKv: request }), {
       paddingStrategy: 1,
       settings: { maxConcurrentStreams: 3 },

@@ -40,7 +40,7 @@ async function isTaken(
   return isOpen;
 }
 
-test('the client connects directly to the leader only if it is reachable, nearby and uses the same URL scheme', async (t) => {
+test('the client sends writes directly to the leader only if the leader is reachable and has low latency', async (t) => {
   assert.equal(await isTaken(t, LEADER), true);
   assert.equal(await isTaken(t, undefined), false);
   assert.equal(await isTaken(t, LEADER, 60), false);

@@ -188,7 +188,7 @@ describe('connections', () => {
     assert.equal((await failure(alone.watch({ key: 'a' }).batches().next())).kind, 'invalid');
   });
 
-  test('a read fails as "unavailable" while the client\'s only endpoint is rejoining as a learner', async (t) => {
+  test('a read fails as "unavailable" while the only configured member is rejoining the cluster as a learner', async (t) => {
     let isLearner = false;
     const server = await fakeServer((stream) => {
       if (isLearner) return refuse(stream, 9, 'etcdserver: rpc not supported for learner');

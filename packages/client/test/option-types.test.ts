@@ -7,7 +7,7 @@ import type { ClientOptions, Credentials } from '../src/index.js';
 
 const loginOf = (options: ClientOptions | HttpOptions): Credentials | undefined => options.auth;
 
-test('ClientOptions types the password as a string by default and can be parameterized with a function type', () => {
+test('the ClientOptions type accepts a password function only when its type parameter allows one', () => {
   const plain: ClientOptions = { endpoints: ['localhost:2379'], auth: { user: 'shop', password: 'old' } };
   const changing: ClientOptions<() => string> = { ...plain, auth: { user: 'shop', password: () => 'new' } };
   assert.deepEqual([configOf(plain).auth, configOf(changing).auth], [loginOf(plain), changing.auth]);
