@@ -170,7 +170,7 @@ test('an error for an invalid value names the field and its allowed values', () 
   refused(() => TxnRequest.fromJson(undefined), 'invalid value for the message: nothing (allowed: an object)');
   refused(
     () => TxnRequest.fromJson({ success: [{ request_put: {}, requestRange: {} }] }),
-    'error parsing success[0].request_range: its oneof request is already set',
+    'error parsing success[0].request_range: another field of oneof "request" is already set',
   );
   refused(
     () => AlarmRequest.fromJson({ memberID: '-1' }),
@@ -253,7 +253,7 @@ test('invalid JSON is rejected, and empty input parses as an empty message', () 
 test('messages that are nested too deeply are rejected', () => {
   let json: object = {};
   for (let depth = 0; depth < MAX_DEPTH; depth += 1) json = { success: [{ request_txn: json }] };
-  refused(() => TxnRequest.fromJson(json), `messages are nested deeper than ${MAX_DEPTH}`);
+  refused(() => TxnRequest.fromJson(json), `messages are nested deeper than ${MAX_DEPTH} levels`);
 });
 
 test('the base64 codec encodes like Buffer and decodes all common base64 variants', () => {
@@ -278,7 +278,7 @@ test('the base64 codec encodes like Buffer and decodes all common base64 variant
 
 test('JSON that is nested too deeply is rejected before parsing', (t) => {
   const parse = t.mock.method(JSON, 'parse');
-  const reason = 'syntax error: nested deeper than 10000';
+  const reason = 'syntax error: JSON is nested deeper than 10000 levels';
   for (const text of ['['.repeat(3_000_000), `{"a":`.repeat(10_001), `{"k":"\\\\","x":${'['.repeat(10_000)}`]) {
     refused(() => parseJson(text), reason);
   }

@@ -101,7 +101,7 @@ test('transactions can be nested up to the depth limit, but no deeper', () => {
   const deeper = field(0x12, field(0x22, levels));
   assert.throws(
     () => TxnRequest.decode(deeper),
-    new RegExp(`^ProtoError: messages are nested deeper than ${MAX_DEPTH}$`),
+    new RegExp(`^ProtoError: messages are nested deeper than ${MAX_DEPTH} levels$`),
   );
 });
 

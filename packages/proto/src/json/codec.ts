@@ -72,7 +72,7 @@ export class MessageJsonCodec {
   }
 
   toJson(message: unknown, depth: number = 1): JsonObject {
-    if (depth > MAX_DEPTH) throw new RangeError(`messages are nested deeper than ${MAX_DEPTH}`);
+    if (depth > MAX_DEPTH) throw new RangeError(`messages are nested deeper than ${MAX_DEPTH} levels`);
     const json: JsonObject = {};
     for (const field of this.#fields) {
       const value = (message as AnyMessage)[field.property];
@@ -88,7 +88,7 @@ export class MessageJsonCodec {
 
   /** Appends the message as JSON text. The text equals `JSON.stringify(toJson(message))`. */
   write(message: unknown, text: JsonText, depth: number = 1): void {
-    if (depth > MAX_DEPTH) throw new RangeError(`messages are nested deeper than ${MAX_DEPTH}`);
+    if (depth > MAX_DEPTH) throw new RangeError(`messages are nested deeper than ${MAX_DEPTH} levels`);
     let before = '{';
     for (const field of this.#fields) {
       const value = (message as AnyMessage)[field.property];
@@ -122,7 +122,7 @@ export class MessageJsonCodec {
   }
 
   fromJson(json: unknown, path: string = '', depth: number = 1): AnyMessage {
-    if (depth > MAX_DEPTH) throw new ProtoError(`messages are nested deeper than ${MAX_DEPTH}`);
+    if (depth > MAX_DEPTH) throw new ProtoError(`messages are nested deeper than ${MAX_DEPTH} levels`);
     if (typeof json !== 'object' || json === null || Array.isArray(json)) {
       throw new ProtoError(
         `invalid value for ${path === '' ? 'the message' : `message field ${path}`}: ${formatForError(json)} (allowed: an object)`,
@@ -139,7 +139,7 @@ export class MessageJsonCodec {
       const at = path === '' ? field.name : `${path}.${field.name}`;
       if (field.oneof !== undefined) {
         if (oneofs.has(field.oneof)) {
-          throw new ProtoError(`error parsing ${at}: its oneof ${field.oneof} is already set`);
+          throw new ProtoError(`error parsing ${at}: another field of oneof "${field.oneof}" is already set`);
         }
         oneofs.add(field.oneof);
       }

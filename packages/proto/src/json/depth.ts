@@ -35,7 +35,7 @@ export function excessOf(text: string, limits?: DecodeLimits): ProtoError | unde
       fieldsLeft -= 1;
     } else if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
       if (outerWidths.push(width) > JSON_DEPTH_MAX) {
-        return new ProtoError(`syntax error: nested deeper than ${JSON_DEPTH_MAX}`);
+        return new ProtoError(`syntax error: JSON is nested deeper than ${JSON_DEPTH_MAX} levels`);
       }
       width = 1;
       if (code === OPEN_OBJECT) messagesLeft -= 1;

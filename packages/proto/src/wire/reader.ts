@@ -160,7 +160,7 @@ export class ProtoReader {
     if (--this.#messagesLeft < 0) throw this.#tooManyParts();
     (this.#childCounts[this.#depth] as number) += 1;
     this.#depth += 1;
-    if (this.#depth > MAX_DEPTH) throw new ProtoError(`messages are nested deeper than ${MAX_DEPTH}`);
+    if (this.#depth > MAX_DEPTH) throw new ProtoError(`messages are nested deeper than ${MAX_DEPTH} levels`);
     this.#childCounts[this.#depth] = 0;
     this.end = this.position + length;
     return outer;

@@ -269,7 +269,7 @@ export class Writer {
    */
   open(tag: number, hintBytes: number): number {
     this.#depth += 1;
-    if (this.#depth > MAX_DEPTH) throw new RangeError(`messages are nested deeper than ${MAX_DEPTH}`);
+    if (this.#depth > MAX_DEPTH) throw new RangeError(`messages are nested deeper than ${MAX_DEPTH} levels`);
     return this.#reserveLength(tag, hintBytes);
   }
 
