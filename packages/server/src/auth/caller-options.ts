@@ -65,7 +65,7 @@ function pemOf(bytes: Buffer, file: string): Buffer {
   const text = decodeTextFile(bytes);
   if (!text.includes('-----BEGIN ')) throw new Error(`${file} is not in PEM format: no -----BEGIN line found`);
   if (/BEGIN ENCRYPTED|4,ENCRYPTED/.test(text)) {
-    throw new Error(`${file} has a passphrase: remove it with openssl pkey`);
+    throw new Error(`${file} is encrypted with a passphrase: decrypt it with \`openssl pkey\``);
   }
   return Buffer.from(text);
 }

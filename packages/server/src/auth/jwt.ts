@@ -165,13 +165,14 @@ function decodeJsonObject(base64url: string): Record<string, unknown> | undefine
 
 function sharedSecret(method: string, secret: Uint8Array | undefined): Signer {
   if (secret === undefined || secret.length < SECRET_BYTES_MIN) {
-    const found = `this one has ${secret?.length ?? 0}; generate one with \`openssl rand -base64 32\``;
+    const found = `got ${secret?.length ?? 0}; generate a secret with \`openssl rand -base64 32\``;
     throw new Error(`${method} requires a secret of at least ${SECRET_BYTES_MIN} bytes, but ${found}`);
   }
   const pem = Buffer.from(secret).toString('latin1');
   if (/(?:PUBLIC KEY|CERTIFICATE)-----/.test(pem) && !pem.includes('PRIVATE KEY-----')) {
     throw new Error(
-      `${method} requires a secret, and a public key would let anyone sign tokens: use a signing method that matches the key`,
+      `${method} requires a shared secret, but got a public key, which would let anyone sign tokens: ` +
+        'use a signing method that matches the key',
     );
   }
 

@@ -141,7 +141,7 @@ export class Budget implements BudgetPools {
     this.#probes = new Pool(PROBE_BYTES_MAX, {
       headroom: 0,
       unauthenticatedMax: (limit) => limit,
-      refusal: (limit) => `too many probes: this member allows ${limit} bytes for them`,
+      refusal: (limit) => `too many probes: health probes are limited to ${limit} bytes of memory on this member`,
     });
 
     this.unread = new UnreadResponses(options.unreadBytesMax ?? Math.floor(bytesMax / 2), (reason) =>
@@ -204,7 +204,7 @@ export class Budget implements BudgetPools {
   #checkTimeouts(): void {
     const nowMs = performance.now();
     const { receiveTimeoutMs } = this.#options;
-    const reason = `the request did not arrive in time: ROUTER_REQUEST_TIMEOUT allows ${receiveTimeoutMs} ms`;
+    const reason = `the request did not arrive in time: the limit is ${receiveTimeoutMs} ms (ROUTER_REQUEST_TIMEOUT)`;
     // The margin lets a route's own timeout come first.
     const lateMs = nowMs - receiveTimeoutMs - TIMEOUT_CHECK_MS;
     for (const { holder } of [this.memory, this.#probes].flatMap((pool) => pool.waitingSince(lateMs))) {

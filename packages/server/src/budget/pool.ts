@@ -187,7 +187,9 @@ export class Pool {
       return this.#reason(this.#exceedsUnauthenticatedMax(allocation, more));
     }
     const ceiling = (1 + this.#rules.headroom) * this.limit;
-    if (more > 0) assert(this.used + more <= ceiling, '[G2] a grant stays within the limit and its headroom');
+    if (more > 0) {
+      assert(this.used + more <= ceiling, '[G2] an allocation must not exceed the pool limit plus its headroom');
+    }
     this.#add(allocation, more);
     return undefined;
   }
@@ -337,7 +339,10 @@ export class Pool {
 
 function assertMayEvict(requester: Account, victim: Allocation, stalledMs: number): void {
   if (victim.account?.isForWatches !== true || requester.isForWatches) return;
-  assert(victim.state === 'waiting' && victim.sinceMs <= stalledMs, '[G3] a request evicts only a stalled watch');
+  assert(
+    victim.state === 'waiting' && victim.sinceMs <= stalledMs,
+    '[G3] a request must not evict a watch unless the watch is stalled',
+  );
 }
 
 function firstOf(

@@ -183,7 +183,9 @@ export class Reservation implements AllocationHolder, ResponseReader {
     return () => {
       if (!isPinned) return;
       isPinned = false;
-      if (mustStayCharged) assert(this.#memory.account !== undefined, '[G4] a charge lasts as long as its handler');
+      if (mustStayCharged) {
+        assert(this.#memory.account !== undefined, '[G4] memory must stay reserved until the handler finishes');
+      }
       if (--this.#pins === 0 && this.#isReleased) this.#options.pool.release(this.#memory);
     };
   }
@@ -217,7 +219,7 @@ export class Reservation implements AllocationHolder, ResponseReader {
 
   #countChild(change: number): void {
     this.#childCount += change;
-    assert(this.#childCount >= 0, '[G1] each part of a stream is released once');
+    assert(this.#childCount >= 0, '[G1] each child reservation of a stream must be released only once');
     if (this.#state === 'standing') this.#updatePoolState();
   }
 

@@ -158,7 +158,7 @@ export class UnreadResponses {
 
   #drop(reader: ResponseReader): void {
     this.evictions += 1;
-    const reason = `too many unread responses: this member's heap allows ${this.limit} bytes for all callers`;
+    const reason = `too many unread responses: this member's heap allows ${this.limit} bytes across all clients`;
     this.#onDrop?.(reason);
     reader.drop(reason);
   }

@@ -18,7 +18,8 @@ export function backupProblems(views: readonly MemberBackupStatus[]): readonly P
     problems.push({
       title: `no backup settings at ${without.join(', ')}`,
       remedy:
-        'nothing is uploaded while such a member is the leader; use the same QUORATE_BACKUP_* settings on all members',
+        'nothing is backed up while a member without backup settings is the leader; ' +
+        'use the same QUORATE_BACKUP_* settings on all members',
     });
   }
 

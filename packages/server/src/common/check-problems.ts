@@ -24,6 +24,7 @@ export function checkProblems({ result, members, differing, stopped }: CheckStat
       remedy:
         member.id === stopped
           ? `it is stopped for repair (${MEMBER_DIFFERS_PAGE})`
-          : `it refuses requests, and is repaired once the cluster can spare it and has no alarm (${MEMBER_DIFFERS_PAGE})`,
+          : 'it refuses requests, and will be repaired once the other members can form a quorum without it ' +
+            `and no alarm is active (${MEMBER_DIFFERS_PAGE})`,
     }));
 }

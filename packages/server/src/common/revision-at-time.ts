@@ -23,7 +23,8 @@ export function revisionAtTime(
   const earliestMs = dates?.earliestMs;
   if (dates === undefined || earliestMs === undefined) {
     const message =
-      'this cluster has no dates of revisions yet; they are recorded from cluster version 6, once all members run release 0.6.0';
+      'no dates of revisions have been recorded yet: recording starts at cluster version 6, ' +
+      'once all members run release 0.6.0 or later';
     return { error: 'no-dates', message };
   }
 
@@ -31,7 +32,9 @@ export function revisionAtTime(
   // Revision timestamps never decrease, so a clock that was ahead also affects the changes made after its correction.
   const nextMs = revision === undefined ? earliestMs : revision < latest ? dates.dateOf(revision + 1) : undefined;
   if (nextMs !== undefined && nextMs > Date.now() + CLOCK_AHEAD_MS_MAX) {
-    const message = `changes are dated ${new Date(nextMs).toISOString()}, which is in the future, so a member's clock is or was wrong`;
+    const message =
+      `some changes have a timestamp in the future (${new Date(nextMs).toISOString()}), ` +
+      "so a member's clock is or was wrong";
     return { error: 'wrong-clock', message };
   }
 

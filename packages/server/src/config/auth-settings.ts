@@ -22,25 +22,27 @@ export const authSettings: { readonly [K in keyof AuthConfig]: Setting<NonNullab
   rootPassword: setting(
     'QUORATE_ROOT_PASSWORD',
     text('one line of at most 1024 characters', /^\P{Cc}{1,1024}$/u),
-    'initial password for the root user; enables authentication before any client is served',
+    'initial password for the root user; setting it enables authentication before any client is served',
     { secret: true, etcd: 'refused' },
   ),
   rootCertificate: setting(
     'QUORATE_ROOT_CERTIFICATE',
     boolean,
-    'authenticate root by a client certificate with the common name root; enables authentication before any client is served',
+    'enable authentication before serving any client, ' +
+      'and let root log in with a client certificate whose common name is "root"',
     { default: false, etcd: 'refused' },
   ),
   authToken: setting(
     'QUORATE_AUTH_TOKEN',
     text('simple, or jwt,sign-method=ES256,pub-key=FILE,priv-key=FILE,ttl=10m', TOKENS),
-    'type of authentication token: simple (signed by the cluster) or jwt,… (JSON Web Tokens signed with your own keys)',
+    'type of authentication token: "simple" (signed by the cluster) ' +
+      'or "jwt,OPTIONS" (JSON Web Tokens signed with your own keys)',
     { default: 'simple', etcd: '--auth-token' },
   ),
   authTokenTtlMs: setting(
     'QUORATE_AUTH_TOKEN_TTL',
     duration(1000, 365 * 24 * HOUR_MS),
-    'lifetime of a simple token, counted from login and renewed on each use',
+    'how long an authentication token of type "simple" stays valid after login or its most recent use',
     { default: HOUR_MS, etcd: '--auth-token-ttl' },
   ),
   passwordBytesMin: setting(
@@ -55,7 +57,7 @@ export const authSettings: { readonly [K in keyof AuthConfig]: Setting<NonNullab
   auditLog: setting(
     'QUORATE_AUDIT_LOG',
     text('a file path, or stderr', /^(?!(["'`]).*\1$)\P{Cc}+$/u),
-    'audit log file, which records changes and denied requests as JSON lines; use stderr to write them to the server log',
+    'file in which to record changes and denied requests as JSON lines, or "stderr" to use the server log',
     { live: true, etcd: 'ignored' },
   ),
   userRequestsPerSecond: setting(

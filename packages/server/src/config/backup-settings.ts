@@ -54,8 +54,8 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
   backupKeyFile: setting(
     'QUORATE_BACKUP_KEY_FILE',
     file,
-    'file of backup encryption keys, one per line (the first encrypts, any can decrypt), ' +
-      'or `none` to disable encryption; required for S3',
+    'file containing backup encryption keys, one per line, or `none` to disable encryption (must be set for S3). ' +
+      'The first key encrypts new backups, and all keys can decrypt',
   ),
   backupKeepMs: setting(
     'QUORATE_BACKUP_KEEP',
@@ -68,14 +68,14 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
   backupIntervalMs: setting(
     'QUORATE_BACKUP_INTERVAL',
     duration(100, 3_600_000),
-    'interval between backup uploads; a longer interval makes fewer requests but puts more writes at risk',
+    'interval between backup uploads; a longer interval means fewer requests, but more recent writes can be lost',
     { default: 1_000 },
   ),
   restore: setting(
     'QUORATE_RESTORE',
     choice('never', 'if-empty', 'required'),
-    'when to restore the latest backup instead of bootstrapping an empty cluster: never, ' +
-      'if-empty (restore if a backup exists) or required (wait until one exists); safe to leave enabled',
+    'whether a new cluster starts from the latest backup: "never", "if-empty" (restore if a backup exists) ' +
+      'or "required" (wait until a backup exists). Safe to leave enabled',
     { default: 'never', option: 'restore' },
   ),
   backupS3Endpoint: setting(
@@ -148,7 +148,7 @@ export function checkBackupRelations(
   const { backupUrl, backupKeyFile, backupS3AccessKeyId: id, backupS3SecretAccessKey: secret } = config;
   if (backupUrl === undefined) {
     if ((config.restore ?? 'never') !== 'never' && 'backupUrl' in config) {
-      errors.push(`QUORATE_RESTORE ${config.restore} requires QUORATE_BACKUP_URL`);
+      errors.push(`QUORATE_RESTORE=${config.restore} requires QUORATE_BACKUP_URL`);
     }
     if ((backupKeyFile ?? config.backupS3Endpoint ?? id ?? config.backupS3CredentialsFile) !== undefined) {
       warnings.push('no backup is taken, because QUORATE_BACKUP_URL is not set');

@@ -16,8 +16,8 @@ export const checkSettings: { readonly [K in keyof CheckConfig]: Setting<CheckCo
   checkIntervalMs: setting(
     'QUORATE_CHECK_INTERVAL',
     duration(0, 1000 * CHECK_INTERVAL_MS),
-    'interval at which the leader checks that all members have the same data; if 0, ' +
-      'checks run only on request, around snapshot transfers and after a repair',
+    'interval at which the leader checks that all members have the same data; 0 disables periodic checks ' +
+      '(checks still run on request, for snapshot transfers and after repairs)',
     { default: CHECK_INTERVAL_MS, option: 'checkIntervalMs' },
   ),
   checkAtStart: setting(
@@ -29,15 +29,15 @@ export const checkSettings: { readonly [K in keyof CheckConfig]: Setting<CheckCo
   repair: setting(
     'QUORATE_REPAIR',
     boolean,
-    "automatically repair this member if its data differs from the majority's or is found damaged at " +
-      'startup, by moving its files aside and fetching the data from other members',
+    "automatically replace this member's data with a copy from the cluster if it differs from the majority's " +
+      'or is found damaged at startup; the old files are moved aside',
     { default: true, option: 'repair' },
   ),
   fileCheckMs: setting(
     'QUORATE_FILE_CHECK_INTERVAL',
     duration(0, 21 * DAY_MS),
-    "interval between integrity checks of this member's files; damaged files are replaced by a new snapshot; " +
-      '0 disables the checks, but deleted files are still detected',
+    "how often to check this member's files for corruption and replace damaged files with a new snapshot; " +
+      '0 disables the check (deleted files are always detected)',
     { default: DAY_MS, option: 'fileCheckMs' },
   ),
 };

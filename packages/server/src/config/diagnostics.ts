@@ -68,7 +68,7 @@ export function reportMistypedSecuritySettings(
     const meant = value === '' ? undefined : unset.find((name) => lettersOf(name) === lettersOf(variable));
     if (meant !== undefined) {
       errors.push(
-        `environment: ${meant} is not set, but a variable that differs only in case or punctuation is: correct its name`,
+        `environment: ${meant} is not set and appears to be misspelt: correct the case or punctuation of the variable name`,
       );
     }
 
@@ -92,7 +92,7 @@ export function reportMistypedSecuritySettings(
 }
 
 function misspelledMessage(name: string): string {
-  return `${name} is not set, but a similarly named variable is: correct the spelling, or remove the variable`;
+  return `${name} is not set and appears to be misspelt: rename or remove the variable`;
 }
 
 /** Reports a secret that looks like a placeholder, and returns whether it must be refused as a new secret. */

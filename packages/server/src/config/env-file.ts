@@ -68,7 +68,7 @@ export function parseEnvFile(content: string): EnvFile {
     } else {
       const assignment = assignmentAt(lines, index);
       if (typeof assignment === 'string') {
-        errors.push(`line ${line}${assignment}; allowed: ${ALLOWED}`);
+        errors.push(`line ${line}${assignment} (expected ${ALLOWED})`);
         continue;
       }
 

@@ -16,7 +16,8 @@ const NO_BOOTSTRAP_OR_JOIN =
   'QUORATE_BOOTSTRAP is required unless QUORATE_BOOTSTRAP_EXPECT or QUORATE_JOIN is set: ' +
   'a member with a peer address must bootstrap a cluster or join one';
 const NO_PEER_ADDRESS =
-  'QUORATE_PEER_LISTEN is required: a member that bootstraps or joins a cluster needs a host:port for the other members, such as localhost:21001';
+  'QUORATE_PEER_LISTEN is required: to bootstrap or join a cluster, set it to the address on which this member ' +
+  'listens for other members, such as localhost:21001';
 
 /** Returns an error for each setting that is missing. */
 export function missingSettings(values: Values): readonly string[] {

@@ -130,8 +130,8 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   shutdownTimeoutMs: setting(
     'SERVER_SHUTDOWN_TIMEOUT',
     duration(0, HOUR_MS),
-    'time allowed for a graceful shutdown to transfer leadership and finish requests; ' +
-      'an unresponsive disk is always given at least 2s',
+    'maximum time to transfer leadership and finish requests during a graceful shutdown; ' +
+      'pending disk operations get at least 2s regardless of this value',
     { default: 5000, etcd: 'ignored' },
   ),
   requestTimeoutMs: setting(
@@ -158,7 +158,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   keysMax: setting(
     'SERVICE_MAX_MAP_SIZE',
     integer('keys', 1, 1_000_000_000),
-    'maximum number of keys in the store before the key API (/key) rejects new ones; keys created through any API count',
+    'maximum total number of keys in the store, however they were created; enforced only by the key API (/key)',
     { default: 1000, live: true, etcd: 'ignored' },
   ),
   raftLeader: setting(
@@ -198,21 +198,21 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   expect: setting(
     'QUORATE_EXPECT',
     integer('members', 1, 9),
-    'number of members that bootstrap the cluster together; each must have the same --join list, containing all of them',
+    'number of members required to bootstrap a new cluster; list all of them in --join on every member',
     { flag: 'bootstrap-expect', etcd: '--initial-cluster' },
   ),
   rejoin: setting(
     'QUORATE_REJOIN',
     boolean,
-    'rejoin the cluster at startup if this member was removed for being absent or by `member remove ' +
-      '--rejoin`; the old data is kept in <directory>.removed',
+    'rejoin the cluster at startup if this member was removed automatically or with `member remove --rejoin`; ' +
+      'its old data is moved to <directory>.removed',
     { default: false, etcd: 'ignored' },
   ),
   removeAbsentAfterMs: setting(
     'QUORATE_REMOVE_ABSENT_AFTER',
     duration(1000, 1000 * HOUR_MS),
-    'automatically remove members that the leader has not heard from for this long, such as 10m; ' +
-      'always keeps QUORATE_BOOTSTRAP_EXPECT voters (at least 3)',
+    'automatically remove members that have been unreachable for this long, such as 10m; ' +
+      'never reduces the number of voters below 3 or below --bootstrap-expect',
     { etcd: 'ignored' },
   ),
   raftTimeoutMs: setting(
@@ -258,8 +258,8 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   electionPriority: setting(
     'QUORATE_ELECTION_PRIORITY',
     { ...integer('', 1, 255), allowed: 'a whole number from 1 to 255' },
-    'leadership priority of this member; the leader hands over to a member with a higher value; ' +
-      'use 1 for a member that should lead only as a last resort',
+    'leadership priority of this member; the leader transfers leadership to a member with a higher priority ' +
+      '(use 1 for a member that should lead only as a last resort)',
     { default: 100, option: 'priority', etcd: 'ignored' },
   ),
   snapshotLogBytesMin: setting(
@@ -281,8 +281,8 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   awaitDisk: setting(
     'QUORATE_AWAIT_DISK',
     choice('brief', 'never'),
-    'whether the main thread may block on log writes: brief (under light load on a fast disk; ' +
-      'lowers latency, but a hung disk stalls the process) or never (always write on background threads)',
+    'whether log writes may block the main thread: "brief" (only under light load on a fast disk) or "never". ' +
+      'Blocking lowers latency, but a hung disk then stalls the whole process',
     { default: 'brief', option: 'awaitDisk' },
   ),
   clusterVersionMax: setting(
@@ -302,7 +302,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   txnOperationsMax: setting(
     'QUORATE_TXN_OPERATIONS_MAX',
     integer('operations', 128, 16_384),
-    'maximum number of conditions per transaction, and of operations per transaction branch',
+    'maximum number of conditions in a transaction, and maximum number of operations in each of its branches',
     { default: 1_024, etcd: '--max-txn-ops' },
   ),
   userLeasesMax: setting(
@@ -315,7 +315,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   bodyBytesMax: setting(
     'QUORATE_HTTP_BODY_MAX_BYTES',
     size(1024, 64 * MEBIBYTE),
-    'maximum request body size; larger requests get HTTP 413; does not apply to the etcd API under /v3/',
+    'maximum HTTP request body size, except for the etcd API under /v3/; larger requests get HTTP 413',
     { default: 1.5 * MEBIBYTE, live: true, etcd: 'ignored' },
   ),
   requestsMax: setting(
@@ -340,8 +340,8 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   hosts: setting(
     'QUORATE_HTTP_HOSTS',
     hostList,
-    'comma-separated additional host names for this server, or * for any; ' +
-      'non-TLS requests for other hosts are rejected (default: only requests from browsers are checked)',
+    'additional host names to accept in the Host header of non-TLS requests, comma-separated, or * for any. ' +
+      'If unset, the Host header is checked only for requests from browsers',
     { etcd: '--host-whitelist' },
   ),
   ...tlsSettings,
@@ -359,13 +359,13 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   slowApplyMs: setting(
     'QUORATE_SLOW_APPLY',
     duration(0, HOUR_MS),
-    'log requests whose apply or read phase takes longer than this; 0 disables this threshold',
+    'log requests that spend longer than this reading or updating the store; 0 disables this threshold',
     { default: 100, live: true, etcd: '--warning-apply-duration' },
   ),
   diskTimeoutMs: setting(
     'QUORATE_DISK_TIMEOUT',
     duration(100, HOUR_MS),
-    'log disk operations in the data directory that take longer than this, and fail /readyz until they finish',
+    'time after which a pending disk operation is logged as stalled; /readyz fails until the operation completes',
     { default: 10_000, option: 'diskTimeoutMs' },
   ),
   settingsFile: setting(

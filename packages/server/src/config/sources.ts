@@ -82,7 +82,7 @@ export function readEnvFile(
   try {
     content = sources.readFile(path);
   } catch (error) {
-    errors.push(`${label} ${path}: cannot be read: ${messageOf(error)}`);
+    errors.push(`cannot read ${label} ${path}: ${messageOf(error)}`);
   }
   if (content === undefined) {
     if (sources.envFile !== undefined && errors.length === 0) errors.push(`${label} ${path}: no such file`);
@@ -198,7 +198,9 @@ function reportEmpty(
   const { isCommentedOut = false } = file.overriding?.values.get(empty) ?? file.values.get(empty) ?? {};
   if (!setting.secret || (setting.mayBeEmpty && !isCommentedOut)) {
     warnings.push(`${empty} is empty, and counts as not set`);
-  } else errors.push(`${empty} is empty: remove it, or put quotes around a value that begins with #`);
+  } else {
+    errors.push(`${empty} is empty: set a value or remove the variable (a value that begins with # must be quoted)`);
+  }
 }
 
 /**

@@ -43,8 +43,7 @@ export function strayDirectoryErrors(
   const imageDir = IMAGE_DEFAULTS[settings.raftStoreDir.variable] ?? '';
   if (memberIn(imageDir) !== name || memberIn(dir) !== undefined) return [];
   return [
-    'the variable QUORATE_DATA_DIR points to a directory without a store, ' +
-      `but this member has one in ${imageDir}: remove the variable to use that store, ` +
-      `or move ${imageDir} aside to start empty`,
+    `QUORATE_DATA_DIR points to a directory without a store, but this member already has data in ${imageDir}: ` +
+      `unset the variable to use that data, or move ${imageDir} aside to start with an empty store`,
   ];
 }

@@ -94,7 +94,7 @@ export async function* decodeLines(source: AsyncIterable<Uint8Array>): AsyncGene
     begun = [];
     begunBytes = 0;
     number += 1;
-    if (!isUtf8(bytes)) throw new TextFileError(`is not UTF-8 in line ${number}: ${SAVE_AS_UTF8}`);
+    if (!isUtf8(bytes)) throw new TextFileError(`contains invalid UTF-8 on line ${number}: ${SAVE_AS_UTF8}`);
     // Any line may begin with a byte order mark, because people concatenate files.
     return bytes.toString().replace(/^\ufeff|\r$/g, '');
   };
@@ -109,7 +109,7 @@ export async function* decodeLines(source: AsyncIterable<Uint8Array>): AsyncGene
     if (from < piece.length) begun.push(piece.subarray(from));
     begunBytes += piece.length - from;
     if (begunBytes > LINE_BYTES_MAX) {
-      throw new TextFileError(`has more than ${LINE_BYTES_MAX} bytes in line ${number + 1}`);
+      throw new TextFileError(`exceeds the maximum line length of ${LINE_BYTES_MAX} bytes on line ${number + 1}`);
     }
   }
 

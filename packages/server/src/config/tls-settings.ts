@@ -77,8 +77,8 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
   tlsPlain: setting(
     'QUORATE_TLS_PLAIN',
     choice('refused', 'probes', 'allowed'),
-    'policy for clients without TLS: refused, probes (serve only /livez, /readyz, ' +
-      '/health and /metrics) or allowed (while migrating to TLS)',
+    'how to treat clients that connect without TLS: "refused", "probes" (serve only /livez, /readyz, ' +
+      '/health and /metrics) or "allowed" (useful while migrating to TLS)',
     { default: 'refused', etcd: '--listen-client-urls' },
   ),
   tlsAuto: setting(
@@ -144,7 +144,7 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
   peerTlsPlain: setting(
     'QUORATE_PEER_TLS_PLAIN',
     choice('refused', 'allowed'),
-    'policy for peer connections without TLS: refused or allowed (while migrating a running cluster to TLS)',
+    'how to treat peers that connect without TLS: "refused" or "allowed" (useful while migrating a running cluster to TLS)',
     { default: 'refused', etcd: '--listen-peer-urls' },
   ),
   joinToken: setting(
@@ -158,7 +158,7 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
     'QUORATE_JOIN_TOKEN_PROOF',
     choice('required', 'optional'),
     'whether peer connections must authenticate with the join token: ' +
-      'required or optional (while changing the token in a running cluster)',
+      '"required" or "optional" (useful while changing the token in a running cluster)',
     { default: 'required', etcd: 'ignored' },
   ),
 };

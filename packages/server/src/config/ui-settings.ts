@@ -32,8 +32,8 @@ export const uiSettings: { readonly [K in keyof UiConfig]: Setting<NonNullable<U
   ui: setting(
     'QUORATE_UI',
     choice('on', 'read-only', 'off'),
-    'mode of the web page at /ui/: on, read-only or off (default: ' +
-      'on if the server listens only on loopback or authentication is enabled, otherwise read-only)',
+    'access mode of the web UI at /ui/: "on", "read-only" or "off" (default: ' +
+      '"on" if the server listens only on loopback or authentication is enabled, otherwise "read-only")',
   ),
   uiName: setting(
     'QUORATE_UI_NAME',

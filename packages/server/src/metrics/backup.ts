@@ -16,7 +16,7 @@ export const BACKUP_ROWS: readonly MetricRow<BackupStatus>[] = [
   [
     'quorate_backup_healthy',
     'gauge',
-    'Whether writes are being uploaded. If not, `quorate status` gives the reason.',
+    'Whether writes are being uploaded to the backup. If not, `quorate status` shows the reason.',
     ({ state }) => Number(state === 'ok'),
   ],
   [

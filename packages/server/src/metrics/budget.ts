@@ -18,11 +18,17 @@ export const BUDGET_ROWS: readonly MetricRow<Budget>[] = [
   [
     'quorate_budget_used',
     'gauge',
-    'Current usage of each resource budgeted for clients.',
+    'Current client usage of each limited resource, such as memory or connections.',
     perResource('used'),
     ['resource'],
   ],
-  ['quorate_budget_limit', 'gauge', 'Limit on each resource budgeted for clients.', perResource('limit'), ['resource']],
+  [
+    'quorate_budget_limit',
+    'gauge',
+    'Maximum client usage allowed for each limited resource, such as memory or connections.',
+    perResource('limit'),
+    ['resource'],
+  ],
   [
     'quorate_budget_refusals_total',
     'counter',

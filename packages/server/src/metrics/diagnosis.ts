@@ -18,7 +18,7 @@ export const DIAGNOSIS_ROWS: readonly MetricRow<Diagnosis>[] = [
   [
     'quorate_disk_hang_seconds',
     'gauge',
-    'Age of an operation on the data directory that has exceeded QUORATE_DISK_TIMEOUT; 0 if there is none.',
+    'How long a stalled disk operation has been running; 0 unless it has exceeded QUORATE_DISK_TIMEOUT.',
     (source) => (source.diskHang()?.milliseconds ?? 0) / 1000,
   ],
   [

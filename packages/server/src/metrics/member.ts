@@ -66,8 +66,7 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'etcd_mvcc_db_total_size_in_use_in_bytes',
     'gauge',
-    'The same as etcd_mvcc_db_total_size_in_bytes: history counts as in use, ' +
-      'and compaction frees memory without defragmentation.',
+    'The same as etcd_mvcc_db_total_size_in_bytes, because the store has no unused space to defragment.',
     ({ status: s }) => s.storeBytes,
   ],
   ['quorate_history_size_bytes', 'gauge', 'Memory used only by old revisions.', ({ status: s }) => s.historyBytes],
@@ -144,14 +143,14 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'etcd_network_peer_sent_bytes_total',
     'counter',
-    'Bytes sent, by receiving member.',
+    'Bytes sent to each peer.',
     ({ metrics: m }) => perMember('To', m.peerBytesSent),
     ['To'],
   ],
   [
     'etcd_network_peer_received_bytes_total',
     'counter',
-    'Bytes received, by sending member.',
+    'Bytes received from each peer.',
     ({ metrics: m }) => perMember('From', m.peerBytesReceived),
     ['From'],
   ],

@@ -178,7 +178,7 @@ export const PEER_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'etcd_network_snapshot_send_success',
     'counter',
-    'Snapshots sent, by member.',
+    'Snapshots sent to each peer.',
     perPeer((peer) => peer.snapshotsSent),
     ['To'],
   ],
@@ -192,7 +192,7 @@ export const PEER_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'etcd_network_snapshot_receive_success',
     'counter',
-    'Snapshots received, by sending member.',
+    'Snapshots received from each peer.',
     perPeer((peer) => peer.snapshotsReceived, 'From'),
     ['From'],
   ],

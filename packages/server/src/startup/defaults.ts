@@ -30,7 +30,9 @@ export async function startWithDefaults(
   etcdOptions?: EtcdOptions,
 ): Promise<RunningServer> {
   if (!isObject(config) || typeof config.serverAddress !== 'string') {
-    throw invalidArgument('startServer() expects the `config` property of the result of parseConfig()');
+    throw invalidArgument(
+      'startServer() expects a config object: pass the `config` property of the result of parseConfig()',
+    );
   }
   const modules = {
     ...given,
@@ -79,7 +81,7 @@ function hasIpv6(): Promise<boolean> {
 
 function refuse(): Promise<JoinResult> {
   const reason =
-    'the data directory is empty, QUORATE_BOOTSTRAP is false and QUORATE_JOIN is not set: ' +
-    'set one of them to bootstrap or join a cluster, or pass --bootstrap or --join';
+    'the data directory is empty, and this member is not configured to bootstrap or join a cluster: ' +
+    'set QUORATE_BOOTSTRAP=true (--bootstrap) or QUORATE_JOIN (--join)';
   return Promise.reject(new Error(reason));
 }

@@ -23,7 +23,7 @@ const STATUS_TIMEOUT_MS = 2_000;
 const COPIED_DIRECTORY_ADVICE =
   'If not, two processes are running on copies of one data directory: stop one of them, ' +
   'and restart it with an empty directory and a unique name';
-const MOVED_MEMBER_ADVICE = `nothing to do if it has moved. ${COPIED_DIRECTORY_ADVICE}`;
+const MOVED_MEMBER_ADVICE = `no action is needed if the member has moved. ${COPIED_DIRECTORY_ADVICE}`;
 const MORE_MEMORY = 'raise QUORATE_QUOTA (--quota, or --quota-backend-bytes of quorate-etcd)';
 const MORE_HEAP =
   'increase the JavaScript heap available for keys and leases (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';

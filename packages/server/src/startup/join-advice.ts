@@ -11,8 +11,8 @@ interface JoinSettings {
 }
 
 const LEADERLESS_ADVICE =
-  'another member has the data of a cluster without a leader: start the other members of that cluster. ' +
-  'If most have lost their data, see docs/operating/emergencies/lost-majority.md. ' +
+  'a peer already belongs to a cluster, but that cluster has no leader: start its remaining members. ' +
+  'If most of them have lost their data, see docs/operating/emergencies/lost-majority.md. ' +
   'To discard all data and start over, stop all members and empty every data directory';
 
 const portOf = (address: string): number | undefined => parseAddress(address)?.port;
@@ -40,8 +40,8 @@ export function joinAdvice(
 
   if (probeResults.some(({ isTlsMismatch }) => isTlsMismatch)) {
     return (
-      'start all members with --tls-dir, using files from a single `quorate certificates` run that lists every ' +
-      '--join host with --host'
+      'run `quorate certificates` once, with --host for every host in --join, ' +
+      'and start all members with --tls-dir pointing to the resulting files'
     );
   }
   if (probeResults.some(({ kind, reason }) => kind === 'member' && reason.includes('no leader'))) {
@@ -58,7 +58,7 @@ export function joinAdvice(
         ? ''
         : `. If it listens only on another address, start it with --listen 0.0.0.0:${portOf(remote)}`;
     const cure = has('silent')
-      ? 'check the spelling, that the machine is up, and that no firewall blocks the port'
+      ? 'check the spelling of the address, and make sure that the machine is up and no firewall blocks the port'
       : `start that member, or correct --join${listen}`;
     return `${own}no member responds at ${unreached.join(', ')}: ${cure}`;
   }

@@ -155,7 +155,9 @@ async function joinWithRetries(
         log.info({ via: address, clusterId: attempt.result.clusterId, memberId: attempt.result.memberId }, 'joined');
         return attempt.result;
       }
-      if (attempt.kind === 'refused') throw new JoinError(`joining was refused: ${attempt.reason}`);
+      if (attempt.kind === 'refused') {
+        throw new JoinError(`the request to join the cluster was refused: ${attempt.reason}`);
+      }
       responses[position] = attempt;
     }
 
@@ -189,7 +191,7 @@ async function joinWithRetries(
       const advice = options.advice ?? joinAdvice(request, options, responses);
       const cause = reasons.join('; ') || 'all join addresses point to this member itself';
       throw new JoinError(
-        `could not join within SERVICE_RAFT_TIMEOUT: ${cause}${advice === undefined ? '' : `; ${advice}`}`,
+        `could not join within the time limit (SERVICE_RAFT_TIMEOUT): ${cause}${advice === undefined ? '' : `; ${advice}`}`,
       );
     }
 

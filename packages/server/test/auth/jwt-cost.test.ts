@@ -38,5 +38,5 @@ test('a JWT with an invalid signature is not parsed', (t) => {
 
 test('a public key is rejected as an HMAC secret', () => {
   const options = { method: 'HS256', ttlMs: 60_000, publicKey: keys().publicKey, privateKey: undefined };
-  assert.throws(() => new Jwt(options), /a public key would let anyone sign tokens/);
+  assert.throws(() => new Jwt(options), /a public key, which would let anyone sign tokens/);
 });

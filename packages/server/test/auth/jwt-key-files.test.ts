@@ -27,5 +27,5 @@ test('JWT key files are decoded as text, but HMAC secret files are read verbatim
   assert.deepEqual((await load('HS256', utf16)).privateKey, utf16);
   await assert.rejects(load('ES256', privateKey.export({ type: 'pkcs8', format: 'der' })), /key is not in PEM format/);
   const locked = privateKey.export({ type: 'pkcs8', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'secret' });
-  await assert.rejects(load('ES256', locked), /key has a passphrase/);
+  await assert.rejects(load('ES256', locked), /key is encrypted with a passphrase/);
 });

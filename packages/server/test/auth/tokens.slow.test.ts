@@ -132,9 +132,6 @@ describe('a JSON Web Token', () => {
   });
 
   it('requires an HMAC secret of at least 32 bytes', () => {
-    assert.throws(
-      () => new Jwt({ ...options, publicKey: secret.subarray(1) }),
-      /at least 32 bytes, but this one has 31/u,
-    );
+    assert.throws(() => new Jwt({ ...options, publicKey: secret.subarray(1) }), /at least 32 bytes, but got 31/u);
   });
 });

@@ -133,7 +133,9 @@ test('a partially received message times out, but an idle stream does not', asyn
   });
   stream.write(Buffer.from([0, 0, 0, 0, 9, 1]));
   const [[headers], { error }] = await Promise.all([once(stream, 'response'), begun.next()]);
-  for (const text of [headers['grpc-message'], error.message]) assert.match(text, /ROUTER_REQUEST_TIMEOUT allows 1 ms/);
+  for (const text of [headers['grpc-message'], error.message]) {
+    assert.match(text, /the limit is 1 ms \(ROUTER_REQUEST_TIMEOUT\)/);
+  }
   await server.member.kv.put('a', '1');
   assert.equal((await idle.next()).result.events.length, 1);
   idle.request.destroy();

@@ -111,7 +111,7 @@ test('a join token that begins with # is never treated as unset', () => {
   assert.equal(accepted({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN="${token}"` }).joinToken, token);
   assert.match(refused({ env: { QUORATE_JOIN_TOKEN: '#short' } }).join(), /16 to 256/);
   const unquoted = refused({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN=${token}` }).join();
-  assert.match(unquoted, /^QUORATE_JOIN_TOKEN is empty: .*put quotes around/);
+  assert.match(unquoted, /^QUORATE_JOIN_TOKEN is empty: .*must be quoted/);
   assert.ok(!unquoted.includes(token));
   for (const unset of ['', ' # none yet']) {
     assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: unset } }).joinToken, undefined);
@@ -223,7 +223,7 @@ test('a missing .env is ignored, but a missing or unreadable --env-file is an er
       throw new Error('EISDIR');
     },
   });
-  assert.deepEqual(!broken.ok && broken.errors, ['--env-file folder: cannot be read: EISDIR']);
+  assert.deepEqual(!broken.ok && broken.errors, ['cannot read --env-file folder: EISDIR']);
 });
 
 test('all missing required settings are reported together with their flags', () => {
@@ -291,7 +291,7 @@ test('all configuration errors are reported together', () => {
 test('settings that conflict with each other are rejected', () => {
   assert.match(
     refused({ flags: { electionTimeoutMs: '400ms' } }).join(),
-    /QUORATE_ELECTION_TIMEOUT 400ms is too short: it must be at least 500ms, or 5 times QUORATE_HEARTBEAT_INTERVAL/,
+    /QUORATE_ELECTION_TIMEOUT 400ms is too short: it must be at least 500ms \(5 times QUORATE_HEARTBEAT_INTERVAL\)/,
   );
   assert.match(
     refused({ flags: { valueBytesMax: '1000000' } }).join(),
@@ -335,7 +335,7 @@ test('a misspelt security variable prevents startup unless the correctly spelt v
     ['QUORATE_ROOT_PW', 'QUORATE_ROOT_PASSWORD'],
     ['quorate_join_tokn', 'QUORATE_JOIN_TOKEN'],
   ] as const) {
-    const error = `${name} is not set, but a similarly named variable is: correct the spelling, or remove the variable`;
+    const error = `${name} is not set and appears to be misspelt: rename or remove the variable`;
     const results = [parse({ env: { [typo]: 'a secret' } }), parse({ file: `${SEED_FILE}${typo}=secret\n` })];
     assert.deepEqual(
       results.map((result) => !result.ok && result.errors),
@@ -376,14 +376,14 @@ test('unknown environment variables cause a warning only if they are clearly mea
 });
 
 test('a malformed line in an env file is reported with its line number', () => {
-  const allowed = 'allowed: NAME=value, NAME="value", a # comment, or a blank line';
+  const allowed = '(expected NAME=value, NAME="value", a # comment, or a blank line)';
   const unclosed = (quote: string): string =>
-    `.env line 2: the value of SERVER_ADDRESS begins with ${quote} but does not end with a matching quote; ${allowed}`;
+    `.env line 2: the value of SERVER_ADDRESS begins with ${quote} but does not end with a matching quote ${allowed}`;
   const cases: readonly (readonly [string, string])[] = [
-    ['garbage line', `.env line 2 is malformed; ${allowed}`],
-    ['SERVER_ADDRESS: localhost:9901', `.env line 2 is malformed; ${allowed}`],
-    ['=5', `.env line 2 is malformed; ${allowed}`],
-    ['SERVER ADDRESS=localhost:9901', `.env line 2 is malformed; ${allowed}`],
+    ['garbage line', `.env line 2 is malformed ${allowed}`],
+    ['SERVER_ADDRESS: localhost:9901', `.env line 2 is malformed ${allowed}`],
+    ['=5', `.env line 2 is malformed ${allowed}`],
+    ['SERVER ADDRESS=localhost:9901', `.env line 2 is malformed ${allowed}`],
     ['SERVER_ADDRESS="localhost:9901', unclosed('"')],
     ["SERVER_ADDRESS='localhost:9901", unclosed("'")],
     ['SERVER_ADDRESS="localhost:9901" x', unclosed('"')],

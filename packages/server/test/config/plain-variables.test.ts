@@ -101,7 +101,7 @@ test("QUORATE_DATA_DIR is rejected if it would abandon existing data in the Dock
   const env = { ...IMAGE, QUORATE_DATA_DIR: '/data', SERVICE_RAFT_NODE_ID: 'a' };
   const memberIn = (dir: string) => (dir === '/data/member' ? env.SERVICE_RAFT_NODE_ID : undefined);
   const result = parseConfig(sourcesOf({ env, memberIn }));
-  assert.match(result.ok ? '' : result.errors.join(), /this member has one in \/data\/member/);
+  assert.match(result.ok ? '' : result.errors.join(), /this member already has data in \/data\/member/);
   for (const given of [
     { memberIn: () => undefined },
     { memberIn: () => 'a' },
