@@ -50,8 +50,9 @@ async function withLockFile<T>(dir: string, work: () => Promise<T>): Promise<T> 
       if (code !== 'EEXIST') throw new Error(`cannot write to ${dir}: ${message}`, { cause });
     }
 
-    if (waitedMs >= LOCK_WAIT_MS)
+    if (waitedMs >= LOCK_WAIT_MS) {
       throw new Error(`another revocation is in progress; if that process is no longer running, delete ${lock}`);
+    }
     await delay(LOCK_RETRY_MS);
   }
 

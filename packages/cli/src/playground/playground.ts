@@ -71,8 +71,9 @@ export class Playground {
   async act(action: PlaygroundAction | { readonly kind: 'reset' }): Promise<void> {
     const finish = await this.#enqueue(async () => {
       if (action.kind === 'reset') return await this.#reset();
-      if (this.state.phase === 'starting')
+      if (this.state.phase === 'starting') {
         throw new ActionRefused('The cluster did not start. Click "Start afresh" to try again.');
+      }
       return await new Actions(this.#cluster, (text, why) => this.#announce('action', text, why)).run(action);
     });
     await finish?.();

@@ -85,8 +85,9 @@ export async function jobs(io: CliIo, name: string, options: JobsFlags): Promise
 export async function get(io: CliIo, name: string, id: string, options: ClientFlags): Promise<void> {
   const found = await withStore(io, options, (store) => store.queue(name).get(id));
   const job = found && printableJob(found);
-  if (job === undefined)
+  if (job === undefined) {
     throw new CliFailure(EXIT.notFound, `queue ${printable(name)} has no job with ID ${printable(id)}`);
+  }
 
   const fields = {
     id: job.id,

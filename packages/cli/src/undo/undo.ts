@@ -113,8 +113,9 @@ async function requireSameCluster(
   const problem = `${missing.length} keys may differ from their state at revision ${revision}`;
   if (isReplaced) throw new CliFailure(EXIT.failed, `the cluster has been restored or replaced, so ${problem}`);
   const causes = 'clients may have deleted the keys again, or the cluster may be unavailable or have lost writes';
-  if (raftTerm !== identity.raftTerm)
+  if (raftTerm !== identity.raftTerm) {
     throw new CliFailure(EXIT.failed, `a leader election occurred during the undo, and ${problem}: ${causes}`);
+  }
   // Only warn: queue workers may already have consumed the restored jobs.
   context.io.err(`quorate: warning: ${problem}: ${causes}\n`);
 }
