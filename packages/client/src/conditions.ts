@@ -13,7 +13,8 @@ export const when: Conditions = allWithClientErrors(storeWhen);
 /** Validates the transaction conditions that a caller passed, and returns a copy. */
 export const conditionsOf: Check<readonly Condition[]> = checks.listOf((name, value) => {
   const condition = checkAndCopyMessage(name, value, Compare);
-  if (condition.key.length === 0)
+  if (condition.key.length === 0) {
     throw invalidRequest(`${name} has no key; create the condition with the \`when\` helper`);
+  }
   return condition;
 }, 'a list of conditions created with `when`');
