@@ -87,7 +87,7 @@ describe('ticks', () => {
     assert.equal(cluster.theLeader.replica?.raft.term, term);
   });
 
-  it('that are overdue run before an idle follower handles an incoming frame', () => {
+  it('are caught up before an idle follower handles an incoming frame', () => {
     const cluster = new VirtualCluster(3);
     cluster.run(4 * ELECTION_MS);
     const follower = cluster.followers[0] ?? assert.fail();

@@ -108,7 +108,7 @@ describe('a large deletion', () => {
     assert.equal(follower.store.keyCount, 50);
   });
 
-  it('caused by revoking a lease removes all keys in one revision and notifies watchers', () => {
+  it('also works when it is triggered by revoking a lease', () => {
     const cluster = new VirtualCluster(3);
     const { theLeader: leader } = cluster;
     leader.grant(5n, 60);
@@ -165,7 +165,7 @@ describe("the heap limit on a command's output", () => {
     }
   });
 
-  it('is upheld across a batch of commands by delivering watch events between them', () => {
+  it('is not exceeded by a batch of commands, because watch events are delivered during the batch', () => {
     const cluster = new VirtualCluster(1);
     const leader = cluster.theLeader;
     const { store, replica } = leader;

@@ -153,7 +153,7 @@ describe('a member that is alone in its cluster', () => {
     );
   });
 
-  it('does not stop because of an unknown member until all configuration changes are applied', () => {
+  it('applies all pending configuration changes before it treats a peer as unknown', () => {
     assert.equal(reasonToStop(self, alone, { ...leading, role: 'candidate' }, [2]), undefined);
     assert.equal(reasonToStop(self, alone, { ...leading, term: 4 }, [2]), undefined);
     assert.equal(reasonToStop(self, alone, { ...leading, core: { pendingConfigIndex: 10 } }, [2]), undefined);

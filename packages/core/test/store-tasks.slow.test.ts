@@ -239,7 +239,7 @@ describe('a watch', () => {
     }
   });
 
-  it('is cancelled as compacted before its unread events fill the quota', () => {
+  it('is cancelled with a compaction error before its unread events fill the quota', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES, historyBytesMax: QUOTA_BYTES / 4 });
     const leader = cluster.theLeader;
     const sink = watchAll(leader, 0);

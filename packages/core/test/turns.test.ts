@@ -6,7 +6,7 @@ import { HEARTBEAT_MS, VirtualCluster } from './virtual-cluster.js';
 
 const HEARTBEATS = 50;
 
-test('an idle member runs a turn only to send or respond to a heartbeat', () => {
+test('an idle member does no work except to send or respond to heartbeats', () => {
   const cluster = new VirtualCluster(3);
   cluster.catchUp();
   cluster.run(10 * HEARTBEAT_MS);

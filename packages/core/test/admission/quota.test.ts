@@ -37,7 +37,7 @@ function verdict(options: QuotaOptions, store: Store): QuotaVerdict {
 }
 
 describe('the quota', () => {
-  it('counts long keys against the JavaScript heap, but not values', () => {
+  it('counts keys, but not values, towards the JavaScript heap limit', () => {
     const options = { quotaBytes: GiB, heapQuotaBytes: 500 * KiB };
     assert.equal(verdict(options, filled(400, true)), 'fits');
     assert.equal(verdict(options, filled(500, true)), 'full');

@@ -191,7 +191,7 @@ describe('small but expensive requests', () => {
   }
 
   for (const [name, write] of Object.entries(COSTLY)) {
-    it(`are applied only one or two per turn: ${name}`, () => {
+    it(`are applied in batches of only one or two: ${name}`, () => {
       const perTurn = name.startsWith('merges') ? 1 : 2;
       assert.deepEqual(turnsOf(filled(32 * MiB), times(10, write)), Array(10 / perTurn).fill(perTurn));
     });
@@ -209,7 +209,7 @@ describe('small but expensive requests', () => {
     });
   }
 
-  it('are spread over several turns: range deletes', () => {
+  it('are applied in batches of two: range deletes', () => {
     const cluster = filled(32 * MiB);
     const prefixes = ['a', 'b', 'c', 'd'];
     for (const prefix of prefixes) cluster.theLeader.ask(txn(many.map((put) => ({ ...put, key: prefix + put.key }))));

@@ -56,7 +56,7 @@ describe('a member that bootstraps alone', () => {
     [['self', 'member', 'empty'], 'never'],
   ];
   for (const [kinds, expected] of cases) {
-    it(`decides when to start from the probe results [${kinds.join(', ')}]: ${expected}`, () => {
+    it(`uses the probe results [${kinds.join(', ')}] to decide when to start: ${expected}`, () => {
       const findings = kinds.map((kind) => ({ kind }));
       const [early, late] = [false, true].map((isLastCall) =>
         mayBootstrap({ kind: 'alone', findings, isLastCall }, false),

@@ -37,7 +37,7 @@ async function reportsOf(dir: string, sliceMs: number): Promise<readonly Readonl
   return reports;
 }
 
-test('startup reports its progress in loading the snapshot and log only when it is slow', async (t) => {
+test('only a slow startup reports its progress in loading the snapshot and the log', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-progress-'));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   for (const snapshotLogBytesMin of [4e6, 1e9]) {

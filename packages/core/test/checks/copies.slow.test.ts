@@ -83,7 +83,7 @@ const AFTERWARDS: Readonly<Record<string, (cluster: Cluster, copy: VirtualMember
 };
 
 for (const [when, act] of Object.entries(AFTERWARDS)) {
-  test(`a corrupt leader and a follower with its snapshot do not outvote the healthy member ${when}`, () => {
+  test(`a corrupt leader and the follower that copied its state cannot outvote a healthy member ${when}`, () => {
     const cluster = shortLogged(3);
     const [copy, sound] = pair(cluster);
     check(cluster);
@@ -128,7 +128,7 @@ test('in a five-member cluster, a corrupt leader halts before it can send a snap
   assert.deepEqual([storedAt(lagging), cluster.halts], ['value', [`${bad.id} corrupt`]]);
 });
 
-test('a lagging follower can catch up during the CORRUPT alarm when the quorum depends on it', () => {
+test('a lagging follower that is needed for the quorum can catch up during the CORRUPT alarm', () => {
   const cluster = shortLogged(3);
   const leader = cluster.theLeader;
   const [lagging, other] = pair(cluster);
@@ -151,7 +151,7 @@ test("a lagging follower gets its snapshot even when the other follower's log wr
   assert.equal(leader.put('key', 'more').kind, 'put');
 });
 
-test('a member that received a snapshot counts as independent again after a consistency check passes', () => {
+test("a snapshot receiver's hash counts as an independent vote again after a consistency check passes", () => {
   const cluster = shortLogged(3);
   const [copy, other] = pair(cluster);
   outrun(cluster, copy);
@@ -321,7 +321,7 @@ const DAMAGES: Readonly<Record<string, (leader: VirtualMember) => void>> = {
 };
 
 for (const [what, damage] of Object.entries(DAMAGES)) {
-  test(`[V7] the last healthy member saves its state if ${what} differs in the leader's snapshot`, () => {
+  test(`[V7] a member saves a copy of its own state when ${what} differs in the leader's snapshot`, () => {
     const { cluster, last } = lastWitness(damage);
     startAll(cluster);
     assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');

@@ -182,7 +182,7 @@ describe('planAdd', () => {
     });
   }
 
-  it('refuses only changes that enlarge the member list once the list is at its size limit', () => {
+  it('refuses to enlarge a member list that has reached its size limit', () => {
     const view = cluster({ active: [1, 3] });
     view.directory.applyPublication({ id: 3, name: 'x'.repeat(MEMBER_LIST_FULL_BYTES) });
     const grown = [
@@ -266,7 +266,7 @@ describe('planAddByUrls', () => {
 });
 
 describe('planUpdate', () => {
-  it("sets a member's peer URLs, even when they are unchanged", () => {
+  it('accepts both new and unchanged peer URLs for a member', () => {
     const said = JSON.stringify({ id: 2, peerAddress: 'new:1', peerUrls: ['http://new:1'] });
     assert.equal(update(2, ['http://new:1']), said);
     assert.match(update(2, ['http://host2:1']), /host2:1/);

@@ -117,7 +117,7 @@ describe('election priorities', () => {
     assert.deepEqual(waits, [1, 2, 4, 8]);
   });
 
-  it('cause only one failed transfer to an idle member whose disk hangs', () => {
+  it("cause only one leadership transfer attempt when the preferred member's disk hangs", () => {
     const { cluster, a, c } = trio([100, 100, 200]);
     c.disk.hang();
     cluster.until(() => a.replica?.raft.transferee === c.id);

@@ -171,7 +171,7 @@ describe('ClientGate', () => {
     assert.equal(outcome, 'no-leader');
   });
 
-  it('stays closed until authentication is enabled, if authentication is required', () => {
+  it('with `isAuthRequired`, stays closed until authentication is enabled', () => {
     const trio = new Trio();
     const gate = new ClientGate(doorOf(trio.follower), { isAuthRequired: true });
     assert.equal(

@@ -80,7 +80,7 @@ describe('Reads', () => {
     assert.equal(reads.pending, 0);
   });
 
-  it('times out a read at its deadline, whether it is queued, sent or confirmed', () => {
+  it('times out queued, sent and confirmed reads at their deadline', () => {
     const { reads, contexts, answers, source } = setUp();
     const add = (): void => reads.add((result) => answers.push(result.ok ? 'served' : result.code), 10);
     add();

@@ -61,7 +61,7 @@ describe('a lease', () => {
     assert.deepEqual(refusal, { kind: 'error', code: 'lease-not-found' });
   });
 
-  it('is never seen as alive by the current leader after it was revoked', () => {
+  it('is never reported as alive by a new leader once it has been revoked', () => {
     let unaware = 0;
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = new VirtualCluster(3, {}, seed);

@@ -160,7 +160,7 @@ it('below cluster version 5, an outage does not count against TTLs', () => {
   assert.equal(cluster.theLeader.store.epochMs, 0);
 });
 
-it('the CORRUPT alarm can be cleared after an outage, even while it blocks the deletion of expired keys', () => {
+it('the CORRUPT alarm can still be cleared when keys have expired during an outage', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   putFor(member, 'key', MINUTE_MS);

@@ -19,7 +19,7 @@ function reopen(cluster: VirtualCluster, outageMs: number): VirtualMember {
 }
 
 // A member cannot tell a long outage from a clock that was corrected during a short one.
-test('an outage never expires a granted lease, whether it is empty or holds once() records', () => {
+test('an explicitly granted lease does not expire during a long outage', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   for (const lease of [1n, 2n]) member.grant(lease, 1_200);
