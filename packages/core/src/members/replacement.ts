@@ -28,8 +28,9 @@ export function planReplace(
   newId: MemberId,
 ): AddPlan {
   const { directory, config } = view;
-  if (!/^[\da-f]{32}$/.test(instance))
+  if (!/^[\da-f]{32}$/.test(instance)) {
     return refused('invalid-argument', 'the instance id must be 32 hexadecimal digits');
+  }
 
   const present = directory.get(id);
   if (present === undefined) {

@@ -371,9 +371,11 @@ export class AdminHandler {
       // Check that the update took effect. The member list ignores the update if another member has taken one of the
       // URLs in the meantime.
       const isTaken = publication.peerUrls !== undefined && publication.peerUrls.join(',') !== urls;
-      if (isTaken)
+      if (isTaken) {
         request.done(failure('member-exists', 'rejected', 'one of the peer URLs is already used by another member'));
-      else this.#succeed(request, publication.id);
+      } else {
+        this.#succeed(request, publication.id);
+      }
     };
     this.#deps.requests.propose(result.index, this.#proposalListener(request, result.term, applied));
   }
