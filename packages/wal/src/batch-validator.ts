@@ -87,8 +87,9 @@ export class BatchValidator {
     if (!(state.commit >= before.commit)) {
       assertionFailed(`commit index went backwards from ${before.commit} to ${state.commit}`);
     }
-    if (!(state.commit <= lastIndex))
+    if (!(state.commit <= lastIndex)) {
       assertionFailed(`commit index ${state.commit} is beyond the last log index ${lastIndex}`);
+    }
     const sameVote = state.term !== before.term || before.vote === 0 || state.vote === before.vote;
     if (!sameVote) assertionFailed(`vote changed from ${before.vote} to ${state.vote} in term ${state.term}`);
   }

@@ -107,13 +107,14 @@ export function readSnapshotHeader(platform: Platform, file: string, bytes: Uint
     throw new WalError('corrupt', file, 0, 'snapshot header damaged');
   }
   const config = decodeConfig(bytes, end);
-  if (config === undefined)
+  if (config === undefined) {
     throw new WalError(
       'corrupt',
       file,
       FIXED_BYTES,
       'the size of the cluster configuration does not match the header length',
     );
+  }
   return {
     ids: { clusterId: readU64(bytes, 16), memberId: readU64(bytes, 24) },
     metadata: { index: readU64(bytes, 32), term: readU64(bytes, 40), config },
