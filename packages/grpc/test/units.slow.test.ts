@@ -29,8 +29,8 @@ describe('grpc-timeout', () => {
   });
 });
 
-describe('exposes text and binary values but hides reserved headers', () => {
-  it('reads text, binary, repeated and joined values, and hides reserved headers', () => {
+describe('metadata', () => {
+  it('exposes text and binary values but hides reserved headers', () => {
     const metadata = new Metadata([
       ':path',
       '/x',
@@ -92,8 +92,8 @@ describe('exposes text and binary values but hides reserved headers', () => {
   });
 });
 
-describe('must each have a unique path of the form /service/method', () => {
-  it('require a unique path of the form /service/method', () => {
+describe('methods', () => {
+  it('must each have a unique path of the form /service/method', () => {
     const table = new MethodTable();
     table.add('/a.B/C', { kind: 'unary', handler: () => undefined });
     assert.throws(() => table.add('/a.B/C', { kind: 'unary', handler: () => undefined }), TypeError);
