@@ -148,7 +148,7 @@ export function checkBackupRelations(
   const { backupUrl, backupKeyFile, backupS3AccessKeyId: id, backupS3SecretAccessKey: secret } = config;
   if (backupUrl === undefined) {
     if ((config.restore ?? 'never') !== 'never' && 'backupUrl' in config) {
-      errors.push(`QUORATE_RESTORE=${config.restore} requires QUORATE_BACKUP_URL`);
+      errors.push(`QUORATE_RESTORE is "${config.restore}", which requires QUORATE_BACKUP_URL`);
     }
     if ((backupKeyFile ?? config.backupS3Endpoint ?? id ?? config.backupS3CredentialsFile) !== undefined) {
       warnings.push('no backup is taken, because QUORATE_BACKUP_URL is not set');

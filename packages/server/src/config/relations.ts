@@ -23,7 +23,7 @@ export function checkRelations(config: Partial<Config>, errors: string[], warnin
     if (electionTimeoutMs < leastMs) {
       errors.push(
         `QUORATE_ELECTION_TIMEOUT ${formatDurationMs(electionTimeoutMs)} is too short: it must be at least ` +
-          `${formatDurationMs(leastMs)} (${HEARTBEATS_PER_ELECTION_MIN} times QUORATE_HEARTBEAT_INTERVAL)`,
+          `${formatDurationMs(leastMs)}, which is ${HEARTBEATS_PER_ELECTION_MIN} times QUORATE_HEARTBEAT_INTERVAL`,
       );
     }
   }
@@ -38,8 +38,8 @@ export function checkRelations(config: Partial<Config>, errors: string[], warnin
     const least = JSON_BYTES_PER_BYTE_MAX * (keyBytesMax + valueBytesMax) + BODY_OVERHEAD_BYTES;
     if (bodyBytesMax < least) {
       errors.push(
-        `QUORATE_HTTP_BODY_MAX_BYTES ${bodyBytesMax} is too small: a request with a maximum-size key and value ` +
-          `(SERVICE_KEY_MAX_LEN, SERVICE_VAL_MAX_LEN) can take ${least} bytes as JSON`,
+        `QUORATE_HTTP_BODY_MAX_BYTES ${bodyBytesMax} is too small: a request with the largest key and value ` +
+          `allowed by SERVICE_KEY_MAX_LEN and SERVICE_VAL_MAX_LEN can take ${least} bytes as JSON`,
       );
     }
   }

@@ -43,7 +43,8 @@ export function strayDirectoryErrors(
   const imageDir = IMAGE_DEFAULTS[settings.raftStoreDir.variable] ?? '';
   if (memberIn(imageDir) !== name || memberIn(dir) !== undefined) return [];
   return [
-    `QUORATE_DATA_DIR points to a directory without a store, but this member already has data in ${imageDir}: ` +
+    'the variable QUORATE_DATA_DIR points to a directory without a store, ' +
+      `but this member already has data in ${imageDir}: ` +
       `unset the variable to use that data, or move ${imageDir} aside to start with an empty store`,
   ];
 }

@@ -291,7 +291,7 @@ test('all configuration errors are reported together', () => {
 test('settings that conflict with each other are rejected', () => {
   assert.match(
     refused({ flags: { electionTimeoutMs: '400ms' } }).join(),
-    /QUORATE_ELECTION_TIMEOUT 400ms is too short: it must be at least 500ms \(5 times QUORATE_HEARTBEAT_INTERVAL\)/,
+    /QUORATE_ELECTION_TIMEOUT 400ms is too short: it must be at least 500ms, which is 5 times QUORATE_HEARTBEAT_INTERVAL/,
   );
   assert.match(
     refused({ flags: { valueBytesMax: '1000000' } }).join(),
