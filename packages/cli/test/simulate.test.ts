@@ -15,5 +15,5 @@ test('simulate --check-history reads UTF-16 and rejects Latin-1 with a clear err
   assert.equal((await quorate(['simulate', '--check-history', file])).out, '1 operations on 1 keys: linearizable\n');
   writeFileSync(file, line, 'latin1');
   const { code, err } = await quorate(['simulate', '--check-history', file]);
-  assert.deepEqual([code, err], [2, `${file}: is not UTF-8 in line 1: save the file as UTF-8\n`]);
+  assert.deepEqual([code, err], [2, `${file}: contains invalid UTF-8 on line 1: save the file as UTF-8\n`]);
 });

@@ -189,7 +189,10 @@ it('backup restore writes nothing during a dry run or when validation fails', as
   assert.match(dry.out, /^dry run.*\n[^]*revision +4, raised/);
   assert.match(dry.err, /the backup ends at/);
   assert.match((await site.run('restore --latest --data-dir', site.at('old'))).err, /data directory is not empty/);
-  assert.match((await site.run('restore --at', '1d ago')).err, /does not reach back to .*the earliest moment is/);
+  assert.match(
+    (await site.run('restore --at', '1d ago')).err,
+    /does not reach back to .*the earliest restorable point is/,
+  );
   writeFileSync(site.at('other'), randomBytes(32).toString('hex'));
   for (const line of ['restore --latest', 'verify', 'list']) {
     const { code, err } = await site.run(line, '--key-file', site.at('other'));
@@ -304,7 +307,7 @@ it("backup commands detect that a stopped cluster's last log file is missing", a
   rmSync(path.join(site.bucket, site.files.findLast((name) => name.includes('log')) ?? ''));
   for (const line of ['restore --latest', 'list', 'verify']) {
     const { code, err } = await site.run(line);
-    assert.deepEqual([code, /existed according to the end-of-log marker/.test(err)], [1, true], err);
+    assert.deepEqual([code, /the end-of-log marker .* were written/.test(err)], [1, true], err);
   }
 });
 
@@ -374,7 +377,7 @@ it('backup restore --latest requires --timeline when --full names a backup from 
   assert.deepEqual([code, err.includes(`the earlier timeline ${old?.id} is not`)], [1, true]);
   await site.json(`verify --all --timeline ${current?.id}`);
   rmSync(path.join(site.bucket, full, 'done'));
-  assert.match((await site.run('verify --all')).err, /has no full backup, so none of its moments can be restored/);
+  assert.match((await site.run('verify --all')).err, /has no full backup, so it cannot be restored/);
 });
 
 it('a restore at startup causes no warning about lost writes if the old cluster stayed down', async (t) => {

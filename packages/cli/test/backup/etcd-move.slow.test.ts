@@ -273,8 +273,8 @@ it('setting an empty password locks the user out, as in etcd 3.7', async (t) => 
   await as(servers, '', async (client) => {
     for (const user of ['root', 'anna'] as const) await client.auth.addUser(user, PASSWORDS[user]);
     await client.auth.grantRole('root', 'root');
-    await assert.rejects(client.call(UserAdd, { name: 'bert', hashedPassword: 'JDJh' }), /send password/);
-    await assert.rejects(client.call(UserChangePassword, { name: 'root', hashedPassword: 'JDJh' }), /send password/);
+    await assert.rejects(client.call(UserAdd, { name: 'bert', hashedPassword: 'JDJh' }), /send "password"/);
+    await assert.rejects(client.call(UserChangePassword, { name: 'root', hashedPassword: 'JDJh' }), /send "password"/);
     await client.call(UserChangePassword, { name: 'anna' });
     await client.auth.enable();
     for (const password of ['', PASSWORDS.anna]) {

@@ -105,7 +105,7 @@ testModes('import rejects invalid input with a specific error', async (t, mode) 
   const line = '{"key":"city","value":"Zürich"}\n';
   const keyOnly = '{"key":"YQ==","create_revision":2,"mod_revision":2}';
   for (const [input, cause] of [
-    [Buffer.from(`\n${line}`, 'latin1'), /standard input is not UTF-8 in line 2: save the file as UTF-8/],
+    [Buffer.from(`\n${line}`, 'latin1'), /standard input contains invalid UTF-8 on line 2: save the file as UTF-8/],
     [Buffer.from(line, 'utf16le').subarray(0, 9), /begins as UTF-16, but is truncated/],
     [gzipSync(line), /is compressed with gzip/],
     ['city\nZürich\n', /line 1 is not in a supported format \(\{"key"/],

@@ -56,7 +56,7 @@ test('a member started with only --name, --data-dir and --listen can later be ex
   await Promise.all(members.map((member) => member.ready()));
   assert.equal(run(`get colour -e ${b}`).stdout, 'blue\n');
   assert.match(run(`get colour -e ${peerB} --timeout 2s`).stderr, /or this is its peer port/);
-  assert.match(run(`get colour -e https://${b} --timeout 2s`).stderr, /it does not speak TLS/);
+  assert.match(run(`get colour -e https://${b} --timeout 2s`).stderr, /the server does not speak TLS/);
   await Promise.all(members.map((member) => member.stop()));
 
   const forgotten = run(alone);

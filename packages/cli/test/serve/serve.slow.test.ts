@@ -256,7 +256,7 @@ test('joining stops when it times out or is canceled', async () => {
   const nobody = await nobodyAt();
   await assert.rejects(joinCluster(request, { addresses: [nobody], found: false, timeoutMs: 30, log }), {
     name: 'JoinError',
-    message: `could not join within SERVICE_RAFT_TIMEOUT: ${nobody}: connection refused; no member responds at ${nobody}: start that member, or correct --join`,
+    message: `could not join within the time limit (SERVICE_RAFT_TIMEOUT): ${nobody}: connection refused; no member responds at ${nobody}: start that member, or correct --join`,
   });
   const stop = new AbortController();
   const options = { addresses: [nobody], found: false, timeoutMs: 60_000, log, signal: stop.signal };
@@ -270,7 +270,7 @@ test('joining is not retried after a permanent rejection', async (t) => {
   const senseless = { ...request, peerAddress: 'nowhere' };
   await assert.rejects(
     joinCluster(senseless, { addresses: [server.address], found: false, timeoutMs: 60_000, log }),
-    /joining was refused: .*"nowhere" is not an address/,
+    /the request to join the cluster was refused: .*"nowhere" is not an address/,
   );
 });
 
@@ -375,7 +375,7 @@ test('a member tries to join a cluster if it has join addresses or is not allowe
   assert.deepEqual(opened, [undefined, joinNobody, joinNobody]);
   await openMember({ ...base, ...times, found: false, join: undefined });
   const refusing = opened.at(-1) as OpenOptions['join'];
-  await assert.rejects(async () => refusing?.(request), /QUORATE_JOIN is not set/);
+  await assert.rejects(async () => refusing?.(request), /not configured to bootstrap or join.*QUORATE_JOIN/);
 });
 
 test('status requests to other members carry a token derived from the join token', async (t) => {
