@@ -79,7 +79,7 @@ describe('arguments', () => {
     };
     await refused(
       () => deleteRange(),
-      /^deleteRange requires a key, a prefix, or from and to; use \{ prefix: '' \} to select all keys/,
+      /^deleteRange requires "key", "prefix", or a "from"\/"to" range; use \{ prefix: '' \} to select all keys/,
     );
     await refused(() => deleteRange({}), /^deleteRange requires/);
     await refused(() => deleteRange({ previous: true }), /^deleteRange requires/);
@@ -90,16 +90,19 @@ describe('arguments', () => {
         await refused(() => ask({ [field]: 5 }), new RegExp(`^${field} is a number; allowed`));
         await refused(() => ask({ [field]: null }), new RegExp(`^${field} is null; allowed`));
       }
-      await refused(() => ask({ from: 'a', to: user.id }), /to is undefined; omit it to continue to the last key/);
-      await refused(() => ask({ from: user.id, to: 'b' }), /from is undefined; omit it to start at the first key/);
-      await refused(() => ask({ key: 'a', prefix: 'b' }), /accepts only one of: a key, a prefix, or from and to/);
+      await refused(() => ask({ from: 'a', to: user.id }), /"to" is undefined; omit it to continue to the last key/);
+      await refused(() => ask({ from: user.id, to: 'b' }), /"from" is undefined; omit it to start at the first key/);
+      await refused(
+        () => ask({ key: 'a', prefix: 'b' }),
+        /accepts only one of "key", "prefix", or a "from"\/"to" range/,
+      );
       await refused(() => ask({ prefx: 'a' }), /has no option 'prefx'; did you mean prefix/);
     }
     const make = { ...op, ...when } as unknown as Loose;
     await refused(() => make['delete']?.(5), /^key is 5; allowed/);
-    await refused(() => make['delete']?.({}), /^delete requires a key/);
+    await refused(() => make['delete']?.({}), /^delete requires "key"/);
     await refused(() => make['delete']?.({ prefix: user.id }), /must not be undefined/);
-    await refused(() => make['value']?.({}, '=', 'x'), /^a condition requires a key/);
+    await refused(() => make['value']?.({}, '=', 'x'), /^a condition requires "key"/);
     await refused(() => make['absent']?.(user.id), /^key is missing/);
     await refused(() => make['exists']?.({ prefix: 'a' }), /^key is \[Object\]/);
     await refused(() => make['range']?.({ prefix: user.id }), /must not be undefined/);

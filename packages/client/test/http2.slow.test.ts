@@ -352,7 +352,7 @@ describe('failures', () => {
   });
 
   const ofConnection: readonly (readonly [readonly Buffer[], RegExp])[] = [
-    [[data(1, Buffer.alloc(16_385))], /frame of 16385 bytes/],
+    [[data(1, Buffer.alloc(16_385))], /frame too large: 16385 bytes/],
     [[head(3)], /never opened/],
     [[data(0, EMPTY_MESSAGE)], /never opened/],
     [[frame(FrameType.data, Flag.padded, 1, Buffer.of(1))], /padding/],
