@@ -54,7 +54,7 @@ describe('a member that joins', () => {
       code: 'data-folder',
       outcome: 'rejected',
       message: new RegExp(
-        `join returned nothing, but member ${id.toString(16)} of cluster ${clusterId.toString(16)} knows this member`,
+        `the "join" callback returned nothing, but member ${id.toString(16)} of cluster ${clusterId.toString(16)} already knows this member`,
       ),
     });
   });

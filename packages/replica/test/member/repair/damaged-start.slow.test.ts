@@ -157,7 +157,7 @@ describe('a member with damaged files', () => {
     await members.at(2).close();
     const identity = readFileSync(path.join(dir, 'identity.json'), 'utf8');
     writeFileSync(path.join(dir, 'identity.json'), identity.replace('"formatVersion": 1', '"formatVersion": 2'));
-    await assert.rejects(members.open(2), { message: /format version 2, this program reads 1$/ });
+    await assert.rejects(members.open(2), { message: /unsupported format version 2: expected 1$/ });
     writeFileSync(path.join(dir, 'identity.json'), identity);
     cpSync(path.join(members.dirOf(1), 'wal'), path.join(dir, 'wal'), { recursive: true });
     await assert.rejects(members.open(2), { message: /belongs to member \d+ of cluster \d+, not to member/ });
