@@ -60,7 +60,7 @@ test("a request fails with the underlying cause when the client's password callb
   await setUpAuth(server);
   for (const [password, message] of [
     [() => 'wrong', /authentication failed/],
-    [() => Promise.reject(new Error('no vault')), /auth.password\(\) has failed: no vault/],
+    [() => Promise.reject(new Error('no vault')), /auth.password\(\) failed: no vault/],
     [() => Buffer.from(PASSWORD) as unknown as string, /must return a string, not object$/],
   ] as const) {
     await assert.rejects(storeOf(t, server, { auth: { user: 'root', password } }).kv.get('a'), message);

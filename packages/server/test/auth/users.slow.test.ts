@@ -81,7 +81,7 @@ test("a key's history shows who changed it and requires read permission", async 
   assert.equal((await ask('mine?history=true', tokens.writer))[0], 403);
   assert.equal((await ask('absent?history=true', basic('root')))[0], 404);
   assert.deepEqual(await ask('mine?history=false'), [200, { mine: '1' }]);
-  assert.deepEqual(await ask('mine?history=all'), [400, 'history must be true or false\n']);
+  assert.deepEqual(await ask('mine?history=all'), [400, '"history" must be true or false\n']);
 });
 
 test('the audit log omits values and passwords from requests', () => {

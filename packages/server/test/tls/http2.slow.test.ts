@@ -160,5 +160,5 @@ test('new TLS connections negotiate HTTP/1.1 after the member stops serving gRPC
   socket.write(
     'POST /etcdserverpb.KV/Range HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/grpc\r\nTE: trailers\r\n\r\n',
   );
-  assert.match(await text(socket), /^HTTP\/1\.1 503 .*gRPC needs HTTP\/2/s);
+  assert.match(await text(socket), /^HTTP\/1\.1 503 .*gRPC requires HTTP\/2/s);
 });
