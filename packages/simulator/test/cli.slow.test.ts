@@ -48,7 +48,7 @@ test('a failing run prints its timeline and replay command, and exits with code 
   const { code, out, err } = await simulate('--seed', '3', '--runs', '5', '--lines', '3', ...IMPOSSIBLE);
   assert.deepEqual([code, err], [1, '']);
   const lines = out.trim().split('\n');
-  assert.match(lines[0] ?? '', /^seed 3 FAILED electionTicks is 1, must be greater than heartbeatTicks/);
+  assert.match(lines[0] ?? '', /^seed 3 FAILED electionTicks \(1\) must be greater than heartbeatTicks/);
   assert.match(lines[1] ?? '', /^ +\d+\.\d{3} \S+ +[a-z]+ +\S/);
   assert.match(lines.at(-5) ?? '', /^1 runs, 1 failed; /);
   assert.equal(lines.at(-1), 'failed: seed 3 (exception)');
