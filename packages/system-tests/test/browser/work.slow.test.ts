@@ -301,7 +301,7 @@ browserTest(
 
     const page = await open('overview');
     await page.setViewportSize({ width: 390, height: 844 });
-    await page.getByRole('link', { name: 'failed at the last run' }).waitFor();
+    await page.getByRole('link', { name: 'whose last run failed' }).waitFor();
     await screenshot(page, 'stuck-work');
 
     await page.getByRole('link', { name: 'waiting jobs and no worker' }).click();

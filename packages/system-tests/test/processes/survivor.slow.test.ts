@@ -49,7 +49,7 @@ describe('the surviving member after quorum loss', { concurrency: true }, () => 
       }
       if (mode.login !== 'password') return;
       const wrong = await save('--stale', '--user', 'root:wrong', '--timeout', '1s');
-      assert.match(wrong.err, /saving a backup requires the root password|authentication failed/);
+      assert.match(wrong.err, /saving a backup without a leader requires the root password|authentication failed/);
     });
   }
 });

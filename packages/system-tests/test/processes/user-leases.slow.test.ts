@@ -26,7 +26,7 @@ test("leases are limited per user, and root can list and revoke a deleted user's
   const { leases } = clientOf('jörg');
   const grant = (): Promise<unknown> => leases.grant(1_000, { keepAlive: false });
   await Promise.all(Array.from({ length: 100 }, grant));
-  await assert.rejects(grant(), { kind: 'invalid', message: /has 100 leases, and may have 100: revoke some/ });
+  await assert.rejects(grant(), { kind: 'invalid', message: /has 100 leases and the limit is 100: revoke unused/ });
 
   await as('root', 'delete', 'jörg');
   assert.equal((await as('root', 'leases')).out, 'USER  LEASES\njörg  100\nanna  1\n');

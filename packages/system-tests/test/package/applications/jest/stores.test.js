@@ -43,7 +43,7 @@ describe.each([
   });
 
   test('loads the cron library on demand', async () => {
-    await expect(store.schedule('nightly', 'at night', () => {})).rejects.toThrow('the schedule "at night"');
+    await expect(store.schedule('nightly', 'at night', () => {})).rejects.toThrow('invalid schedule "at night"');
   });
 });
 
