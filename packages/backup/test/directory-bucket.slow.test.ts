@@ -54,7 +54,7 @@ test('a directory bucket leaves no temporary files or empty folders behind', asy
   assert.deepEqual([readdirSync(root), readdirSync(path.join(root, '.incoming'))], [['.incoming'], ['new']]);
 });
 
-test('a required or vanished directory is neither treated as empty nor created', async (t) => {
+test('requests fail if the backup directory has vanished, or is required but does not exist', async (t) => {
   const vanished = await directory(t);
   await vanished.bucket.put('a', Uint8Array.of(1));
   rmSync(vanished.root, { recursive: true });
@@ -67,7 +67,7 @@ test('a required or vanished directory is neither treated as empty nor created',
   }
 });
 
-test('requests to an unmounted directory fail until it is remounted or explicitly accepted', async (t) => {
+test('requests to a directory bucket fail while its disk is unmounted', async (t) => {
   const { root, bucket } = await directory(t);
   await bucket.put('a', Uint8Array.of(1));
   renameSync(root, `${root}-disk`);

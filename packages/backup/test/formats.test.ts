@@ -24,7 +24,7 @@ function logOf(data: Uint8Array): LogContent {
 for (const keys of [[], [KEY]]) {
   const how = keys.length === 0 ? 'without a key' : 'with a key';
 
-  test(`thread-pool and inline encoding produce compatible files, ${how}`, async () => {
+  test(`files encoded on the main thread and in the thread pool are interchangeable (${how})`, async () => {
     const { archive: inline, bucket } = inMemory(keys);
     const pooled = new Archive({ bucket, keys });
     for (const data of [randomBytes(2_200_000), Buffer.alloc(200_000, 'text')]) {
@@ -39,7 +39,7 @@ for (const keys of [[], [KEY]]) {
     }
   });
 
-  test(`bit flips and truncation never yield altered content, ${how}`, async () => {
+  test(`a corrupted or truncated backup file is never decoded to wrong data (${how})`, async () => {
     const { archive } = inMemory(keys);
     const { bytes, name, sha256 } = await archive.sealLog(REF.timeline, REF.writer, logOf(Buffer.alloc(200, 'ab')));
     const isNamed = (error: unknown): boolean => error instanceof ArchiveError && error.message.startsWith(name);
@@ -54,7 +54,7 @@ for (const keys of [[], [KEY]]) {
     }
   });
 
-  test(`a renamed backup file is rejected, ${how}`, async () => {
+  test(`a renamed backup file is rejected (${how})`, async () => {
     const { archive } = inMemory(keys);
     const { bytes } = await archive.sealLog(REF.timeline, REF.writer, logOf(Uint8Array.of(1)));
     const elsewhere = { ...REF, timeline: id('2') };
@@ -82,7 +82,7 @@ test('an encrypted backup exposes neither values nor their hashes', async () => 
   }
 });
 
-test('each file has its own salt', async () => {
+test('each backup file is encrypted with its own salt', async () => {
   const { archive } = inMemory();
   const [one, other] = await Promise.all(
     [1, 2].map(() => archive.sealLog(REF.timeline, REF.writer, logOf(Uint8Array.of(1)))),
@@ -90,7 +90,7 @@ test('each file has its own salt', async () => {
   assert.notDeepEqual(one?.bytes.subarray(62), other?.bytes.subarray(62));
 });
 
-test('the first key encrypts, all keys decrypt, and a new full backup makes old keys unnecessary', async () => {
+test('after a key rotation, a restore needs the old key until a new full backup is taken', async () => {
   const { archive: before, bucket } = inMemory([KEY]);
   const { archive: during } = inMemory([OTHER_KEY, KEY], bucket);
   const { archive: afterwards } = inMemory([OTHER_KEY], bucket);
@@ -124,7 +124,7 @@ test('log entries, full backups and timelines cannot be forged without the key',
   }
 });
 
-test('sizes are checked before anything is allocated or inflated', async () => {
+test('an oversized backup file is rejected without being fully decompressed', async () => {
   const { archive } = inMemory([]);
   const { bytes } = await archive.sealLog(REF.timeline, REF.writer, logOf(Buffer.alloc(1_000_000)));
   const claiming = (size: number): Buffer => {
@@ -141,7 +141,7 @@ test('sizes are checked before anything is allocated or inflated', async () => {
   await assert.rejects(archive.readTimeline(id('1')), { kind: 'damaged', message: /larger than 4096 bytes/ });
 });
 
-test('a writer cannot seal a log file that a reader would refuse', async () => {
+test('encoding a log file fails if its entries or timestamps are invalid', async () => {
   const { archive } = inMemory();
   const log = logOf(Uint8Array.of(1));
   const seal = (changes: Partial<LogContent>): Promise<unknown> =>
@@ -162,7 +162,7 @@ test('file names with invalid index ranges are not parsed as log files', () => {
   }
 });
 
-test('only the latest verification record is kept, unless the bucket is locked', async () => {
+test('a new verification record replaces the old record, unless the bucket denies deletions', async () => {
   const { archive, bucket } = inMemory();
   assert.equal(await archive.readVerification(id('1')), undefined);
   for (const index of [1, 2]) await archive.writeVerification(id('1'), momentAt(index));

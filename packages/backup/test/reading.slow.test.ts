@@ -56,7 +56,7 @@ describe('restore targets', () => {
     assert.deepEqual((await restore(archive, LATEST, { full: fulls[0] })).span, [5, 50]);
   });
 
-  test('a target outside the backup fails with an error that states the limit', async () => {
+  test('restoring to a point outside the backup fails with an error that names the nearest available point', async () => {
     const { archive } = await backup();
     await assert.rejects(restore(archive, at(4)), {
       kind: 'out-of-range',
@@ -113,7 +113,7 @@ describe('lost and damaged files', () => {
     assert.deepEqual((await restore(archive)).span, [25, 50]);
   });
 
-  test('a damaged or incomplete full backup is reported, and an older one can be used instead', async () => {
+  test('a restore that finds a damaged or incomplete full backup suggests an older full backup', async () => {
     for (const [file, kind] of [
       ['000001', 'missing'],
       ['000000', 'damaged'],
@@ -143,7 +143,7 @@ describe('lost and damaged files', () => {
     assert.match(reading.warnings.join(), /55-a+\/done is missing/);
   });
 
-  test('a later full backup or verification record reveals that the end of the log is lost', async () => {
+  test('a restore fails if a later full backup or verification record shows that log files are missing', async () => {
     const { archive, bucket, writer } = await backup();
     await archive.writeVerification(id('1'), momentAt(45));
     bucket.files.delete(logTo(50));
@@ -178,7 +178,7 @@ describe('lost and damaged files', () => {
   });
 });
 
-describe('two writers', () => {
+describe('two leaders writing to the same backup', () => {
   test("overlapping entries are read once and keep the old leader's timestamps", async () => {
     const { archive, bucket } = await backup();
     const next = new Writer(archive, 'b');
@@ -192,7 +192,7 @@ describe('two writers', () => {
     assert.equal((await findLogEnd(archive, id('1'), 25)).index, 60);
   });
 
-  test('conflicting overlaps are reported as a fork, even before the newest full backup', async () => {
+  test('conflicting log entries are reported as a fork, even if they precede the newest full backup', async () => {
     const { archive } = await forked();
     const expected = {
       kind: 'fork',
@@ -205,7 +205,7 @@ describe('two writers', () => {
     assert.deepEqual((await restore(archive, at(35))).span, [25, 35]);
   });
 
-  test("choosing a writer restores its side of the fork, including its successors' entries", async () => {
+  test('after a fork, a restore follows the log of the writer that the caller selects', async () => {
     const { archive } = await forked();
     const original = await restore(archive, LATEST, { writers: [id('a')] });
     assert.deepEqual(
@@ -230,7 +230,7 @@ describe('two writers', () => {
     await assert.rejects(restore(archive), { kind: 'fork', file: logTo(50), lastGood: momentAt(30) });
   });
 
-  test('conflicting files from one writer, or a full backup from another term, count as a fork', async () => {
+  test('a log file that contradicts an earlier log file or a full backup is reported as a fork', async () => {
     const { archive, writer } = await backup();
     writer.textOf = () => 'other';
     const file = await writer.log(45, 55);

@@ -12,7 +12,7 @@ async function clean(archive: Archive, nowSecond: number, keepSeconds: number): 
   return applyRetention(archive, id('1'), planRetention(await listFullBackups(archive, id('1')), window));
 }
 
-test('retention keeps everything from the last full backup before the window, and at least two', async () => {
+test('retention keeps every file needed for the retention window, and at least two full backups', async () => {
   const { archive, bucket } = inMemory();
   const writer = new Writer(archive);
   for (const index of [10, 20, 30, 40]) {
@@ -30,7 +30,7 @@ test('retention keeps everything from the last full backup before the window, an
   assert.equal([...bucket.files.keys()].filter((name) => name.includes('/log/')).length, 2);
 });
 
-test('an unusable full backup does not count towards the two that retention keeps', async () => {
+test('an unusable full backup does not count towards the minimum of two retained full backups', async () => {
   const { archive, bucket } = inMemory();
   const writer = new Writer(archive);
   for (const index of [10, 20]) await writer.full(index);
@@ -38,7 +38,7 @@ test('an unusable full backup does not count towards the two that retention keep
   assert.equal((await clean(archive, 1000, 1)).deleted, 0);
 });
 
-test('a second listing reads only the new full backups', async () => {
+test('listFullBackups() does not re-read full backups that it has already listed', async () => {
   const { archive, bucket } = inMemory();
   await new Writer(archive).full(10);
   const earlier = await listFullBackups(archive, id('1'));
@@ -48,7 +48,7 @@ test('a second listing reads only the new full backups', async () => {
   assert.deepEqual([fulls.map(({ record }) => record?.index), bucket.requests.get - before], [[10, 20], 1]);
 });
 
-test('every retained point stays restorable after a cleanup, even one that fails halfway', async () => {
+test('the whole retention window stays restorable even if a cleanup fails halfway', async () => {
   const step = fc.record({
     entries: fc.integer({ min: 1, max: 3 }),
     overlap: fc.nat(3),

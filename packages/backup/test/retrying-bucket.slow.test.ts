@@ -42,7 +42,7 @@ class Bench {
   }
 }
 
-test('an endpoint that never responded fails within seconds, and a permanent error immediately', async () => {
+test('a request fails fast if the endpoint has never responded or the error is permanent', async () => {
   for (const [error, limitMs] of [
     [REFUSED, 2_000],
     [new BucketError('no-bucket', 'NoSuchBucket', true), 0],
@@ -55,7 +55,7 @@ test('an endpoint that never responded fails within seconds, and a permanent err
   }
 });
 
-test('a listing resumes from its last page after an outage, and gives up after five minutes', async () => {
+test('a listing resumes where it left off after an outage of less than five minutes', async () => {
   const bench = new Bench();
   const names = range(1_000, 3_500).map(String);
   for (const name of names) bench.memory.files.set(name, Uint8Array.of(1));
@@ -70,7 +70,7 @@ test('a listing resumes from its last page after an outage, and gives up after f
   assert.equal(Math.floor(bench.nowMs / 60_000), 4 + 5);
 });
 
-test('an unanswered put is retried within two seconds, and a slow put is not a failure', async () => {
+test('an upload that gets no response is retried within two seconds, without reporting a failure', async () => {
   for (const [firstMs, secondMs, tookSeconds] of [
     [1e9, 0, 2],
     [5_000, 5_000, 5],
@@ -83,7 +83,7 @@ test('an unanswered put is retried within two seconds, and a slow put is not a f
   }
 });
 
-test('a hung read is reported, and an abort signal cancels the read or its backoff immediately', async () => {
+test('an abort signal immediately cancels a read that is hanging or waiting to retry', async () => {
   for (const fault of [() => new Promise<never>(() => {}), () => Promise.reject(REFUSED)]) {
     const bench = new Bench();
     await bench.bucket.has('a');

@@ -57,7 +57,7 @@ async function mock(t: TestContext) {
   return { state, warnings, home, file, open, web, agent };
 }
 
-test('role credentials are fetched once, on the first request, and used to sign it', async (t) => {
+test('role credentials are fetched on first use and shared between requests', async (t) => {
   const { state, open, web, agent } = await mock(t);
   for (const [at, env] of [web, agent].entries()) {
     const bucket = await open(env);
@@ -73,7 +73,7 @@ test('role credentials are fetched once, on the first request, and used to sign 
   await assert.rejects((await open(agent)).put('a', Uint8Array.of(1)), { kind: 'unavailable' });
 });
 
-test('credentials are renewed with the newest token, and used until they expire if renewal fails', async (t) => {
+test('role credentials are renewed early, and remain in use until they expire if renewal fails', async (t) => {
   const { state, file, web } = await mock(t);
   const source = roleCredentials(web, undefined, () => state.dateMs) ?? assert.fail('the variables name a role');
   const key = async (): Promise<string> => (await source()).accessKeyId;
@@ -100,7 +100,7 @@ test('an access key takes precedence over a role, and a role over the default cr
   assert.deepEqual(state.keys, ['variable undefined', 'key1 session', 'file undefined']);
 });
 
-test('a missing AWS_PROFILE does not fall back to another profile in the shared file', async (t) => {
+test('opening a bucket fails if the profile named by AWS_PROFILE is not in the shared credentials file', async (t) => {
   const { state, file, open } = await mock(t);
   writeFileSync(file, '[admin]\naws_access_key_id=admin\naws_secret_access_key=x');
   const env = { AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: 'readonly' };
@@ -132,7 +132,7 @@ test('incomplete role settings are rejected', () => {
 const section = (name: string, id: string): string =>
   `[${name}]\naws_access_key_id = ${id}\naws_secret_access_key = x\n`;
 
-test('a possibly unintended access key causes a single warning that names it', async (t) => {
+test('ambiguous AWS credential settings cause one warning that names the access key in use', async (t) => {
   const { state, warnings, home, open } = await mock(t);
   mkdirSync(path.join(home, '.aws'));
   writeFileSync(path.join(home, '.aws', 'config'), '[profile ops]\nrole_arn = arn:role\nsource_profile = ops\n');

@@ -53,7 +53,7 @@ async function scripted(
   return { bucket, requests, endpoint };
 }
 
-test('a put has a length, a checksum, a signed body and the session token', async (t) => {
+test('a PUT request is signed and includes the content length, checksum and session token', async (t) => {
   const { bucket, requests } = await scripted(t, [reply(200)]);
   await bucket.put('x/y', Buffer.from('abc'));
   const { url, headers } = requests[0] as IncomingMessage;
@@ -87,7 +87,7 @@ test('a listing follows continuation tokens, even through an empty page', async 
   );
 });
 
-test('an unordered listing is read in full and sorted, or fails if names were already skipped', async (t) => {
+test('an unordered S3 listing is sorted, or fails if the disorder appears only after the first page', async (t) => {
   const pages = [page(['4', '2'], more('t')), page(['0', '3'])];
   const { bucket, requests } = await scripted(t, [page(['4', '2']), ...pages, ...pages]);
   assert.deepEqual(await namesIn(bucket, '', '1'), ['2', '3', '4']);
@@ -169,7 +169,7 @@ test('a request to a stalled server ends on timeout or abort', async (t) => {
   await assert.rejects(bucket.get('a', 9, stop.signal), { message: 'stopped' });
 });
 
-test('a private CA must be configured, and can be an intermediate', async (t) => {
+test('a server certificate from a private CA is trusted only if `caFile` contains that CA', async (t) => {
   const ca = new TestCa(t, 'intermediate', new TestCa(t));
   const { endpoint } = await scripted(t, [reply(200)], { tls: ca.issue('s3', 'server') });
   const put = async (caFile?: string): Promise<void> =>
@@ -185,7 +185,7 @@ test('a private CA must be configured, and can be an intermediate', async (t) =>
   });
 });
 
-test('the private CA is also trusted for the credentials service', async (t) => {
+test('`caFile` also applies to requests for role credentials', async (t) => {
   const ca = new TestCa(t);
   const grant = reply(200, '<AccessKeyId>a</AccessKeyId><SecretAccessKey>b</SecretAccessKey>');
   const { endpoint } = await scripted(t, [grant, reply(200)], { tls: ca.issue('s3', 'server') });

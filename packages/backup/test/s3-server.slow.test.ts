@@ -53,7 +53,7 @@ describe('a real S3 server', { skip: SKIP_WITHOUT_S3 }, () => {
     assert.deepEqual(await namesIn(archive.bucket), []);
   });
 
-  test('refuses a wrong secret, until the credentials file has the right one', async () => {
+  test('rejects requests until a wrong secret key in the credentials file is corrected', async () => {
     const { endpoint, accessKeyId, secretAccessKey } = server.s3;
     const credentialsFile = path.join(folder, 'credentials');
     const write = (secret: string): void =>

@@ -95,7 +95,7 @@ test('explicit credentials take precedence over AWS variables and are never mixe
   assert.throws(() => credentialSource({ ...own, credentialsFile: 'file' }, {}), /not both/);
 });
 
-test('a key file can be UTF-16, and a key passed instead of a path is not echoed', async (t) => {
+test('readKeyFile() accepts UTF-16 files, and does not leak a key that is passed as the path', async (t) => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-archive-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const file = path.join(folder, 'keys');
@@ -118,7 +118,7 @@ test('a key file can contain hexadecimal keys, base64 keys and comments', () => 
   assert.doesNotMatch(inspect(hex, { showHidden: true }) + JSON.stringify(hex), /251|fb ?fb/);
 });
 
-test('a key file with a password or no key is rejected without echoing its content', () => {
+test('a key file without a valid key is rejected, and the error does not reveal its content', () => {
   assert.throws(() => parseKeys('\nhunter2', 'keys'), {
     message: /^line 2 of keys is not a key(?!.*hunter2).*openssl/,
   });

@@ -44,7 +44,7 @@ async function withChild(): Promise<ReturnType<typeof inMemory> & { readonly par
   return { ...made, parentsLast };
 }
 
-test('a prefix counts as empty only if it has no timelines', async () => {
+test('a backup location is reported as empty only if it contains no timelines', async () => {
   const { archive, bucket } = inMemory();
   for (const name of ['README', '0/x', 'other/timelines/x.json', 'timelines/notes']) {
     await bucket.put(name, Uint8Array.of(1));
@@ -58,7 +58,7 @@ test('a prefix counts as empty only if it has no timelines', async () => {
   });
 });
 
-test('a restore uses the child timeline, and its parent for earlier times, even past the branch', async () => {
+test('a restore uses the parent timeline only for targets before the child timeline began', async () => {
   const { archive } = await withChild();
   assert.deepEqual((await restore(archive)).span, [100, 120]);
   for (const second of [5, 15]) {
@@ -70,7 +70,7 @@ test('a restore uses the child timeline, and its parent for earlier times, even 
   assert.deepEqual([timelines.map(({ children }) => children), highestRevision], [[[id('2')], []], 240]);
 });
 
-test('a restore is ambiguous with two leaf timelines, or a parent that grew after branching', async () => {
+test('a restore fails as ambiguous if more than one timeline could be the latest', async () => {
   const two = await withChild();
   await fill(two.archive, childOf('1', '3', 200, 20));
   await assert.rejects(restore(two.archive), { kind: 'ambiguous', choices: [id('2'), id('3')] });
@@ -80,7 +80,7 @@ test('a restore is ambiguous with two leaf timelines, or a parent that grew afte
   assert.deepEqual((await restore(grown.archive, LATEST, { timeline: id('2') })).span, [100, 120]);
 });
 
-test('a timeline is still found if its record is lost or damaged', async () => {
+test('a timeline can still be restored if its metadata file is missing or damaged', async () => {
   const { archive, bucket } = await withChild();
   const name = `timelines/${id('2')}.json`;
   const text = Buffer.from(bucket.files.get(name) ?? []).toString();
@@ -92,7 +92,7 @@ test('a timeline is still found if its record is lost or damaged', async () => {
   assert.deepEqual([span, reading.warnings], [[100, 120], [`${name} is missing`]]);
 });
 
-test("a child timeline reveals that the end of its parent's log is lost", async () => {
+test("a restore fails if a child timeline's metadata shows that the parent's last log file is missing", async () => {
   const { archive, bucket, parentsLast } = await withChild();
   bucket.files.delete(parentsLast);
   await assert.rejects(restore(archive, at(15)), {
@@ -102,7 +102,7 @@ test("a child timeline reveals that the end of its parent's log is lost", async 
   });
 });
 
-test("an empty child timeline is skipped, unless it branched before its parent's end", async () => {
+test('a restore ignores an empty child timeline that starts at the end of its parent', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await new Writer(archive, 'b', childOf('1', '2', 100, 20)).full(100, false);
@@ -115,7 +115,7 @@ test("an empty child timeline is skipped, unless it branched before its parent's
   assert.deepEqual((await restore(archive)).span, [120, 140]);
 });
 
-test('a child timeline with logs but no full backup causes an error that names its parent', async () => {
+test('restoring a child timeline that has no full backup fails and suggests the parent timeline', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   const child = new Writer(archive, 'b', childOf('1', '2', 100, 20));
@@ -145,7 +145,7 @@ async function prunedLongAfter(archive: Archive): Promise<string[]> {
   return planPrune(archive, await readCatalog(archive), { nowMs: 1_000_000, keepMs: 500_000 });
 }
 
-test('pruning never chooses between ambiguous timelines, however old they are', async () => {
+test('pruning fails if more than one timeline could be the latest', async () => {
   const grown = await withChild();
   await new Writer(grown.archive).log(21, 22);
   await assert.rejects(prunedLongAfter(grown.archive), { kind: 'ambiguous', message: /has grown/ });
@@ -169,7 +169,7 @@ test('pruning stops if a file needed to restore either end of the retention wind
   assert.deepEqual(await prunedLongAfter(archive), [id('1')]);
 });
 
-test('an automatically branched timeline makes both restoring and pruning ambiguous', async () => {
+test('restoring and pruning fail as ambiguous after a cluster has automatically started a new timeline', async () => {
   const { archive } = await withChild();
   await recordAutoBranch(archive, id('1'), id('2'));
   for (const asked of [restore, prunedLongAfter]) {
@@ -177,7 +177,7 @@ test('an automatically branched timeline makes both restoring and pruning ambigu
   }
 });
 
-test('inaccessible files in a replaced timeline block neither a restore nor its deletion', async () => {
+test('unreadable files in an old timeline do not prevent deleting it or restoring its successor', async () => {
   const { archive, bucket } = await withChild();
   bucket.intercept = async (operation, name, perform) => {
     if (operation === 'get' && name.includes(id('1'))) throw new BucketError('denied', 'archived');
@@ -199,7 +199,7 @@ test('a restore does not fall back to a parent timeline that may have run alongs
   }
 });
 
-test('pruning keeps a parent timeline with a full backup within the retention window', async () => {
+test('pruning keeps a parent timeline whose latest full backup is within the retention window', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await new Writer(archive).full(600);
@@ -214,7 +214,7 @@ test('pruning honours the longest retention window that any leader recorded', as
   assert.deepEqual(await prunedLongAfter(archive), []);
 });
 
-test('a child timeline that silently dropped entries restores with a warning and blocks pruning', async () => {
+test("a restore warns, and pruning fails, if a child timeline lacks some of its parent's entries", async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await fill(archive, { ...childOf('1', '2', 100, 10), clusterId: timelineOf('1').clusterId });
@@ -222,7 +222,7 @@ test('a child timeline that silently dropped entries restores with a warning and
   await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /lacks entries 11 to 20/ });
 });
 
-test('a time covered by both a child timeline and its parent is ambiguous', async () => {
+test('restoring to a time that two timelines cover fails unless a timeline is specified', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await fill(archive, childOf('1', '2', 10, 20));
@@ -231,7 +231,7 @@ test('a time covered by both a child timeline and its parent is ambiguous', asyn
   assert.equal((await restore(archive, at(25))).reading.timeline.id, id('2'));
 });
 
-test("choosing a writer ignores another writer's unencrypted files", async () => {
+test('a restore limited to one writer ignores unencrypted files from other writers', async () => {
   const { archive } = inMemory();
   const [own, rival] = [new Writer(archive, 'a'), new Writer(archive.withoutKeys(), 'b')];
   await own.full(1);
@@ -241,7 +241,7 @@ test("choosing a writer ignores another writer's unencrypted files", async () =>
   assert.deepEqual((await restore(archive, LATEST, { writers: [own.id] })).span, [1, 6]);
 });
 
-test('a child timeline inherits the warning for each suspect full backup that it may derive from', async () => {
+test('restoring a child timeline warns if a full backup of its parent is flagged as possibly wrong', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await new Writer(archive, 'a', timelineOf('1')).full(10);
@@ -253,7 +253,7 @@ test('a child timeline inherits the warning for each suspect full backup that it
   assert.match((await restore(archive)).reading.warnings.join(), /may be wrong/);
 });
 
-test("a timeline restored from a distant ancestor inherits that ancestor's suspect backups", async () => {
+test('a timeline inherits warnings about unreliable full backups from its distant ancestors', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await new Writer(archive, 'a', timelineOf('1')).full(10);
@@ -275,7 +275,7 @@ test("a timeline restored from a distant ancestor inherits that ancestor's suspe
   }
 });
 
-test('restoring a point before a gap warns if another writer continued after the gap', async () => {
+test('restoring to a point before a gap in the log warns if a different leader wrote the later files', async () => {
   for (const [digit, isWarned] of [
     ['a', false],
     ['b', true],
@@ -292,7 +292,7 @@ test('restoring a point before a gap warns if another writer continued after the
 
 const OF_COPY = { writer: id('b'), foundIndex: 10 };
 
-test("a clone's full backup after a gap becomes suspect once the cluster's own log continues", async () => {
+test("a restore warns about a cloned cluster's full backup once the original cluster uploads again", async () => {
   const { archive } = inMemory();
   const live = new Writer(archive, 'a');
   await live.full(0);
@@ -323,7 +323,7 @@ async function withStray(): Promise<ReturnType<typeof inMemory> & { readonly fir
   return { ...made, first };
 }
 
-test('a restore skips a suspect full backup, but suggests it if the older one is damaged', async () => {
+test('a restore skips a full backup that may come from a cloned cluster, but suggests it as a fallback', async () => {
   const { archive, bucket, first } = await withStray();
   assert.deepEqual((await restore(archive)).span, [0, 40]);
   const part = bucket.files.get(`${first}/000000`) ?? assert.fail();
@@ -331,7 +331,7 @@ test('a restore skips a suspect full backup, but suggests it if the older one is
   await assert.rejects(restore(archive), /starts from the suspect full .*30-b/);
 });
 
-test('a retention plan is rejected if it would leave a suspect full backup as the oldest', async () => {
+test('a retention plan is rejected if the oldest remaining full backup may come from a cloned cluster', async () => {
   const { archive } = await withStray();
   await new Writer(archive, 'a').full(40);
   const window = { nowMs: 40_000, keepMs: 5_000, stepMsMax: 60_000, writer: id('a') };
@@ -363,20 +363,20 @@ const overtaken = async (archive: Archive): Promise<void> => {
 
 const image = (archive: Archive): Promise<string> => new Writer(archive, 'b').full(30);
 
-test('competing full backups from cloned clusters are suspect, even those from release 0.6.0', async () => {
+test('the catalog flags full backups that may have been written by a cloned cluster', async () => {
   assert.deepEqual(
     [await suspectsAfter(rivals), await suspectsAfter(overtaken), await suspectsAfter(image)],
     [[20, 30], [30], [30]],
   );
 });
 
-test('a later full backup from another writer does not hide a suspect one', async () => {
+test("a restore warns about a cloned cluster's full backup even if a newer full backup exists", async () => {
   const { archive } = await withStray();
   await new Writer(archive, 'a').full(40, true, { writer: id('a'), foundIndex: 0 });
   assert.match((await restore(archive)).reading.warnings.join(), /may come from the other copy/);
 });
 
-test('a suspect full backup causes warnings for earlier times, and is used if its writer is chosen', async () => {
+test("a restore uses a cloned cluster's full backup if that cluster's writer id is selected", async () => {
   const { archive } = await withStray();
   assert.match((await restore(archive, at(15))).reading.warnings.join(), /may come from the other copy/);
   assert.deepEqual((await restore(archive, at(30), { writers: [id('b')] })).span, [30, 30]);
@@ -402,13 +402,13 @@ test("retention keeps the original cluster's newer full backup, even if a clone'
   assert.deepEqual(await deletedAt(60_000), [0, 20, 30, 40]);
 });
 
-test("a restored cluster's timeline inherits the warning about copied disks", async () => {
+test("a child timeline inherits its parent's warning that the data may come from a cloned cluster", async () => {
   const { archive } = await withStray();
   await fill(archive, childOf('1', '2', 50, 40, 40));
   assert.match((await restore(archive)).reading.caveats.join(), /restored from timeline 1{16}, where .*other copy/);
 });
 
-test("a second restore from the first timeline also inherits that timeline's warning", async () => {
+test("a timeline restored from its grandparent inherits the grandparent's warning about unverified files", async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await recordUnprovenOrigin(archive, id('1'), 10);
@@ -441,7 +441,7 @@ test('retention and pruning keep the last full backup before a state mismatch', 
   await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /found a difference/ });
 });
 
-test('a restore never silently ends before the last entry listed in its catalog', async () => {
+test('a restore check reports a log file that disappears after the bucket was listed', async () => {
   const { archive, bucket } = inMemory();
   const last = await fill(archive, timelineOf('1'));
   const catalog = await readCatalog(archive);
@@ -450,7 +450,7 @@ test('a restore never silently ends before the last entry listed in its catalog'
   assert.match(problem?.message ?? '', /entries 11 to 20, which existed according to an earlier listing/);
 });
 
-test("only the chosen writer determines where the log ends, even if a clone's log is longer", async () => {
+test("a restore ends at the selected writer's last entry, even if a cloned cluster's log is longer", async () => {
   for (const keys of [undefined, [OTHER_KEY]]) {
     const { archive, bucket } = inMemory();
     const last = await fill(archive, timelineOf('1'));
@@ -472,7 +472,7 @@ test("only the chosen writer determines where the log ends, even if a clone's lo
   }
 });
 
-test('restoring a revision that a forced new cluster reused causes a warning', async () => {
+test('a restore warns if the target revision number was reused after forceNewCluster', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await fill(archive, { ...childOf('1', '2', 10, 10), clusterId: 7 });

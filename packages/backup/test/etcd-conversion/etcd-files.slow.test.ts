@@ -46,7 +46,7 @@ function pastOf(store: Store): unknown[] {
 }
 
 describe("a store converted to etcd's format", () => {
-  it('round-trips byte for byte, even if the store changes during the conversion', async () => {
+  it('converts back to identical bytes, even if the store changes during the conversion', async () => {
     for (let seed = 1; seed <= 25; seed++) {
       const state = sampleState(seed, seed === 1 ? 0 : 20 * seed);
       const { store } = state;
@@ -104,7 +104,7 @@ describe("a store converted to etcd's format", () => {
     assert.ok(Number(stdout) > 250_000 * 8, stdout);
   });
 
-  it('loses its appendix once etcd has changed the file', async () => {
+  it('loses its Quorate-specific metadata once etcd has changed the file', async () => {
     const state = sampleState(3, 50);
     const file = Buffer.concat([...etcdDatabaseOf(IDS, state.freeze())]);
     assert.equal((await inspectSnapshot(file)).clusterId, IDS.clusterId);
@@ -154,7 +154,7 @@ describe('importing an etcd database', () => {
     assert.deepEqual(store.auth.roles.get('app')?.permissions, []);
   });
 
-  it('keeps a user with an empty hash locked, but allows setting a password', async () => {
+  it('locks a user with an empty password hash until a password is set', async () => {
     const state = await loaded(withDigestTrailer(databaseOf({ authUsers: { anna: encodeFields([[1, 'anna']]) } })));
     const { store } = await loaded(plainDatabaseOf(state));
     assert.equal(store.auth.users.get('anna')?.passwordHash, LOCKED_HASH);
@@ -163,7 +163,7 @@ describe('importing an etcd database', () => {
     assert.equal(store.auth.users.get('anna')?.passwordHash, 'new');
   });
 
-  it('warns if it is not a snapshot and comes from a multi-member cluster', async () => {
+  it('warns if the file was copied from one of several members instead of saved as a snapshot', async () => {
     const member = Buffer.from('{}');
     const [alone, ofTwo] = [databaseOf({ members: { a: member } }), databaseOf({ members: { a: member, b: member } })];
     for (const [pieces, expected] of [
@@ -199,7 +199,7 @@ it("warns about etcd's CORRUPT alarm and passwords that cannot be verified", asy
   assert.match(backup.warnings().join('\n'), /^etcd's CORRUPT alarm is active: .*\n1 users need a new password/);
 });
 
-it('lists the keys whose values are too large to be written again', async () => {
+it('warns about keys whose values exceed the request size limit', async () => {
   const state = sampleState(1, 0);
   const large = 'a'.repeat(1_600_000);
   for (const write of [put('large', large), put('shrunk', large), put('shrunk', 'a')]) apply(state.store, write);
@@ -210,7 +210,7 @@ it('lists the keys whose values are too large to be written again', async () => 
 });
 
 describe('a damaged etcd file', () => {
-  it('is either read or rejected with a reason, using bounded memory', async () => {
+  it('either loads or fails with a descriptive error, without exhausting memory', async () => {
     const program = fileURLToPath(new URL('mutate.js', import.meta.url));
     const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=48', program, '400']);
     const { causes, mebibytes } = JSON.parse(stdout) as { causes: Record<string, number>; mebibytes: number };

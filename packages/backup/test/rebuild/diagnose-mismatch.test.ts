@@ -31,7 +31,7 @@ test('every full backup from a member that diverged from the majority is suspect
   });
 });
 
-test('a consistency check without a majority is inconclusive', async () => {
+test('no member is blamed for a mismatch if the consistency check found no majority', async () => {
   assert.deepEqual(await marksAfter('different', 'different'), {
     outvoted: [],
     conflicting: ['full 10', 'full 20', 'full 40'],

@@ -95,7 +95,7 @@ async function droppingProxy(t: TestContext, port: number): Promise<string> {
   return link.endpoint;
 }
 
-it('restores into an empty directory, but never over existing data', async (t) => {
+it('a member restores the backup into an empty data directory, but never over existing data', async (t) => {
   const site = new Site(t);
   await site.save();
   const first = await site.open('a');
@@ -109,7 +109,7 @@ it('restores into an empty directory, but never over existing data', async (t) =
   assert.deepEqual(site.restorers, ['a']);
 });
 
-it('starts empty with a warning if the prefix holds no backup', async (t) => {
+it('a member starts empty and warns if the bucket contains no backup', async (t) => {
   const site = new Site(t);
   writeFileSync(path.join(site.bucket, 'README'), 'no part of a backup');
   const { revision, backup } = (await site.open('a')).cluster.status();
@@ -118,7 +118,7 @@ it('starts empty with a warning if the prefix holds no backup', async (t) => {
   await site.saw(/a backup-warning/);
 });
 
-it('waits to restore while a running cluster unknown to the backup dials the member', async (t) => {
+it('a member postpones its restore while a running cluster is trying to connect to it', async (t) => {
   const site = new Site(t);
   await site.save();
   const peer = { listen: `127.0.0.1:${(await freePorts(1))[0]}` };
@@ -134,7 +134,7 @@ it('waits to restore while a running cluster unknown to the backup dials the mem
   assert.equal(await saved(await restored), 'yes');
 });
 
-it('waits on an unmounted backup directory if a backup is required', async (t) => {
+it("a member opened with restore: 'required' waits until the backup directory is mounted", async (t) => {
   const site = new Site(t);
   await site.save();
   renameSync(site.bucket, `${site.bucket}.unmounted`);
@@ -148,7 +148,7 @@ it('waits on an unmounted backup directory if a backup is required', async (t) =
   assert.deepEqual([await saved(store), store.cluster.status().backup?.warning], ['yes', undefined]);
 });
 
-it('waits for an unreadable bucket instead of starting empty', async (t) => {
+it('a member waits until the bucket is readable instead of starting empty', async (t) => {
   const site = new Site(t);
   await site.save();
   renameSync(site.bucket, `${site.bucket}.unmounted`);
@@ -158,7 +158,7 @@ it('waits for an unreadable bucket instead of starting empty', async (t) => {
   assert.equal(await saved(await opening), 'yes');
 });
 
-it('fails with the name of a missing file, and restores at the next start once the file is back', async (t) => {
+it('open() fails if a backup file is missing, and succeeds once the file is put back', async (t) => {
   const site = new Site(t);
   const history = await site.save();
   const name = await history.log(put('saved', 'twice'));
@@ -169,7 +169,7 @@ it('fails with the name of a missing file, and restores at the next start once t
   assert.equal(await saved(await site.open('a')), 'twice');
 });
 
-it('does not guess between two timelines', async (t) => {
+it('open() fails if the bucket contains two unrelated timelines', async (t) => {
   const site = new Site(t);
   await site.save();
   await site.save({ id: '00000000000000b2' });
@@ -177,7 +177,7 @@ it('does not guess between two timelines', async (t) => {
 });
 
 for (const restore of ['if-empty', 'never'] as const) {
-  it(`does not mistake the leftovers of an interrupted restore for data, with ${restore}`, async (t) => {
+  it(`open() with restore: '${restore}' discards the files left by an interrupted restore`, async (t) => {
     const site = new Site(t);
     const history = await site.save();
     const copy = path.join(site.root, 'copy');
@@ -193,7 +193,7 @@ for (const restore of ['if-empty', 'never'] as const) {
   });
 }
 
-it('waits while a member of the cluster that wrote the backup responds, even if it misses a query', async (t) => {
+it('a member postpones its restore while the cluster that wrote the backup is still running', async (t) => {
   const site = new Site(t);
   const [port] = await freePorts(1);
   const advertise = await droppingProxy(t, port as number);
@@ -214,7 +214,7 @@ it('waits while a member of the cluster that wrote the backup responds, even if 
   assert.equal(await saved(await opening), 'at the last moment');
 });
 
-it('waits to restore while the backup is still growing', async (t) => {
+it('a member postpones its restore while new files are still appearing in the backup', async (t) => {
   const site = new Site(t);
   const history = await site.save();
   const last = path.join(site.bucket, await history.log(put('saved', 'at the last moment')));
@@ -230,7 +230,7 @@ it('waits to restore while the backup is still growing', async (t) => {
   assert.match(reasons.join(), /^the backup is still growing/);
 });
 
-it('restores on only one member of a static cluster, once all members are up', async (t) => {
+it('a static cluster waits for all its members, and then restores the backup on only one of them', async (t) => {
   const site = new Site(t);
   await site.save();
   const start = await site.list();
@@ -251,7 +251,7 @@ it('restores on only one member of a static cluster, once all members are up', a
   await assert.rejects(start('a'), /has already been bootstrapped/);
 });
 
-it('bootstraps a static cluster with a majority if there is no backup, and a late member joins it', async (t) => {
+it('a majority of members can bootstrap a static cluster if there is no backup to restore', async (t) => {
   const site = new Site(t);
   const start = await site.list();
   const [b] = await Promise.all([start('b'), start('c')]);
@@ -261,6 +261,6 @@ it('bootstraps a static cluster with a majority if there is no backup, and a lat
   assert.deepEqual(site.restorers, []);
 });
 
-it("rejects restore: 'if-empty' without the backup option", async () => {
+it("open() rejects restore: 'if-empty' without the `backup` option", async () => {
   await assert.rejects(open({ dir: tmpdir(), restore: 'if-empty' }), /restore: 'if-empty' requires the backup option/);
 });

@@ -30,7 +30,7 @@ function damage(history: History, name: string): void {
   bytes[bytes.length - 5] = (bytes.at(-5) ?? 0) ^ 1;
 }
 
-describe('rebuild', () => {
+describe('rebuild()', () => {
   it('reproduces the exact state at each revision, across full backups', async () => {
     const history = await History.begin();
     const states = new Map<number, Buffer>();
@@ -45,7 +45,7 @@ describe('rebuild', () => {
     assert.deepEqual(bytesOf((await rebuild(history.archive, LATEST)).state), bytesOf(history.state));
   });
 
-  it('stops at a revision inside a file, or at the last time mark before a target time', async () => {
+  it('stops replaying the log at the requested revision or time', async () => {
     const history = await History.begin();
     await history.log(put('a', '1'), put('a', '2'), put('a', '3'));
     await history.log(put('a', '4'));
@@ -55,7 +55,7 @@ describe('rebuild', () => {
     assert.equal((await rebuild(history.archive, { kind: 'time', timeMs: START_MS + 9_000 })).isPastEnd, true);
   });
 
-  it('warns about user changes that restoring to a revision omits', async () => {
+  it('warns if changes to users made after the target revision are left out', async () => {
     const history = await History.begin();
     await history.log({ kind: 'auth', change: 'add-user', user: 'leaver', passwordHash: '' }, put('a', '1'));
     await history.log(put('a', '2'));
@@ -72,7 +72,7 @@ describe('rebuild', () => {
   });
 
   for (const kind of ['denied', 'unavailable'] as const) {
-    it(`restores a revision with a warning if reading the next file fails as ${kind}`, async () => {
+    it(`succeeds with a warning if reading the log file after the target fails with "${kind}"`, async () => {
       const history = await History.begin();
       await history.log(put('a', '1'));
       const next = await history.log(put('a', '2'));
@@ -85,14 +85,14 @@ describe('rebuild', () => {
     });
   }
 
-  it('expires a lease only where the log does, however old the backup is', async () => {
+  it('does not expire leases just because the backup is old', async () => {
     const history = await History.begin();
     await history.log(grant(1n), put('held', 'x', 1n));
     const { state } = await rebuild(history.archive, LATEST);
     assert.deepEqual([state.store.revision, state.store.leaseKeys(1n)], [2, ['held']]);
   });
 
-  it('can stop at each revision of an entry that expires several leases', async () => {
+  it('can stop at any revision within a log entry that expires several leases', async () => {
     const history = await History.begin();
     await history.log(grant(1n), grant(2n), grant(3n), put('a', '1', 1n), put('b', '2', 2n), put('c', '3', 3n));
     await history.log({ kind: 'lease-expire', leases: [1n, 2n, 3n], timeMs: 5_000 }, put('d', '4'));
@@ -101,7 +101,7 @@ describe('rebuild', () => {
     assert.deepEqual(contents, ['b=2 c=3', 'c=3', '', 'd=4']);
   });
 
-  it('refuses a revision that was skipped or lies past the end', async () => {
+  it('rejects a revision that never existed or is newer than the backup', async () => {
     const history = await History.begin();
     await history.log(put('a', '1'), { kind: 'raise-revision', revision: 100 });
     await assert.rejects(rebuild(history.archive, at(50)), /revision 50 never existed/);
@@ -135,7 +135,7 @@ describe('rebuild', () => {
     });
   }
 
-  it('names the file that a wrong key cannot read', async () => {
+  it('names the file that it cannot decrypt when the key is wrong', async () => {
     const bucket = bucketOf(await History.begin());
     bucket.files.clear();
     const withKey = (digit: string): Archive => new Archive({ bucket, keys: parseKeys(digit.repeat(64), 'keys') });
@@ -145,7 +145,7 @@ describe('rebuild', () => {
 });
 
 describe('the initial state of a restored cluster', () => {
-  it("is compacted far above the bucket's highest revision, even when restoring an early point", async () => {
+  it('starts far above the highest revision in the backup, even when an early point is restored', async () => {
     const history = await History.begin();
     await history.log(put('a', '1'), put('a', '2'), { kind: 'raise-revision', revision: 5 * REVISION_GAP });
     const rebuilt = await rebuild(history.archive, at(3));
@@ -156,7 +156,7 @@ describe('the initial state of a restored cluster', () => {
     assert.ok(historyBytes < history.state.store.bytes);
   });
 
-  it('gets a higher revision with each later restore, within bounds even if the clock is wrong', async () => {
+  it('gets a revision bump that grows with the age of the backup, up to a limit', async () => {
     const history = await History.begin();
     await history.log(put('a', '1'));
     await history.log(put('a', '2'));
@@ -171,7 +171,7 @@ describe('the initial state of a restored cluster', () => {
     assert.deepEqual([await addedAfter(-1_000), await addedAfter(1e15)], [0, 31_536_000_000_000]);
   });
 
-  it("drops the old members' alarms and gets its own token key", async () => {
+  it('has no alarms and a new signing key for auth tokens', async () => {
     const history = await History.begin();
     const tokenKey = new Uint8Array(32).fill(7);
     await history.log(
@@ -199,7 +199,7 @@ async function twoFulls(): Promise<{ history: History; log: string; part: string
   return { history, log, part };
 }
 
-describe('verify', () => {
+describe('verify()', () => {
   it('replays across full backups to the end of the log and records the result', async () => {
     const { history } = await twoFulls();
     const { from, to, fulls, keys, isRecorded } = await verify(history.archive);
@@ -231,7 +231,7 @@ describe('verify', () => {
     assert.equal(await history.archive.readVerification(history.timeline.id), undefined);
   });
 
-  it('blames the full backup of a diverged leader, not that of its successor', async () => {
+  it('attributes a state mismatch to the full backup taken by a leader whose data had diverged', async () => {
     const history = await History.begin();
     const { store } = history.state;
     await history.log(put('a', '1'));
@@ -250,7 +250,7 @@ describe('verify', () => {
     await assert.rejects(verify(history.archive), verdict);
   });
 
-  it('rejects the only full backup of a diverged leader until a later one confirms it', async () => {
+  it('fails if the only full backup was taken by a leader whose data had diverged', async () => {
     const history = await History.begin();
     await history.check(1);
     await assert.rejects(verify(history.archive), { message: /member n1, .* no other full backup confirms it/ });
@@ -258,7 +258,7 @@ describe('verify', () => {
     assert.equal((await verify(history.archive)).fulls, 2);
   });
 
-  it('detects damage in the newest full backup, which the replay itself does not read', async () => {
+  it('detects damage in the newest full backup', async () => {
     const { history, part } = await twoFulls();
     damage(history, part);
     await assert.rejects(verify(history.archive), { file: part });
@@ -271,7 +271,7 @@ describe('verify', () => {
     await assert.rejects(verify(history.archive), { kind: 'missing', file: log });
   });
 
-  it('warns of a gap that precedes the replay', async () => {
+  it('warns about missing log entries that are older than the range being verified', async () => {
     const { history, log } = await twoFulls();
     bucketOf(history).files.delete(log);
     await history.full();
@@ -279,7 +279,7 @@ describe('verify', () => {
     await assert.rejects(verify(history.archive, { isWhole: true }), { kind: 'missing', file: log });
   });
 
-  it('only warns about a gap that the cluster closed with a full backup', async () => {
+  it('passes with a warning if a gap in the log is followed by a full backup', async () => {
     const history = await History.begin();
     history.lose(put('a', '1'));
     await history.full();
@@ -291,7 +291,7 @@ describe('verify', () => {
     );
   });
 
-  it('reads the files before a closed gap when verifying the whole backup', async () => {
+  it('also checks the files before a gap in the log when verifying the whole backup', async () => {
     const history = await History.begin();
     const early = [...bucketOf(history).files.keys()].find((name) => name.endsWith('/000000')) ?? '';
     await history.log(put('a', '1'));
@@ -310,7 +310,7 @@ describe('verify', () => {
     );
   });
 
-  it('warns about a lost oldest full backup whose only log file extends to the next one', async () => {
+  it('warns about unrestorable log entries if the oldest full backup is missing', async () => {
     const history = await History.begin();
     const done = [...bucketOf(history).files.keys()].find((name) => name.endsWith('/done')) ?? '';
     await history.log(put('a', '1'), put('a', '2'));
@@ -322,7 +322,7 @@ describe('verify', () => {
     );
   });
 
-  it('restarts if retention concurrently deletes the full backup that it started from', async (t) => {
+  it('starts over if the full backup that it is reading is deleted', async (t) => {
     const { history } = await twoFulls();
     const bucket = bucketOf(history);
     const first = [...bucket.files.keys()].find((name) => name.endsWith('/000000')) ?? '';
@@ -334,7 +334,7 @@ describe('verify', () => {
     assert.equal((await verify(history.archive, { isWhole: true })).fulls, 1);
   });
 
-  it('warns if the full backup that closed a gap is lost', async () => {
+  it('warns if the first full backup after a gap in the log is missing', async () => {
     const history = await History.begin();
     history.lose(put('a', '1'));
     await history.full();
@@ -349,7 +349,7 @@ describe('verify', () => {
   });
 });
 
-it('a running cluster can rebuild only points in time that it has uploaded itself', async () => {
+it("a rebuild for a running cluster rejects a target beyond the cluster's last confirmed upload", async () => {
   const history = await History.begin();
   for (const value of '123') await history.log(put('a', value));
   const own = (target: RestoreTarget, pendingMs: number): Promise<RebuildResult> =>

@@ -34,7 +34,7 @@ async function runBriefly(backed: BackedUpCluster, pauseMs: number, hangsAt?: Re
   return requests;
 }
 
-test('short daily runs take full backups and delete old files only when those are overdue', async () => {
+test('a member that runs only briefly each day still takes full backups and deletes old files', async () => {
   const backed = await BackedUpCluster.started(SETUP);
   for (let day = 0; day < 8; day += 1) await runBriefly(backed, DAY_MS);
 
@@ -44,7 +44,7 @@ test('short daily runs take full backups and delete old files only when those ar
   assert.deepEqual(backed.eventsOf('backup-warning'), []);
 });
 
-test('full backups that always time out cause a warning, lose no writes, and do not pile up', async () => {
+test('full backups that repeatedly time out at shutdown cause a warning and do not accumulate', async () => {
   const backed = await BackedUpCluster.started(SETUP);
   await runBriefly(backed, 0);
   const before = backed.names('/full/').length;

@@ -75,7 +75,7 @@ test('a new member that becomes leader writes nothing to an unmounted directory'
   await second.isOk();
 });
 
-test('files under a mount point are not mistaken for the backup once the disk has been used', async (t) => {
+test('stale files in an unmounted mount point are not mistaken for the current backup', async (t) => {
   const { point, start, swap } = machine(t);
   const unmounted = await start('data');
   await unmounted.isOk();
@@ -93,7 +93,7 @@ test('files under a mount point are not mistaken for the backup once the disk ha
 });
 
 for (const clusterVersionMax of [6, 7]) {
-  test(`a backup directory is outdated once a leader at version ${clusterVersionMax} has used a copy of it`, async (t) => {
+  test(`a leader refuses to upload to an outdated copy of the backup directory (cluster version ${clusterVersionMax})`, async (t) => {
     const { point, start, swap } = machine(t);
     const first = await start('data', 'point', { clusterVersionMax });
     await first.isOk();
@@ -121,7 +121,7 @@ test('a cluster restored from a snapshot also detects an unmounted backup direct
   await (await start('restored', 'point', { name: 'a' })).fails(BARE);
 });
 
-test('switching to a new backup URL needs no preparation', async (t) => {
+test('uploads continue when a member restarts with a new backup URL', async (t) => {
   const { start } = machine(t);
   const first = await start('data');
   await first.isOk();
@@ -150,7 +150,7 @@ for (const [when, more, isEmptied] of [
 }
 
 for (const found of ['an older copy', 'only the record', 'everything'] as const) {
-  test(`a leader with no saved upload position uses a follower's to check a backup that has ${found}`, async (t) => {
+  test(`a leader that lost its upload position checks the backup against a follower's position (bucket has ${found})`, async (t) => {
     const { point, start, swap } = machine(t);
     const [a, b] = (await freePorts(2)).map((port, at) => ({
       name: 'ab'.charAt(at),

@@ -66,7 +66,7 @@ test('close() takes an overdue full backup', async (t) => {
   assert.equal(await keysIn(backup), 'ab');
 });
 
-test('a copied data directory branches off if the original has continued the timeline', async (t) => {
+test('a member started from an outdated copy of a data directory uploads to a new timeline', async (t) => {
   const { root, backup } = setUp(t);
   await write(join(root, 'original'), backup, 'a');
   cpSync(join(root, 'original'), join(root, 'copy'), { recursive: true });
@@ -77,7 +77,7 @@ test('a copied data directory branches off if the original has continued the tim
   assert.equal(await keysIn(backup, original.cluster.status().backup?.timeline), 'ab');
 });
 
-test('an unwritable bucket causes a warning and delays close() by at most its timeout', async (t) => {
+test('an unwritable bucket causes a warning and does not make close() hang', async (t) => {
   const { root, backup } = setUp(t);
   writeFileSync(join(root, 'bucket'), 'a file in the place of the directory');
   // Other test files share this process, and may cause warnings too.

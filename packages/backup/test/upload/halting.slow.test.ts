@@ -15,7 +15,7 @@ const BUGS: Record<string, (t: TestContext) => unknown> = {
 };
 
 for (const [problem, plant] of Object.entries(BUGS)) {
-  test(`[U6] a bug halts the backup until the next leader, while the members keep serving: ${problem}`, async (t) => {
+  test(`[U6] an internal error stops uploads until the leader changes, but does not block writes: ${problem}`, async (t) => {
     const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 2_000 } });
     const { leader, cluster, bucket } = backed;
     plant(t);

@@ -21,7 +21,7 @@ const failing: Interceptor = () => Promise.reject(new BucketError('unavailable',
 const SMALL_WINDOW = { limits: { logMemoryStepBytes: 64 } };
 const LONG = 'v'.repeat(64);
 
-test("a late upload from the old leader harmlessly overlaps the new leader's files", async () => {
+test('a delayed upload from the previous leader does not corrupt the backup', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   await backed.write(1, 2_000);
   const late: (() => unknown)[] = [];
@@ -56,7 +56,7 @@ test('a put whose response is lost is retried with the same bytes', async () => 
   assert.equal(backed.status().errors, backed.bucket.files.size - backed.names('/_notes/').length);
 });
 
-test('followers keep the entries that are not uploaded, so that the next leader leaves no gap', async () => {
+test('followers keep entries until they are uploaded, so a leader change leaves no gap in the backup', async () => {
   const backed = await BackedUpCluster.started({ size: 3, settings: SMALL_WINDOW });
   await backed.run(1_000);
   backed.bucket.intercept = failing;
@@ -72,7 +72,7 @@ test('followers keep the entries that are not uploaded, so that the next leader 
   }
 });
 
-test('entries evicted before upload trigger a full backup, and the gap is reported', async () => {
+test('the leader takes a full backup and warns if entries are evicted from memory before upload', async () => {
   const backed = await BackedUpCluster.started({ settings: SMALL_WINDOW });
   backed.bucket.intercept = failing;
   await backed.write(250, 20, LONG);
@@ -88,7 +88,7 @@ for (const [name, intercept, problem] of [
   ['fails', failing, 'the bucket is down'],
   ['hangs', () => new Promise<never>(() => {}), 'the bucket did not respond within 2 s'],
 ] as const) {
-  test(`a bucket that ${name} delays no writes, is reported by every member, and is logged once`, async () => {
+  test(`when the bucket ${name}, every member reports the problem and writes are not delayed`, async () => {
     const backed = await BackedUpCluster.started({ size: 3, limits: { timeoutMs: 2_000, slowPeriodMs: 3_000 } });
     backed.bucket.intercept = intercept;
     for (let second = 0; second < 8; second += 1) {
@@ -111,7 +111,7 @@ for (const [name, intercept, problem] of [
   });
 }
 
-test('[U4] the next leader retakes the first full backup if the leader dies while taking it', async () => {
+test('[U4] if the leader dies during the first full backup, its successor takes a new full backup', async () => {
   const backed = new BackedUpCluster({ size: 3 });
   backed.bucket.intercept = (operation, name, perform) =>
     (name.endsWith('/done') ? failing : working)(operation, name, perform);
@@ -192,7 +192,7 @@ for (const [name, destination, problem] of [
   ['no backup settings', undefined, /^the leader n\d is not uploading/],
   ['another bucket', 's3://other', /^the leader n\d uploads to s3:\/\/other/],
 ] as const) {
-  test(`followers report a leader with ${name}`, async () => {
+  test(`followers report the backup as failing if the leader has ${name}`, async () => {
     const backed = await BackedUpCluster.started({ size: 3, limits: { progressMs: 1_000 } });
     await backed.run(1_000);
     backed.configure(backed.leader, { destination, bucket: new MemoryBucket() });
@@ -207,7 +207,7 @@ for (const [name, destination, problem] of [
   });
 }
 
-test('members that do not share a backup directory each keep a complete backup, and warn', async () => {
+test("a new leader warns and takes a full backup if its backup storage differs from the old leader's", async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const { leader, cluster } = backed;
   const other = new MemoryBucket();
@@ -218,7 +218,7 @@ test('members that do not share a backup directory each keep a complete backup, 
   assert.match(JSON.stringify(backed.eventsOf('backup-warning')), /check that all members use the same backup storage/);
 });
 
-test('a cluster below version 6 reports that its backup is waiting', async () => {
+test('the backup stays in the `waiting` state while the cluster version is below 6', async () => {
   const backed = new BackedUpCluster({ settings: { versions: { lowest: 1, highest: 5 }, clusterVersionMax: 5 } });
   await backed.write(1, 2_000);
   assert.equal(backed.status().state, 'waiting');
@@ -247,7 +247,7 @@ function flip({ store }: VirtualMember, key: string): void {
   value[0] = (value[0] ?? 0) ^ 1;
 }
 
-test('a full backup from a diverged leader is superseded immediately, and restores avoid it', async () => {
+test('a restore avoids a full backup taken by a leader whose data had diverged', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { fullBackupIntervalMs: 15_000 } });
   const { leader } = backed;
   leader.halted = () => backed.cluster.after(0, () => leader.kill());
@@ -276,7 +276,7 @@ test('a full backup from a diverged leader is superseded immediately, and restor
   assert.deepEqual(plan.fulls, []);
 });
 
-test('[U4] a leader abandons its full backup when it is found to have diverged', async () => {
+test('[U4] a leader abandons a running full backup when a consistency check shows that its data diverged', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { fullBackupIntervalMs: 5_000 } });
   const { leader, bucket } = backed;
   leader.halted = () => backed.cluster.after(0, () => leader.kill());
@@ -300,7 +300,7 @@ test('[U4] a leader abandons its full backup when it is found to have diverged',
   assert.deepEqual(backed.names(part.name.replace(/\d+$/, '')), [part.name]);
 });
 
-test('followers report a leader that does not encrypt', async () => {
+test('a follower with an encryption key reports a failure if the leader uploads without encryption', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { progressMs: 1_000 } });
   const [follower] = backed.cluster.followers;
   assert.ok(follower);
@@ -312,7 +312,7 @@ test('followers report a leader that does not encrypt', async () => {
 });
 
 for (const writes of [0, 2]) {
-  test(`a leader without a key adds nothing to an encrypted backup with ${writes} writes`, async () => {
+  test(`a leader without a key does not upload to an encrypted backup that contains ${writes} writes`, async () => {
     const backed = new BackedUpCluster({ limits: { refusedRetryMs: 1_000 } });
     const keys = [new BackupKey(new Uint8Array(32))];
     backed.configure(backed.leader, { keys });
@@ -330,7 +330,7 @@ for (const writes of [0, 2]) {
 }
 
 for (const reason of ['begins a child timeline', 'finds the last log file damaged'] as const) {
-  test(`a leader without a key adds nothing to an encrypted backup if it ${reason}`, async () => {
+  test(`a leader without a key does not upload to an encrypted backup, even when the leader ${reason}`, async () => {
     const backed = new BackedUpCluster({ limits: { refusedRetryMs: 1_000 } });
     const { leader } = backed;
     const keys = [new BackupKey(new Uint8Array(32))];
@@ -350,7 +350,7 @@ for (const reason of ['begins a child timeline', 'finds the last log file damage
   });
 }
 
-test('a consistency check without a majority marks the full backups as disputed', async () => {
+test('a restore warns that its data may be wrong after a consistency check finds no majority', async () => {
   const backed = await BackedUpCluster.started({ size: 2 });
   backed.leader.put('key', 'value');
   await backed.uploaded();
@@ -365,7 +365,7 @@ test('a consistency check without a majority marks the full backups as disputed'
   await assert.rejects(verify(backed.archive), /which later failed a consistency check/);
 });
 
-test('the next leader flags a backup whose consistency check failed during a bucket outage', async (t) => {
+test('a new leader flags a full backup as unreliable if a consistency check failed during a bucket outage', async (t) => {
   // A repair takes the verdict out of the state before the next leader looks.
   t.mock.method(SuspectBackupFlagger.prototype, 'rememberFailedCheck', () => {});
   const backed = await BackedUpCluster.started({ size: 3 });
@@ -381,7 +381,7 @@ test('the next leader flags a backup whose consistency check failed during a buc
   await backed.until(() => backed.names('/doubt').length === 1 && backed.fulls === 2);
 });
 
-test('two conflicting full backups stay disputed regardless of later backups and checks', async () => {
+test('a warning about two conflicting full backups is not cleared by later backups or consistency checks', async () => {
   const backed = await BackedUpCluster.started({
     size: 3,
     limits: { fullBackupIntervalMs: 20_000, bucketCheckMs: 3_000 },
@@ -403,7 +403,7 @@ test('two conflicting full backups stay disputed regardless of later backups and
   await backed.until(() => backed.status().warning === undefined, 4_000);
 });
 
-test('a member warns about an unmounted directory when it becomes leader, even without a restart', async () => {
+test('a newly elected leader warns if the backup directory is unexpectedly empty', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   await backed.write(2, 1_500);
   backed.leader.kill();
@@ -412,7 +412,7 @@ test('a member warns about an unmounted directory when it becomes leader, even w
   assert.match(backed.status().warning ?? '', /mount the backup's disk/);
 });
 
-test('a divergence that breaks the replay causes a warning, which a child timeline inherits', async () => {
+test('a warning about a log replay mismatch persists after the cluster starts a new timeline', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 3_000 } });
   const { leader, cluster } = backed;
   leader.put('key', 'value');
@@ -441,7 +441,7 @@ test('a divergence that breaks the replay causes a warning, which a child timeli
   assert.equal(backed.names('timelines/').length, 2);
 });
 
-test("a restarted leader reports the last log file's writer even while uploads fail", async () => {
+test("a restarted leader's status shows who wrote the last log file, even while uploads are failing", async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(3, 1_000);
   await backed.uploaded();

@@ -15,7 +15,7 @@ test('every member reports the time of the last verification', async () => {
   await backed.until(() => backed.cluster.members.every((member) => backed.status(member).verifiedMs === 1_234));
 });
 
-test('[U2] an emptied bucket is noticed at the next upload, and by an idle leader within a minute', async () => {
+test('[U2] the leader recreates the backup after the bucket is emptied, even if the cluster is idle', async () => {
   const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
   await backed.write(2, 1_500);
   backed.bucket.files.clear();
@@ -31,7 +31,7 @@ test('[U2] an emptied bucket is noticed at the next upload, and by an idle leade
   assert.deepEqual([backed.status().gaps, backed.names('timelines/').length], [2, 1]);
 });
 
-test('a busy leader notices within a minute that all but its last files are gone', async () => {
+test('a busy leader repairs the backup after all but the newest files are deleted', async () => {
   const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
   const listed = backed.names('');
   await backed.write(3, 1_500);
@@ -41,7 +41,7 @@ test('a busy leader notices within a minute that all but its last files are gone
   await backed.assertRestores();
 });
 
-test('a deletion that continues after the new full backup is also noticed within a minute', async () => {
+test('the leader repairs the backup again if more files are deleted after the first repair', async () => {
   const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
   await backed.write(3, 1_500);
   for (const folder of ['/full/', '/log/']) {
@@ -53,7 +53,7 @@ test('a deletion that continues after the new full backup is also noticed within
   await backed.assertRestores();
 });
 
-test('[U2] a full backup does not count if the bucket was emptied during its upload', async () => {
+test('[U2] a full backup is retaken if the bucket is emptied during its upload', async () => {
   const backed = new BackedUpCluster();
   const { bucket } = backed;
   const working = bucket.intercept;
@@ -123,7 +123,7 @@ for (const [folder, writes] of [
   ['/000000', 0],
   ['/log/', 2],
 ] as const) {
-  test(`the leader takes a full backup after verification fails on ${folder}`, async () => {
+  test(`the leader takes a new full backup after verify() finds damage in a file matching "${folder}"`, async () => {
     const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 3_000 } });
     await backed.write(writes, 1_500);
     backed.bucket.files.get(backed.names(folder)[0] ?? '')?.fill(0, 62);
@@ -134,7 +134,7 @@ for (const [folder, writes] of [
   });
 }
 
-test('a lagging replica of a live bucket is restorable without the newest log files', async () => {
+test('a copy of the bucket can be restored even if it lacks the newest log files', async () => {
   const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
   await backed.write(6, 1_000);
   const noted = backed.names('/end-').join();
@@ -143,7 +143,7 @@ test('a lagging replica of a live bucket is restorable without the newest log fi
   assert.ok((await restored(backed.archive, { kind: 'latest' })).store.revision > 6);
 });
 
-test('a verification time in the future is ignored and replaced by the next one', async () => {
+test('the backup status ignores a verification record that is dated in the future', async () => {
   const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
   const { timeline = '' } = backed.status();
   for (const [timeMs, expected] of [
@@ -156,7 +156,7 @@ test('a verification time in the future is ignored and replaced by the next one'
   }
 });
 
-test('a full backup with a wrong hash is rejected, and verify warns if it cannot record that', async (t) => {
+test('rebuild() and verify() reject a full backup that does not match its recorded hash', async (t) => {
   const { archive: plain } = new BackedUpCluster();
   const seal = plain.sealManifest.bind(plain);
   t.mock.method(Archive.prototype, 'sealManifest', (done: Parameters<typeof seal>[0]) =>
@@ -168,7 +168,7 @@ test('a full backup with a wrong hash is rejected, and verify warns if it cannot
   await assert.rejects(verify(archive), /its recorded hash; this result could not be recorded in the bucket/);
 });
 
-test('verification clears damage markers only for the files that it has read', async () => {
+test('a file stays flagged as damaged until verify() has read it successfully', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 2_000, bucketCheckMs: 3_000 } });
   await backed.write(8, 1_000);
   for (const folder of ['/done', '/log/']) await flagDamagedFile(backed.archive, backed.names(folder)[0] ?? '');
@@ -179,7 +179,7 @@ test('verification clears damage markers only for the files that it has read', a
   assert.deepEqual(backed.names('/bad-'), []);
 });
 
-test('verification that fails on an older full backup still reports damage in the newest', async () => {
+test('the leader replaces a damaged latest full backup even if verify() fails on an older backup first', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 12_000, bucketCheckMs: 3_000 } });
   await backed.write(1);
   await backed.until(() => backed.fulls === 2);
@@ -191,7 +191,7 @@ test('verification that fails on an older full backup still reports damage in th
   await backed.assertRestores();
 });
 
-test('a member with the wrong bucket warns again when it regains leadership', async () => {
+test('a member configured with the wrong bucket warns again when it regains leadership', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const [right, wrong] = [backed.leader, backed.cluster.followers[0]];
   assert.ok(wrong !== undefined);

@@ -17,7 +17,7 @@ async function restart(backed: BackedUpCluster, member: BackedUpCluster['leader'
   await backed.uploaded();
 }
 
-test("a leader detects a clone's writes before a log file that contains only an election", async () => {
+test('a restarted leader starts a new timeline if the writes in the bucket differ from its own log', async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(2, 1_000);
   await backed.uploaded();
@@ -33,7 +33,7 @@ test("a leader detects a clone's writes before a log file that contains only an 
   assert.notEqual(backed.status().timeline, timeline);
 });
 
-test('with no writes to compare, a leader takes a full backup, or branches if the last is too old', async (t) => {
+test('a restarted leader takes a full backup if the bucket has no writes to compare with its own log', async (t) => {
   const backed = await BackedUpCluster.started();
   const { leader } = backed;
   const { timeline } = backed.status();
@@ -62,7 +62,7 @@ test('with no writes to compare, a leader takes a full backup, or branches if th
 });
 
 for (const isReadable of [true, false]) {
-  test(`a matching log file does not validate another writer's later full backup (${isReadable ? 'readable' : 'archived'})`, async () => {
+  test(`a leader distrusts another writer's ${isReadable ? 'readable' : 'archived'} full backup even if the earlier log files match its log`, async () => {
     const backed = await BackedUpCluster.started();
     await backed.write(2, 1_000);
     await backed.uploaded();
@@ -92,7 +92,7 @@ for (const isReadable of [true, false]) {
   });
 }
 
-test('if a leader cannot verify the bucket, restores warn until a leader takes a full backup', async () => {
+test('if a leader cannot confirm that the backup is its own, restores warn until the next full backup', async () => {
   const backed = await BackedUpCluster.started();
   const { archive, bucket, leader } = backed;
   const { intercept } = bucket;
@@ -118,7 +118,7 @@ test('if a leader cannot verify the bucket, restores warn until a leader takes a
   assert.match(await warningsAt({ kind: 'revision', revision: revision - 1 }), /may come from the other copy/);
 });
 
-test('an archived last log file does not block a new leader', async () => {
+test('a new leader continues the backup even if the existing log files are archived and unreadable', async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(2, 1_000);
   await backed.uploaded();
@@ -135,7 +135,7 @@ test('an archived last log file does not block a new leader', async () => {
 });
 
 for (const size of [1, 3]) {
-  test(`${size} members recognise their backup after a restart that follows more than 100 files without a write`, async () => {
+  test(`a restarted ${size}-member cluster recognizes its backup even if the last 100 files hold only lease renewals`, async () => {
     const backed = await BackedUpCluster.started({
       size,
       remembers: true,
@@ -155,7 +155,7 @@ for (const size of [1, 3]) {
   });
 }
 
-test('a leader does not write to a timeline with a full backup ahead of its log, even if unreadable', async () => {
+test("a leader starts a new timeline if the bucket has a full backup that is ahead of the leader's log", async () => {
   const backed = await BackedUpCluster.started();
   const { timeline = '' } = backed.status();
   backed.bucket.files.set(manifestName({ timeline, writer: OTHER, index: 1_000 }), Uint8Array.of(1));
@@ -166,7 +166,7 @@ test('a leader does not write to a timeline with a full backup ahead of its log,
   assert.deepEqual([files(), backed.names('/unproven-')], [before, []]);
 });
 
-test('a member that is killed right after an early snapshot recognizes its own uploads', async () => {
+test('a member that is killed right after a snapshot recognizes its own uploads when it restarts', async () => {
   const settings = { snapshotLogBytesMin: 32 * 2 ** 20 };
   const backed = await BackedUpCluster.started({ settings, remembers: true, limits: { progressMs: 20_000 } });
   const { leader } = backed;

@@ -23,7 +23,7 @@ test('writes reach the bucket within 1.5 seconds, in one file per second', async
   await backed.assertRestores();
 });
 
-test('a large backlog is uploaded without waiting for the interval', async () => {
+test('a large backlog is uploaded without waiting for the upload interval', async () => {
   const backed = await BackedUpCluster.started({ limits: { intervalMs: 3_600_000, fileBytes: 10_000 } });
   await backed.write(1, 2_000);
   const before = backed.logs.length;
@@ -33,7 +33,7 @@ test('a large backlog is uploaded without waiting for the interval', async () =>
   assert.equal(backed.logs.length, before + 1);
 });
 
-test('lease renewals are uploaded less often and do not count as pending writes', async () => {
+test('lease renewals are uploaded less often than writes and are not reported as pending', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { slowPeriodMs: 12_000 } });
   backed.leader.grant(7n, 20);
   await backed.uploaded();
@@ -47,7 +47,7 @@ test('lease renewals are uploaded less often and do not count as pending writes'
   assert.equal(backed.logs.length, before + 1);
 });
 
-test('a leader lists the bucket at startup and once per check period, regardless of uploads', async () => {
+test('a leader lists the bucket only at startup and during periodic checks, not on every upload', async () => {
   const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 12_000 } });
   await backed.run(1_000);
   const { list } = backed.bucket.requests;
@@ -58,7 +58,7 @@ test('a leader lists the bucket at startup and once per check period, regardless
   assert.equal(backed.bucket.requests.list, list + 6);
 });
 
-test('a new leader does not list log files older than an already checked full backup', async () => {
+test('a new leader does not list the log files that precede the last checked full backup', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 5_000, bucketCheckMs: 4_000 } });
   await backed.write(12, 1_000);
   await backed.uploaded();
@@ -116,7 +116,7 @@ test('a new cluster version triggers a full backup', async () => {
   assert.equal(backed.fulls, 2);
 });
 
-test('a new key triggers a full backup, and the old key still decrypts the earlier log', async () => {
+test('rotating the encryption key triggers a full backup and leaves no gap in the log', async () => {
   const [old, fresh] = [1, 2].map((byte) => new BackupKey(new Uint8Array(32).fill(byte))) as [BackupKey, BackupKey];
   const backed = new BackedUpCluster();
   backed.configure(backed.leader, { keys: [old] });
@@ -131,7 +131,7 @@ test('a new key triggers a full backup, and the old key still decrypts the earli
   assert.equal(backed.status().gaps, 0);
 });
 
-test("time marks never decrease, regardless of the leaders' clocks", async () => {
+test("timestamps in the backup never decrease, even if the leader's clock jumps backwards", async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const first = backed.leader;
   first.dateErrorMs = 3_600_000;
@@ -150,7 +150,7 @@ test("time marks never decrease, regardless of the leaders' clocks", async () =>
   );
 });
 
-test('a timestamp maps to the same revision in the backup and the history after a leader change', async () => {
+test('after a leader change, the backup and the live store map a timestamp to the same revision', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 60_000 } });
   await backed.write(1, 1_000);
   const [follower] = backed.cluster.followers;
@@ -188,7 +188,7 @@ test('writes awaiting upload keep their timestamps across a restart', async () =
   }
 });
 
-test('an unanswered put delays later uploads by two seconds and is not reported as a failure', async () => {
+test('an upload that gets no response is retried promptly and is not counted as an error', async () => {
   const backed = await BackedUpCluster.started();
   await backed.run(2_000);
   const { bucket } = backed;

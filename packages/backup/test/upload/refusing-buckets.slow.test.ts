@@ -23,7 +23,7 @@ test('all uploads succeed with a bucket that loses every response and refuses ov
   await backed.assertRestores();
 });
 
-test('a refused upload is an error unless the bucket already has identical content', async () => {
+test('a denied upload fails if the file is missing from the bucket or has different content', async () => {
   const { archive, bucket } = new BackedUpCluster();
   archive.bucket.put = () => Promise.reject(new BucketError('denied', 'locked'));
   const file = await archive.sealPart(
@@ -42,7 +42,7 @@ for (const [size, kind] of [
   [1, 'unavailable'],
   [3, 'denied'],
 ] as const) {
-  test(`[U5] shorter retention frees an out-of-space bucket whose puts fail as ${kind}, with ${size} members`, async () => {
+  test(`[U5] shortening the retention period frees space in a full bucket ("${kind}" errors, ${size}-member cluster)`, async () => {
     // The small log leaves the restarted members nothing to compare, so the new leader owes the bucket a note.
     const settings = { limits: { logMemoryStepBytes: 64 }, snapshotLogBytesMin: 1_024 };
     const backed = await BackedUpCluster.started({

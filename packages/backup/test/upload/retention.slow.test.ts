@@ -32,7 +32,7 @@ test('pruning deletes old files and keeps the whole retention window restorable'
   }
 });
 
-test('a forward clock jump does not prune the retention window, and warns once corrected', async () => {
+test('a forward clock jump does not cause files within the retention window to be deleted', async () => {
   const backed = await BackedUpCluster.started({
     limits: { keepMs: 60_000, fullBackupIntervalMs: 4_000, bucketCheckMs: 3_000 },
   });
@@ -98,7 +98,7 @@ test('retention keeps the last intact full backup if the later ones were corrupt
   assert.ok(sound.every((name) => backed.bucket.files.has(name)));
 });
 
-test('the longest retention of any member applies, even while that member is down', async () => {
+test('the cluster uses the longest retention period of any member, even while that member is down', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { ...BRIEF, keepMs: 60_000, progressMs: 1_000 } });
   const [oldest = ''] = backed.names('/done');
   const { leader, cluster } = backed;

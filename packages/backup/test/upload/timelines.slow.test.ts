@@ -17,7 +17,7 @@ import { BackedUpCluster, restored } from './support.js';
 
 const OTHER = 'f'.repeat(16);
 
-test('[U3] a second cluster in a prefix is refused, and uploads nothing until the prefix is free', async () => {
+test("[U3] a cluster uploads nothing while its bucket prefix contains another cluster's backup", async () => {
   const first = await BackedUpCluster.started();
   const second = new BackedUpCluster({ files: first.bucket.files, limits: { refusedRetryMs: 5_000 } });
   await second.write(3, 1_000);
@@ -33,7 +33,7 @@ for (const [name, isChild, warning] of [
   ['a child of its timeline', true, /continues this cluster's backup/],
   ['a newer unrelated timeline', false, /of another cluster/],
 ] as const) {
-  test(`a cluster warns about ${name} and keeps uploading`, async () => {
+  test(`a cluster warns but keeps uploading when it finds ${name} in the bucket`, async () => {
     const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
     const { timeline = '' } = backed.status();
     const parent = isChild ? { timeline, index: 1, lastIndex: 1 } : undefined;
@@ -46,7 +46,7 @@ for (const [name, isChild, warning] of [
   });
 }
 
-test('a forced new cluster continues in a child timeline', async () => {
+test('after forceNewCluster, the backup continues in a child timeline', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   await backed.write(2, 1_500);
   const { timeline: parent } = backed.status();
@@ -65,7 +65,7 @@ test('a forced new cluster continues in a child timeline', async () => {
 });
 
 for (const isDeposed of [true, false]) {
-  test(`a restore after a forced new cluster ${isDeposed ? "warns if the survivor's log had diverged" : "does not warn if the survivor's log matched"}`, async () => {
+  test(`a restore after forceNewCluster ${isDeposed ? "warns if the surviving member's log differs from" : "does not warn if the surviving member's log matches"} the backup`, async () => {
     const backed = await BackedUpCluster.started({ size: 3 });
     await backed.write(2, 1_500);
     const { leader: survivor, cluster } = backed;
@@ -95,7 +95,7 @@ for (const isDeposed of [true, false]) {
   });
 }
 
-test("a forced member's uncommitted entries do not hide what the old cluster writes later", async () => {
+test('a restore detects that the old cluster kept writing after one member left with forceNewCluster', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   await backed.write(2, 1_500);
   await backed.uploaded();
@@ -116,7 +116,7 @@ test("a forced member's uncommitted entries do not hide what the old cluster wri
   await backed.assertRestores({ timeline: parent });
 });
 
-test('[U3] a cluster branches off when it finds a second writer in its timeline', async () => {
+test("[U3] a cluster starts a new timeline when it finds another writer's files in its current timeline", async () => {
   const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
   await backed.write(2, 1_000);
   const { timeline = '', uploadedIndex: index } = backed.status();
@@ -142,7 +142,7 @@ function forcesAfter(clusterVersion: number): number[] {
   return [directory, MemberList.decode(directory.encode())].map(({ forces }) => forces.length);
 }
 
-test('forcing a new cluster below version 7 keeps the state encoding of release 0.6.0', () => {
+test('forceNewCluster keeps the state format of release 0.6.0 while the cluster version is below 7', () => {
   assert.deepEqual(
     [forcesAfter(6), forcesAfter(7)],
     [
@@ -152,7 +152,7 @@ test('forcing a new cluster below version 7 keeps the state encoding of release 
   );
 });
 
-test('the first proposed timeline wins, and a state without a timeline is encoded as before', () => {
+test('the cluster state keeps the first timeline id proposed and ignores later proposals', () => {
   const directory = MemberList.of([]);
   assert.equal(Buffer.from(directory.encode()).toString(), '{"members":[],"removed":[]}');
   for (const id of ['1'.repeat(16), OTHER]) directory.applyPublication({ id: 0, timeline: { id } });
@@ -183,7 +183,7 @@ function restartWith(backed: BackedUpCluster, key: BackupKey): void {
   leader.start();
 }
 
-test('a leader whose key cannot read the backup warns, and deletes nothing that the other key restores', async () => {
+test('a leader with the wrong encryption key warns and keeps the full backups that it cannot decrypt', async () => {
   const backed = new BackedUpCluster({ limits: BRIEF });
   backed.configure(backed.leader, { keys: [keyOf(1)] });
   await backed.uploaded();
@@ -194,7 +194,7 @@ test('a leader whose key cannot read the backup warns, and deletes nothing that 
   assert.ok(fulls.every((name) => backed.bucket.files.has(name)));
 });
 
-test('verification only warns about full backups from before encryption was enabled', async () => {
+test('verify() passes with a warning if a full backup was taken before encryption was enabled', async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(1, 1_500);
   restartWith(backed, keyOf(1));
@@ -203,7 +203,7 @@ test('verification only warns about full backups from before encryption was enab
   assert.match(warnings.join(), /done is not encrypted/);
 });
 
-test('a restore to a time skipped by a clock jump is refused, even after that time has passed', async () => {
+test('restoring to a time that a forward clock jump skipped is rejected', async () => {
   const backed = await BackedUpCluster.started();
   const dateMs = (): number => backed.leader.seams?.wallClock.dateMs() ?? 0;
   await backed.write(1, 2_000);
@@ -245,7 +245,7 @@ test("a restored cluster's timeline begins at its first write, even if uploads s
   await assert.rejects(restored(backed.archive, { kind: 'time', timeMs }), { message: /does not reach back/ });
 });
 
-test('a new leader does not report `ok` until it has seen the full backup that its log continues', async () => {
+test('a new leader does not report the backup as `ok` until it has confirmed that a full backup exists', async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(2, 1_500);
   for (const name of backed.names('/full/')) backed.bucket.files.delete(name);
@@ -258,7 +258,7 @@ test('a new leader does not report `ok` until it has seen the full backup that i
   assert.deepEqual([backed.logs.length > logs.length, backed.status().state], [true, 'starting']);
 });
 
-test('retention deletes nothing from a timeline with an old fork, and the cluster branches off', async () => {
+test('retention deletes no files from a timeline that contains conflicting log files', async () => {
   const backed = await BackedUpCluster.started({ limits: { ...BRIEF, keepMs: 8_000 } });
   await backed.write(3, 1_500);
   const { archive, leader } = backed;
@@ -275,7 +275,7 @@ test('retention deletes nothing from a timeline with an old fork, and the cluste
   assert.ok(files.every((name) => backed.bucket.files.has(name)));
 });
 
-test('a new leader branches off a timeline with a fork that its predecessor missed', async () => {
+test('a new leader starts a new timeline if it finds conflicting log files that its predecessor missed', async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(3, 1_500);
   const { archive, leader } = backed;
@@ -299,7 +299,7 @@ function force(backed: BackedUpCluster, leader: BackedUpCluster['leader']): void
   leader.start();
 }
 
-test("undo refuses a parent timeline's revision if the cluster has reused that number", async () => {
+test('rebuild() rejects a revision from the parent timeline if the running cluster has reused that number', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const [survivor] = backed.cluster.followers;
   assert.ok(survivor);
@@ -351,7 +351,7 @@ test('pruning keeps a timeline that can be restored only with a different key', 
   assert.equal((await pruned(keyOf(2), keyOf(1))).length, 1);
 });
 
-test('a cluster warns if it is restored with one key and started with another', async () => {
+test('a cluster warns if its parent timeline is encrypted with a different key', async () => {
   const backed = new BackedUpCluster({ size: 3 });
   const { leader, cluster } = backed;
   for (const member of cluster.members) backed.configure(member, { keys: [keyOf(1)] });
@@ -374,7 +374,7 @@ async function rewriteLast(backed: BackedUpCluster, keys: BackupKey[]): Promise<
   await archive.put(await archive.sealLog(last.timeline, OTHER, { ...file, entries }));
 }
 
-test('a leader that cannot decrypt the log re-uploads its entries, so that forks can be detected', async () => {
+test('a leader that cannot decrypt the existing log files uploads those entries again', async () => {
   for (const isCopy of [false, true]) {
     const backed = new BackedUpCluster();
     backed.configure(backed.leader, { keys: [keyOf(1)] });
@@ -389,7 +389,7 @@ test('a leader that cannot decrypt the log re-uploads its entries, so that forks
   }
 });
 
-test("a leader with a new key branches off another cluster's unencrypted timeline", async () => {
+test("a leader with an encryption key starts a new timeline if it finds a clone's unencrypted log files", async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(2, 1_500);
   await rewriteLast(backed, []);
@@ -398,7 +398,7 @@ test("a leader with a new key branches off another cluster's unencrypted timelin
   assert.equal(backed.eventsOf('backup-forked').length, 1);
 });
 
-test('a new leader detects a fork that precedes a later full backup', async () => {
+test('a new leader detects conflicting log files that are older than the newest full backup', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 4_000 } });
   await backed.write(6, 1_000);
   const { archive, leader } = backed;
@@ -413,7 +413,7 @@ test('a new leader detects a fork that precedes a later full backup', async () =
   assert.notEqual(backed.status().timeline, timeline);
 });
 
-test("a child timeline recreated after deletion does not hide its parent's later writes", async () => {
+test('a restore detects late writes to a parent timeline even after the child is deleted and recreated', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const { archive, leader } = backed;
   const { timeline: parent = '' } = backed.status();
@@ -432,7 +432,7 @@ test("a child timeline recreated after deletion does not hide its parent's later
   await assert.rejects(backed.assertRestores(), { message: /has grown since/ });
 });
 
-test("a rolled-back member with an unmounted backup adds no full backup to the other copy's timeline", async () => {
+test('a member with rolled-back data starts a new timeline once its backup disk is mounted again', async () => {
   const backed = await BackedUpCluster.started();
   const { leader, bucket, archive } = backed;
   await backed.write(1, 1_500);
@@ -460,7 +460,7 @@ test("a rolled-back member with an unmounted backup adds no full backup to the o
   assert.deepEqual(backed.names(`${timeline}/full/`), fulls);
 });
 
-test('a pruned timeline that resumes is not silently superseded by its child', async () => {
+test('a cluster that resumes a deleted timeline records a conflict with the existing child timeline', async () => {
   const backed = await BackedUpCluster.started();
   const { leader, archive } = backed;
   await backed.write(1, 1_500);
@@ -486,7 +486,7 @@ test('the old key still restores earlier revisions after a leader re-uploads wit
   assert.equal((await rebuild(archive, target)).moment.revision, target.revision);
 });
 
-test('a child timeline that started with a slow clock records its time overlap with its parent', async () => {
+test('a child timeline records the period in which it overlaps its parent because of a slow clock', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 3_000 } });
   const { leader } = backed;
   await backed.write(2, 1_500);
