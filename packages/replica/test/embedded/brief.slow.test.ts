@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { open } from '../../src/index.js';
 
-test('the history of a store that is closed before its first tick does not fill the quota', async (t) => {
+test('history does not fill the quota of a store that is closed immediately after every write', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-brief-'));
   t.after(() => rmSync(dir, { recursive: true }));
   for (let version = 1; version <= 40; version++) {

@@ -72,7 +72,7 @@ test('writes on a member that is still catching up get request ids and keep thei
   assert.deepEqual([mock.callCount(), first.created, second.created], [2, true, false]);
 });
 
-test('after a lost response, a put over a large value succeeds and an append is not applied twice', async (t) => {
+test('after a lost response, put() is retried successfully and append() is not applied twice', async (t) => {
   const { store } = await pair(t, 7);
   const put = Reflect.get(UserDoor.prototype, 'put');
   function losing(this: UserDoor, command: Uint8Array, waiter: LongWaiter): void {

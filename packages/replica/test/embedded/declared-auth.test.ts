@@ -33,7 +33,7 @@ test('a rejected auth configuration changes nothing', async (t) => {
   assert.deepEqual(after, before);
 });
 
-test('the wait for the cluster version ends even if the quorum is lost', async (t) => {
+test('declareAuth() fails instead of waiting forever for a cluster upgrade when there is no leader', async (t) => {
   t.mock.method(MemberAuth.prototype, 'status', () => Promise.reject(new QuorateError('no-leader', 'rejected', '')));
   const member = { ready: () => {}, cluster: { status: () => ({ clusterVersion: 1 }) } } as unknown as Member;
   await assert.rejects(declareAuth(member, { rootPassword: 'x' }, 0), { code: 'no-leader' });

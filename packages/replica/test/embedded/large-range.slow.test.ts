@@ -37,7 +37,7 @@ test('a large range read neither blocks nor sees concurrent writes', async () =>
   await member.close();
 });
 
-test('a sliced range read cannot continue after it is released', async () => {
+test('a rangeInSlices() reader throws if next() is called after release()', async () => {
   const member = openStandalone();
   await member.kv.put('a', '1');
   const slices = member.door.store().rangeInSlices(rangeOf('a', 'b'));
@@ -64,7 +64,7 @@ test('a deletion that returns many previous values does not block other work', a
   await member.close();
 });
 
-test("a deletion's previous values are refused and released if they do not fit in the heap", async () => {
+test('a delete reports `answer-too-large` if the previous values that it returns do not fit in the heap', async () => {
   const store = new Store(nodePlatform);
   for (let index = 0; index < KEYS; index++) {
     store.apply({ operation: putOf(`k${index}`, new Uint8Array(1)), limits: undefined });

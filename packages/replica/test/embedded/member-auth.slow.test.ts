@@ -53,7 +53,7 @@ const AUTH = {
   users: [{ name: 'ánna', roles: ['worker'] }],
 } as const;
 
-test('open({ auth }) changes only what differs from the declaration', async () => {
+test('open({ auth }) updates only the users and roles that differ from the stored configuration', async () => {
   const dir = newFolder();
   const revisionWith = async (rootPassword: string): Promise<number> => {
     const member = await open({ dir, auth: { ...AUTH, rootPassword } });
@@ -71,7 +71,7 @@ test('open({ auth }) changes only what differs from the declaration', async () =
   assert.equal(await revisionWith('second'), revision + 1);
 });
 
-test('concurrently opening members can declare the same users, and can abort the wait for a quorum', async () => {
+test('several members can open concurrently with the same `auth` option', async () => {
   const dir = newFolder();
   const placeOf = (name: string): OpenOptions => ({
     dir: join(dir, name),

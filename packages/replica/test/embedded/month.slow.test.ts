@@ -120,7 +120,7 @@ class Program {
 // The schedule imports this module when it first runs, which would take real time.
 await import('@quorate/api/cron');
 
-test('storage levels off for an application that is killed or closed every night', async () => {
+test('storage use stays bounded for an application that is killed or closed every night', async () => {
   // Ticks of 20 ms would number 130 million.
   const program = new Program(
     { tickMs: 4 * MINUTE_MS, heartbeatTicks: 1, electionTicks: 10 },
@@ -139,7 +139,7 @@ test('storage levels off for an application that is killed or closed every night
   assert.ok(program.count('reports') >= 20 * DAYS);
 });
 
-test('storage levels off for an application that opens its store briefly every hour', async () => {
+test('storage use stays bounded for an application that opens its store briefly every hour', async () => {
   // Records of `once` and the history's retention count only the time in which the store is open, which is a minute in
   // this month.
   const settings = { snapshotLogBytesMin: 8 * 1024, historyBytesMax: 4 * 1024 };

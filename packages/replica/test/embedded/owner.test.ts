@@ -70,7 +70,7 @@ for (const [name, openStore] of [
   ['a member', openWithUsers],
   ['a standalone store', standaloneWithUsers],
 ] as const) {
-  test(`the process that owns ${name} with users can write through every API`, async (t) => {
+  test(`the process that embeds ${name} can write through every API when authentication is enabled`, async (t) => {
     const store = await openStore(t);
     assert.equal(await writeEverywhere(store, 'a/'), 8);
     const borrowed: Command = {
@@ -82,7 +82,7 @@ for (const [name, openStore] of [
   });
 }
 
-test("the owning process's writes succeed while authentication is being enabled", async (t) => {
+test('in-process writes succeed while authentication is being enabled', async (t) => {
   const store = await openWithUsers(t);
   await store.auth.disable();
   const [, written] = await Promise.all([store.auth.enable(), writeEverywhere(store, 'a/')]);

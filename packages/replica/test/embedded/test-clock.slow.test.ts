@@ -55,7 +55,7 @@ test('advance() does not wait for the reads and watches of a paused process', as
   assert.equal(await calls, 1_000);
 });
 
-test('a loop of large reads does not stop the clock', async () => {
+test('a loop of large reads does not prevent the test clock from advancing', async () => {
   await using store = await largeStore();
   let reads = 0;
   const advancing = store.clock.advance(1_000);

@@ -55,7 +55,7 @@ const NO_BYTES: readonly unknown[] = [
 const INVALID = { name: 'QuorateError', code: 'invalid-argument', outcome: 'invalid' };
 
 describe('keys and values', () => {
-  it('must be strings or Uint8Arrays: all other types are refused, and the log stays intact', async () => {
+  it('are rejected unless they are strings or Uint8Arrays', async () => {
     const member = await openMember();
     const alone = openStandalone();
     for (const { kv } of [member, alone]) {
@@ -85,7 +85,7 @@ describe('keys and values', () => {
     await again.close();
   });
 
-  it('of the wrong type cause an error that names the argument and its type', async () => {
+  it('are rejected with an error that names the argument if their type is wrong', async () => {
     const alone = openStandalone();
     const { kv } = alone;
     const number = 5 as unknown as Bytes;
@@ -96,7 +96,7 @@ describe('keys and values', () => {
     await alone.close();
   });
 
-  it('may come from another realm, as in the sandboxes of test runners', async () => {
+  it("can be Uint8Arrays from another VM context, such as a test runner's sandbox", async () => {
     const alone = openStandalone();
     const { kv } = alone;
     await kv.put('a', runInNewContext('new Uint8Array([104, 105])') as Uint8Array);
@@ -170,7 +170,7 @@ describe('commands', () => {
     await alone.close();
   });
 
-  it('refuse a transaction that contains itself', async () => {
+  it('are rejected if a transaction contains itself', async () => {
     const alone = openStandalone();
     const { kv } = alone;
     const operation = { kind: 'txn' as const, compares: [], success: [] as unknown[], failure: [] };

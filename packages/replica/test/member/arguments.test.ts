@@ -56,7 +56,7 @@ after(async () => {
 });
 
 describe('call options', () => {
-  it('with a misspelt name are refused, with a suggestion', async () => {
+  it('are rejected with a suggested spelling if their name is misspelt', async () => {
     const misspelt: readonly (readonly [string, (kv: Kv) => Promise<unknown>])[] = [
       ["get has no option 'revison'; did you mean revision?", (kv) => kv.get('a', as({ revison: 1 }))],
       ["range has no option 'limits'; did you mean limit?", (kv) => kv.range(as({ limits: 1 }))],
@@ -74,7 +74,7 @@ describe('call options', () => {
     assert.equal((await member.kv.range()).revision, 1);
   });
 
-  it('that are undefined do not select every key', async () => {
+  it('reject an undefined `prefix` or `from` instead of selecting every key', async () => {
     const user: { readonly prefix?: string } = {};
     for (const { kv } of [member, alone]) {
       // @ts-expect-error: it may be undefined
@@ -88,7 +88,7 @@ describe('call options', () => {
 });
 
 describe('an abort signal', () => {
-  it('cancels a call, leaving the outcome of a started write unknown', async () => {
+  it('cancels a call, and the error reports an unknown outcome if a write had already started', async () => {
     const { kv } = member;
     const reason = new Error('enough');
     for (const call of [
@@ -115,7 +115,7 @@ describe('an abort signal', () => {
   });
 });
 
-test('many calls may share a signal without a warning', async () => {
+test('many calls can share an abort signal without causing a process warning', async () => {
   const warnings: Error[] = [];
   const onWarning = (warning: Error): unknown => warnings.push(warning);
   process.on('warning', onWarning);
@@ -126,7 +126,7 @@ test('many calls may share a signal without a warning', async () => {
 });
 
 describe('member.cluster', () => {
-  it('refuses requests without a valid member', async () => {
+  it('rejects malformed member descriptions and member ids', async () => {
     const requests: readonly unknown[] = [undefined, null, 'a', [], {}, { name: 'b' }, { name: 5, peerAddress: 'b:1' }];
     const { members } = member.cluster.status();
     for (const request of requests) {
@@ -142,7 +142,7 @@ describe('member.cluster', () => {
     assert.deepEqual(member.cluster.status().members, members);
   });
 
-  it('returns copies of its members', () => {
+  it('returns a copy of the member list from status()', () => {
     const [first] = member.cluster.status().members;
     as<string[]>(first?.clientUrls).push('http://nobody:1');
     assert.deepEqual(member.cluster.status().members[0]?.clientUrls, []);
@@ -206,7 +206,7 @@ describe('member.door', () => {
     }
   });
 
-  it('copies bytes on their way in and out', async () => {
+  it('copies the buffers that it receives and returns', async () => {
     for (const { door, kv } of [member, alone]) {
       await kv.put('w', 'value');
       const events = seen(door);
@@ -255,8 +255,8 @@ function seen(door: MemberDoor): Uint8Array[] {
   return values;
 }
 
-describe('a saved state', () => {
-  it('is restored only with valid ids, names and numbers, leaving the directory unchanged otherwise', async () => {
+describe('restore()', () => {
+  it('rejects invalid options and leaves the directory unchanged', async () => {
     const pieces: Uint8Array[] = [];
     const snapshot = member.door.snapshot();
     for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(new Uint8Array(piece));

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { waitUntil } from '@quorate/testkit';
 import { open } from '../../src/index.js';
 
-test('close() waits for a running log probe, which then opens no more files', async (t) => {
+test('close() waits for a running background check of the log files and leaves no file open', async (t) => {
   const dir = await fs.realpath(await fs.mkdtemp(path.join(tmpdir(), 'quorate-closing-')));
   const member = await open({ dir });
   await member.kv.put('key', 'value');

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
 import { open } from '../../src/index.js';
 
-test("configure() can raise a full member's quota, and changes nothing if an option is invalid", async (t) => {
+test('configure() can raise the quota of a member that has run out of space', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-configure-'));
   const member = await open({ dir, quotaBytes: 100_000, peer: { listen: '127.0.0.1:0' } });
   t.after(async () => {

@@ -45,7 +45,7 @@ async function clonedCluster(t: TestContext, size: number, isSecure: boolean) {
 }
 
 for (const isSecure of [false, true]) {
-  test(`copies of running members refuse to start and name their originals, ${isSecure ? 'with' : 'without'} TLS`, async (t) => {
+  test(`a copy of a running member's data directory is rejected at startup (${isSecure ? 'with' : 'without'} TLS)`, async (t) => {
     const { start, originals, addresses } = await clonedCluster(t, 3, isSecure);
     for (const [n, original] of originals.entries()) {
       await assert.rejects(start('copy', n), new RegExp(`is a copy: member m${n} .* at ${addresses[n]}`));
@@ -58,7 +58,7 @@ for (const isSecure of [false, true]) {
   });
 }
 
-test('a refused copy can be forced to start as a separate cluster', async (t) => {
+test('a copied data directory can start as a separate cluster with forceNewCluster', async (t) => {
   const { start, originals } = await clonedCluster(t, 2, false);
   await assert.rejects(start('copy', 0), /is a copy/);
   await (await start('copy', 0, { forceNewCluster: true })).close();

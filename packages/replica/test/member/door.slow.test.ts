@@ -59,7 +59,7 @@ function closable(member: Member): Pick<Member, 'kv' | 'door' | 'close'> {
 }
 
 describe('member.door', () => {
-  it('reports callback errors after the current turn and keeps running', async () => {
+  it('passes errors thrown by callbacks to onFault and keeps running', async () => {
     const faults: string[] = [];
     const onFault = (error: unknown): void => void faults.push((error as Error).message);
     const member = await openMember({ onFault });
@@ -94,7 +94,7 @@ describe('member.door', () => {
     }
   });
 
-  it('accepts transactions up to the limit that all members share', async () => {
+  it('accepts a transaction with the maximum number of operations, and rejects a larger one', async () => {
     const member = await openMember();
     await member.ready();
     assert.deepEqual(await execute(member.door, puts(TXN_OPERATIONS_MAX + 1)), {
@@ -106,7 +106,7 @@ describe('member.door', () => {
     await member.close();
   });
 
-  it("reports leader changes and the member's shutdown", async () => {
+  it('calls onStop() listeners and reports no leader once the member is closed', async () => {
     const member = await openMember();
     const { door } = member;
     await member.ready();
@@ -171,7 +171,7 @@ describe('member.door', () => {
     await member.close();
   });
 
-  it('hashes the store at every readable revision', async () => {
+  it('hashes the store at the current or a past revision', async () => {
     const member = await openMember();
     for (const { door } of [member, openStandalone()]) {
       for (let n = 0; n < 20; n++) await put(door, `key${n}`, 'v'.repeat(50_000));
@@ -230,7 +230,7 @@ describe('member.door', () => {
     await member.close();
   });
 
-  it('a member does not open with an unknown history mode', async () => {
+  it('open() rejects an unknown `historyMode`', async () => {
     await assert.rejects(openMember({ historyMode: 'forever' as 'off' }), { code: 'invalid-argument' });
   });
 });
@@ -242,7 +242,7 @@ const doors: readonly (readonly [string, () => Promise<Member>])[] = [
 
 for (const [name, make] of doors) {
   describe(`member.door on ${name}`, () => {
-    it('executes commands, serves reads and reports its position', async () => {
+    it('executes commands, serves reads and reports the current revision', async () => {
       const member = await make();
       const { door } = member;
       await member.ready();

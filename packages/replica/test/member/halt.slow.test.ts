@@ -27,8 +27,8 @@ function breakStore(member: Member): void {
   });
 }
 
-describe('a directory restored from an older copy', () => {
-  it('stops its member with advice, while the other members keep running', async () => {
+describe('a member whose data directory was replaced with an older copy', () => {
+  it('stops with an error that explains how to recover, while the other members keep running', async () => {
     const first = await open(optionsOf('node1'));
     const join: OpenOptions['join'] = (request) => first.cluster.join(request);
     const options = optionsOf('node2');
@@ -83,7 +83,7 @@ describe("an internal error in the member's event loop", () => {
     await again.close();
   });
 
-  it('makes the other members replace a leader that cannot apply entries', async () => {
+  it('causes the other members to elect a new leader if it occurs on the leader', async () => {
     const first = await open(optionsOf('node1'));
     const join: OpenOptions['join'] = (request) => first.cluster.join(request);
     const others = [
@@ -109,7 +109,7 @@ describe('a trace callback that throws', () => {
     },
   };
 
-  it('does not disturb the member, and reaches onFault', async () => {
+  it('has its error passed to onFault while the member keeps running', async () => {
     const faults: unknown[] = [];
     const member = await open({ ...optionsOf('alone'), trace, onFault: (error) => faults.push(error) });
     await member.kv.put('a', 'b');

@@ -65,7 +65,7 @@ describe('a disk that hangs', () => {
     ['write', 'write', /^wal\//],
     ['fsync', 'sync', /^lock-/],
   ] as const) {
-    it(`is reported when a ${operation} on ${method === 'write' ? 'a busy' : 'an idle'} member hangs, and when it recovers`, async (t) => {
+    it(`is reported when a ${operation} stalls on ${method === 'write' ? 'a busy' : 'an idle'} member, and again when the disk recovers`, async (t) => {
       const dir = folder();
       const events = new Map<string, Readonly<Record<string, unknown>>>();
       const member = await open({
@@ -113,7 +113,7 @@ describe('a disk that hangs', () => {
     assert.deepEqual(events, ['disk-hangs 6000', 'disk-hangs 66000', 'disk-recovered 70000']);
   });
 
-  it('[D2] delays close() for a bounded time and keeps the directory locked', { timeout: 30_000 }, async () => {
+  it('[D2] does not block close() indefinitely, but keeps the data directory locked', { timeout: 30_000 }, async () => {
     const dir = folder();
     const member = await open({ dir });
     await member.kv.put('a', '1');
@@ -132,7 +132,7 @@ describe('a disk that hangs', () => {
     await next.close();
   });
 
-  it('[D2] delays a failing startup for a bounded time', { timeout: 30_000 }, async () => {
+  it('[D2] does not prevent open() from reporting a startup failure', { timeout: 30_000 }, async () => {
     const dir = folder();
     await (await open({ dir })).close();
     const taken = createServer();

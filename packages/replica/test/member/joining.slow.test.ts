@@ -42,8 +42,8 @@ function rejecting(): Promise<never> {
   return Promise.reject(new Error('nobody there'));
 }
 
-describe('a member that joins', () => {
-  it('does not bootstrap if `join` contacted a cluster but did not return its response', async () => {
+describe('a joining member', () => {
+  it('fails to start if its `join` callback adds it to a cluster but returns nothing', async () => {
     const first = await start({ name: 'a' });
     const join: OpenOptions['join'] = async (request) => {
       await first.cluster.join(request);
@@ -59,7 +59,7 @@ describe('a member that joins', () => {
     });
   });
 
-  it('does not bootstrap a second cluster if it was the first member and lost its disk', async () => {
+  it('does not bootstrap a second cluster after losing its disk, even if it created the original cluster', async () => {
     const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
     const alone = { name: 'a', peer: { listen } };
     const first = await start(alone);
@@ -102,7 +102,7 @@ describe('a member that joins', () => {
     );
   });
 
-  it('refuses an invalid response, and the directory can still be used', async () => {
+  it('rejects an invalid result from `join` and leaves its data directory usable', async () => {
     const dir = mkdtempSync(path.join(root, 'refused-'));
     const answers: readonly (readonly [unknown, RegExp])[] = [
       [null, /^the result of join is null; allowed: an object with clusterId, memberId, members$/],

@@ -58,7 +58,7 @@ function folderFor(t: TestContext): string {
 
 const fill = (dir: string): Promise<Filled> => inSmallHeap(FILLER, dir) as Promise<Filled>;
 
-test('long keys activate the alarm before the heap is full', async (t) => {
+test('writing long keys raises the NOSPACE alarm before the heap is full', async (t) => {
   const dir = folderFor(t);
   const first = await fill(dir);
   assert.deepEqual({ ...first, keys: 0 }, { before: 0, keys: 0, code: 'no-space', alarms: 1 });
@@ -85,7 +85,7 @@ const CHURNER = `
   console.log(revision);
 `;
 
-test('a member restarts although the deleted keys in its log would fill the heap', async (t) => {
+test('a member can restart even if the deleted keys in its log would not fit in the heap', async (t) => {
   const dir = folderFor(t);
   const revision = 1 + KEYS + KEYS / 50;
   assert.equal(await inSmallHeap(CHURNER, dir, String(KEYS)), revision);
@@ -106,7 +106,7 @@ const OVERWRITER = `
   console.log(revision);
 `;
 
-test('a member restarts although its log has more entries than the heap could hold as objects', async (t) => {
+test('a member can restart even if its log entries would not all fit in the heap at once', async (t) => {
   const dir = folderFor(t);
   assert.equal(await inSmallHeap(OVERWRITER, dir, String(TINY_PUTS)), 1 + TINY_PUTS);
   assert.equal(await inSmallHeap(OVERWRITER, dir, '0'), 1 + TINY_PUTS);
@@ -132,6 +132,6 @@ const LOADER = `
   console.log(JSON.stringify([loader.finish().revision, store.revision]));
 `;
 
-test('loading the history of many transactions needs little more heap than holding it', async () => {
+test('a snapshot with a history of many transactions loads within a small heap limit', async () => {
   assert.deepEqual(await inSmallHeap(LOADER), [1 + TRANSACTIONS, 1 + TRANSACTIONS]);
 });

@@ -35,7 +35,7 @@ class Scripted {
 }
 
 describe('request phase timings', () => {
-  it('track a write through the log, whether it completes during or just after a turn', () => {
+  it("split a write's latency into queueing, disk, replication and apply time", () => {
     const member = new Scripted();
     member.turn(110, { lastIndex: 6 });
     member.turn(130, { persistedIndex: 6 });
@@ -55,7 +55,7 @@ describe('request phase timings', () => {
     assert.deepEqual(member.phases('write', 561), [450, 10, 0, 1]);
   });
 
-  it('end the disk phase when the other members commit first', () => {
+  it('stop counting disk time when a write commits before the local disk has stored it', () => {
     const member = new Scripted();
     member.turn(100, { lastIndex: 6 });
     member.begin(500, { commit: 6 });
@@ -79,7 +79,7 @@ describe('request phase timings', () => {
     assert.deepEqual(member.phases('read', 460), [300, 0, 50, 10]);
   });
 
-  it('count a serializable read as reading, and a login as waiting', () => {
+  it("attribute all of a serializable read's time to reading, and all of a login's time to waiting", () => {
     assert.deepEqual(new Scripted().phases('read', 500), [0, 0, 0, 400]);
     assert.deepEqual(new Scripted().phases('other', 500), [400, 0, 0, 0]);
   });

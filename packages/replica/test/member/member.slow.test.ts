@@ -94,7 +94,7 @@ describe('a single-member cluster', () => {
     });
   });
 
-  it('puts, reads, compares and deletes', async () => {
+  it('supports put, get, compare-and-set and delete', async () => {
     await withMember({ dir: folder() }, async ({ kv }) => {
       assert.deepEqual(await kv.put('a', 'b'), { revision: 2, created: true });
       assert.deepEqual(await kv.put('a', 'c'), { revision: 3, created: false });
@@ -143,7 +143,7 @@ describe('a single-member cluster', () => {
     });
   });
 
-  it('takes snapshots, drops the log before them, and starts from them', async () => {
+  it('truncates its log after taking a snapshot, and restarts from that snapshot', async () => {
     const dir = folder();
     const options = { dir, snapshotLogBytesMin: 50_000, segmentBytes: 65_536, historyBytesMax: 10_000 };
     const segments = await withMember(options, async (member) => {
@@ -164,7 +164,7 @@ describe('a single-member cluster', () => {
     });
   });
 
-  it('compacts history beyond its limit', async () => {
+  it('compacts its history when the history exceeds `historyBytesMax`', async () => {
     await withMember({ dir: folder(), historyBytesMax: 20_000, heartbeatMs: 10, electionMs: 600 }, async (member) => {
       const value = Buffer.alloc(200, 1);
       for (let i = 0; i < 500; i++) await member.kv.put('key', value);
@@ -174,7 +174,7 @@ describe('a single-member cluster', () => {
     });
   });
 
-  it('enforces the limits of a write when it is applied', async () => {
+  it('enforces the key size, value size and key count limits passed with a write', async () => {
     await withMember({ dir: folder() }, async ({ kv }) => {
       const limits = { keyBytesMax: 3, valueBytesMax: 4, keysMax: 2 };
       await kv.create('a', '1234', { limits });
@@ -233,7 +233,7 @@ describe('a single-member cluster', () => {
       assert.equal(loop.hasGoneOn, true);
     }));
 
-  it('settles every call made after close()', async () => {
+  it('rejects calls made after close()', async () => {
     const member = await open({ dir: folder() });
     await Promise.all([member.close(), member.close()]);
     assert.equal(await member.stopped, undefined);
@@ -244,7 +244,7 @@ describe('a single-member cluster', () => {
 });
 
 describe('a data directory', () => {
-  it('[D2] is used by one member at a time', async () => {
+  it('[D2] can be used by only one member at a time', async () => {
     const dir = folder();
     await withMember({ dir }, async () => {
       const message = /already open in this process.*; stop the member that uses it, or choose another directory/;
@@ -253,7 +253,7 @@ describe('a data directory', () => {
     await withMember({ dir }, () => Promise.resolve());
   });
 
-  it("[D3] keeps the member's name", async () => {
+  it('[D3] cannot be opened under a different member name', async () => {
     const dir = folder();
     await withMember({ dir, name: 'node1' }, () => Promise.resolve());
     await assert.rejects(open({ dir, name: 'node2' }), {
@@ -262,7 +262,7 @@ describe('a data directory', () => {
     });
   });
 
-  it('[D4] without its log is refused', async () => {
+  it('[D4] is rejected if its log is missing', async () => {
     const dir = folder();
     await withMember({ dir }, ({ kv }) => kv.put('a', 'b'));
     rmSync(path.join(dir, 'wal'), { recursive: true });
@@ -270,7 +270,7 @@ describe('a data directory', () => {
     await assert.rejects(open({ dir }), { code: 'data-folder', message: advice });
   });
 
-  it('[D4] is refused if damaged, with the location of the damage and advice', async () => {
+  it('[D4] is rejected if damaged, and the error gives the location of the damage and recovery advice', async () => {
     const dir = folder();
     await withMember({ dir }, ({ kv }) => kv.put('a', 'b'.repeat(1_000)));
     const segment = path.join(dir, 'wal', readdirSync(path.join(dir, 'wal')).toSorted()[0] as string);
@@ -283,14 +283,14 @@ describe('a data directory', () => {
     await assert.rejects(open({ dir }), { code: 'data-folder', message });
   });
 
-  it('[D4] without its identity is refused', async () => {
+  it('[D4] is rejected if its identity file is missing', async () => {
     const dir = folder();
     await withMember({ dir }, ({ kv }) => kv.put('a', 'b'));
     rmSync(path.join(dir, 'identity.json'));
     await assert.rejects(open({ dir }), { code: 'data-folder', message: /no identity/ });
   });
 
-  it('resumes an interrupted join as the same member', async () => {
+  it('keeps the same instance id when a failed join is retried', async () => {
     const dir = folder();
     const instances: (string | undefined)[] = [];
     const join = (request: { instance?: string }): Promise<never> => {
@@ -340,7 +340,7 @@ describe('a data directory', () => {
     ['segmentBytes', 1],
     ['name', ''],
   ] as const) {
-    it(`is not opened with ${setting} ${JSON.stringify(value)}`, async () => {
+    it(`is not opened if the option "${setting}" is ${JSON.stringify(value)}`, async () => {
       await assert.rejects(open({ dir: folder(), [setting]: value }), {
         code: 'invalid-argument',
         message: new RegExp(`${setting} is .*allowed: `),
@@ -350,7 +350,7 @@ describe('a data directory', () => {
 });
 
 describe('a cluster in one process', () => {
-  it('replicates writes and accepts every call on every member', async () => {
+  it('replicates a write made on any member to all members', async () => {
     await withCluster(3, async (members) => {
       for (const [n, { kv }] of members.entries()) await kv.put(`key${n}`, `value${n}`);
       for (const { kv } of members) {

@@ -68,7 +68,7 @@ function joining(via: Member): Pick<OpenOptions, 'join'> {
   return { join: (request) => via.cluster.join(request) };
 }
 
-it('[M9] a member left over from an earlier restore of a backup is excluded from a later restore', async (t) => {
+it('[M9] when a backup is restored twice, the second cluster rejects a member left over from the first', async (t) => {
   const machines = new Machines(t, await freePorts(3));
   const original = await machines.start('a');
   await original.kv.put('k', 'backup');
@@ -107,7 +107,7 @@ it('[M9] a member left over from an earlier restore of a backup is excluded from
   assert.equal((await second.kv.get('k'))?.value.toString(), 'second attempt');
 });
 
-it('[M9] a member restored from another backup under the same ids is refused', async (t) => {
+it('[M9] a restored cluster rejects a member restored from a different backup, even if the ids match', async (t) => {
   const machines = new Machines(t, await freePorts(3));
   const original = await machines.start('a');
   await original.kv.put('k', 'earlier');
@@ -126,7 +126,7 @@ it('[M9] a member restored from another backup under the same ids is refused', a
   assert.equal((await first.kv.get('k'))?.value.toString(), 'later');
 });
 
-it('[M9] forceNewCluster takes effect only once, until the member is started without it', async (t) => {
+it('[M9] forceNewCluster is ignored if it was also set on the previous start', async (t) => {
   const machines = new Machines(t, await freePorts(3));
   const restart = async (forceNewCluster: boolean): Promise<Member> => {
     await machines.stop('a');
@@ -154,7 +154,7 @@ for (const [clusterVersionMax, mayRejoin, isTaken] of [
   [4, true, true],
   [3, false, true],
 ] as const) {
-  it(`a member removed with mayRejoin ${mayRejoin} at cluster version ${clusterVersionMax} is ${isTaken ? 'accepted' : 'refused'} when it returns`, async (t) => {
+  it(`a member removed with mayRejoin: ${mayRejoin} ${isTaken ? 'can' : 'cannot'} rejoin at cluster version ${clusterVersionMax}`, async (t) => {
     const machines = new Machines(t, await freePorts(3));
     const first = await machines.start('a', { clusterVersionMax });
     await waitUntil(() => first.cluster.status().clusterVersion === clusterVersionMax, 'the version is raised');

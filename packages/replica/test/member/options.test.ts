@@ -9,7 +9,7 @@ function settingsOf(options: Partial<OpenOptions>): ReturnType<typeof memberSett
 }
 
 describe('open() options', () => {
-  it('convert durations to ticks of whole milliseconds, because timers drop fractions', () => {
+  it('convert the heartbeat interval and election timeout to ticks of whole milliseconds', () => {
     for (let heartbeatMs = 5; heartbeatMs <= 120; heartbeatMs += 1) {
       const electionMs = 5 * heartbeatMs + 3;
       const { tickMs, heartbeatTicks, electionTicks } = settingsOf({ heartbeatMs, electionMs });
@@ -20,7 +20,7 @@ describe('open() options', () => {
     }
   });
 
-  it('must be integers if they are numeric', () => {
+  it('reject fractional, negative and non-finite numbers', () => {
     const numbers = ['heartbeatMs', 'electionMs', 'requestTimeoutMs', 'priority', 'historyRetentionRevisions'] as const;
     for (const name of numbers) {
       for (const value of [1000.5, Number.NaN, Number.POSITIVE_INFINITY, -1]) {
@@ -83,7 +83,7 @@ describe('open() options', () => {
     memberSettings({ dir, peer: { listen, advertise: '[::1]:1', alsoListen: ['a:1'] }, signal: AbortSignal.abort() });
   });
 
-  it('must be one of the known values', () => {
+  it('reject unknown values for `reads` and `historyMode`', () => {
     const wrong = [{ reads: 'fast' }, { historyMode: 'never' }] as unknown as readonly Partial<OpenOptions>[];
     for (const options of wrong) {
       assert.throws(() => settingsOf(options), { name: 'QuorateError', code: 'invalid-argument' });

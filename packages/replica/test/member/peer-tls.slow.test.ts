@@ -88,7 +88,7 @@ function closed(port: number, options: ConnectionOptions | undefined): Promise<v
   });
 }
 
-test('members with certificates form a cluster and reject peers without one', async (t) => {
+test('members form a cluster over TLS and reject peers without a valid certificate', async (t) => {
   const [ca, other] = [new TestCa(t), new TestCa(t, 'other CA')];
   const members = await pair((name) => ({ ...files(ca, name), caFile: ca.caFile }));
   await writeAndRead(members, 'one');
@@ -112,7 +112,7 @@ test('members with certificates form a cluster and reject peers without one', as
 });
 
 for (const distrusting of ['the empty members', 'the member with the data']) {
-  test(`[M9] a wiped majority does not bootstrap again next to a running member if TLS fails on ${distrusting}`, async (t) => {
+  test(`[M9] wiped members do not bootstrap a second cluster when certificate verification fails on ${distrusting}`, async (t) => {
     const [old, next] = [new TestCa(t, 'old CA'), new TestCa(t, 'next CA')];
     const ports = await freePorts(3);
     const members = ports.map((port, n) => ({ name: `m${n}`, peerUrls: [`https://127.0.0.1:${port}`] }));
@@ -229,7 +229,7 @@ test('a member with TLS and plaintext listeners accepts plaintext only on the pl
   }
 });
 
-test('an https URL is never dialled in plaintext, and an http URL only while plaintext is allowed', async (t) => {
+test('a member falls back to plaintext only for http peer URLs, and only if plaintext is allowed', async (t) => {
   const ca = new TestCa(t);
   const firstBytes: number[] = [];
   const server = createServer((socket) =>
@@ -263,7 +263,7 @@ test('an https URL is never dialled in plaintext, and an http URL only while pla
   assert.equal(await dialled('http', 'refused'), 'tls tls');
 });
 
-test('a half-written key pair leaves the old one in use, and a revoked certificate is refused', async (t) => {
+test('a TLS reload rejects a half-written key pair and applies an updated revocation list', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile, cert } = ca.issue('a', 'server', undefined, 2);
   const crlFile = ca.write('revoked.pem', ca.revoke());

@@ -16,12 +16,12 @@ function alone(dir: string): Promise<Member> {
   return open({ dir, heartbeatMs: 20, electionMs: STEADY_ELECTION_MS });
 }
 
-describe('a program with a member', () => {
+describe('a program that embeds a member', () => {
   for (const [kind, start] of [
     ['with a log', () => alone(path.join(root, 'loop'))],
     ['in memory', () => Promise.resolve(openStandalone())],
   ] as const) {
-    it(`does not starve its timers by reading in a loop from a member ${kind}`, async () => {
+    it(`still runs its timers while it reads from the member in a tight loop (${kind})`, async () => {
       const member = await start();
       await member.ready();
       const over = new AbortController();
@@ -47,7 +47,7 @@ describe('a program with a member', () => {
     }
   });
 
-  it('can freeze its timers and its clock', async () => {
+  it('can use the member while timers and the clock are mocked', async () => {
     mock.timers.enable();
     try {
       const first = await open({ dir: path.join(root, 'a'), name: 'a', peer: { listen: '127.0.0.1:0' } });

@@ -38,7 +38,7 @@ async function withFolder(fixture: string, run: (folder: string) => Promise<void
  * restarted, wrote the keys later/0 through later/19, and was killed. The fixture contains a snapshot, three log
  * segments and a stale lock file.
  */
-test('[D1] a killed member of version 0.1.0 restarts with all its data', () =>
+test('[D1] a data directory left by a killed 0.1.0 member opens with all its data', () =>
   withFolder('member-0.1.0.json.gz', async (dir) => {
     let member = await open({ dir, name: 'm' });
     try {
@@ -59,7 +59,7 @@ test('[D1] a killed member of version 0.1.0 restarts with all its data', () =>
   }));
 
 /** In this fixture's log, the hard state record (with term 9) comes after a reset record and some entries. */
-test('[D1] a log of version 0.1.0 opens when entries come before the hard state', () =>
+test('[D1] a log written by version 0.1.0 opens even if its entries precede the hard state record', () =>
   withFolder('reset-log-0.1.0.json.gz', async (dir) => {
     const disk = new FileDisk(dir);
     const options = { segmentBytes: 1024, clusterId: 77, memberId: 5 };
@@ -121,7 +121,7 @@ test('leases from version 0.3.0 stay unchanged until the cluster version is rais
  * This fixture's snapshot has anna's lease 1 with the key `leased`, and the key `kept` with a TTL of an hour. Its log
  * adds the key `brief` with a TTL of an hour. The release recorded no date, so the time since then cannot count.
  */
-test('keys from version 0.4.0 keep their TTL, which then also elapses while the store is closed', () =>
+test('keys written by version 0.4.0 keep their TTL after an upgrade', () =>
   withFolder('leases-0.4.0.json.gz', async (dir) => {
     let member = await open({ dir, name: 'm' });
     try {

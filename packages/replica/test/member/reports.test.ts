@@ -12,7 +12,7 @@ function clockAt(time: { ms: number }): Clock {
   return { nowMs: () => time.ms };
 }
 
-test('the journal keeps a fixed number of events and leaders', () => {
+test('the event journal keeps a limited number of events and leader changes', () => {
   const journal = new Journal(clockAt({ ms: 0 }), noTrace);
   for (let term = 1; term <= 1000; term += 1) journal.event('role', { role: 'leader', term, leader: 1 });
   assert.equal(journal.eventsAfter(0).length, EVENTS_MAX);
@@ -37,7 +37,7 @@ test('the journal stores no paths or addresses, and forwards every event', () =>
   assert.deepEqual(passed, ['tls-refused', 'certificates-refused']);
 });
 
-test("the journal ends a leader's tenure at the last loss of contact before the next leader", () => {
+test('the journal records a leadership as ending when contact with that leader was last lost', () => {
   const time = { ms: 0 };
   const journal = new Journal(clockAt(time), noTrace);
   for (const [term, leader] of [
@@ -57,7 +57,7 @@ test("the journal ends a leader's tenure at the last loss of contact before the 
   ]);
 });
 
-test('request latency is sampled, and only while reports are being requested', () => {
+test('request latency is sampled only while reports are being requested', () => {
   const time = { ms: 0 };
   const times = new RequestTimes(clockAt(time));
   const run = (count: number): number => {

@@ -63,9 +63,9 @@ function digest(pieces: readonly Uint8Array[]): Uint8Array {
   return hash.digest();
 }
 
-describe('a saved state', () => {
+describe('a snapshot', () => {
   for (const bumpRevision of [0, 1_000]) {
-    it(`is restored with the CORRUPT alarm cleared and reported, with a revision bump of ${bumpRevision}`, async () => {
+    it(`has its CORRUPT alarm cleared when it is restored (bumpRevision: ${bumpRevision})`, async () => {
       const source = await withFilled(async (member) => {
         const operation = { kind: 'alarm', action: 'activate', alarm: 'corrupt', member: 0 } as const;
         await member.kv.execute({ operation, limits: undefined });
@@ -85,7 +85,7 @@ describe('a saved state', () => {
     });
   }
 
-  it('is a consistent snapshot, however slowly it is read', async () => {
+  it('stays consistent when writes occur while it is being read', async () => {
     await withFilled(async (member) => {
       const snapshot = member.door.snapshot();
       const pieces: Uint8Array[] = [];
@@ -101,7 +101,7 @@ describe('a saved state', () => {
     });
   });
 
-  it('can be split into chunks anywhere, and can end with its SHA-256', async () => {
+  it('can be read in arbitrary chunks, with or without a trailing SHA-256', async () => {
     await withFilled(async (member) => {
       const pieces = save(member);
       const plain = await inspectSnapshot(pieces);
@@ -115,7 +115,7 @@ describe('a saved state', () => {
     });
   });
 
-  it('can arrive in a single Buffer that the source keeps reusing', async () => {
+  it('is read correctly from a source that reuses one Buffer for every chunk', async () => {
     const whole = Buffer.concat(await withFilled((member) => Promise.resolve(save(member))));
     function* refilled(): Generator<Uint8Array> {
       const buffer = Buffer.alloc(997);
@@ -124,7 +124,7 @@ describe('a saved state', () => {
     assert.deepEqual(await inspectSnapshot(refilled()), await inspectSnapshot([whole]));
   });
 
-  it('is not restored into a directory that another machine has since locked', async (t) => {
+  it("is not restored if another machine takes over the directory's lock during the restore", async (t) => {
     const source = await withFilled((member) => Promise.resolve(save(member)));
     t.mock.getter(LockRenewer.prototype, 'mayBeLost', () => true);
     t.mock.method(LockRenewer.prototype, 'confirm', (done: (error: Error) => void) =>
@@ -151,7 +151,7 @@ describe('a saved state', () => {
     });
   });
 
-  it('can also be created without Raft', async () => {
+  it('can be taken from a standalone store', async () => {
     const member = openStandalone();
     await member.kv.put('a', 'b');
     assert.equal((await inspectSnapshot(save(member))).keys, 1);
@@ -159,8 +159,8 @@ describe('a saved state', () => {
   });
 });
 
-describe('a restored directory', () => {
-  it('opens as a new cluster with all keys, history and leases, and accepts writes', async () => {
+describe('restore()', () => {
+  it('creates a new, writable cluster with all keys, history and leases', async () => {
     const [pieces, formerId] = await withFilled((member) =>
       Promise.resolve([save(member), member.cluster.status().clusterId] as const),
     );
@@ -181,7 +181,7 @@ describe('a restored directory', () => {
     }
   });
 
-  it('restores a backup whose revision cannot be raised any further', async () => {
+  it('accepts a snapshot at the maximum revision only without `bumpRevision`', async () => {
     const pieces = await withFilled(async (member) => {
       await member.kv.execute({ operation: { kind: 'raise-revision', revision: 2 ** 52 }, limits: undefined });
       return save(member);
@@ -190,7 +190,7 @@ describe('a restored directory', () => {
     assert.equal((await restore({ source: pieces, dir: folder() })).revision, 2 ** 52 + 1);
   });
 
-  it('refuses more members than a snapshot can list', async () => {
+  it('rejects a member list that is too large to store in a snapshot', async () => {
     const members = Array.from({ length: 9_000 }, (_, i) => ({ id: i + 1, name: String(i), peerAddress: '' }));
     await assert.rejects(
       restore({ source: [], dir: folder(), name: '0', clusterId: 1, members }),
@@ -198,7 +198,7 @@ describe('a restored directory', () => {
     );
   });
 
-  it('continues at a bumped revision, with all earlier revisions compacted', async () => {
+  it('raises the revision by `bumpRevision` and compacts all earlier revisions', async () => {
     const pieces = await withFilled((member) => Promise.resolve(save(member)));
     const dir = folder();
     const restored = await restore({ source: pieces, dir, name: 'default', bumpRevision: 1_000 });
@@ -217,7 +217,7 @@ describe('a restored directory', () => {
     await member.close();
   });
 
-  it('can be created for each member of a larger cluster, with consistent data', async () => {
+  it('can create the data directories of a three-member cluster from one snapshot', async () => {
     const pieces = await withFilled((member) => Promise.resolve(save(member)));
     const ports = await freePorts(3);
     const members = ports.map((port, n) => ({ id: 11 + n, name: `node${n}`, peerAddress: `127.0.0.1:${port}` }));
@@ -239,7 +239,7 @@ describe('a restored directory', () => {
     await Promise.all(opened.map((member) => member.close({ timeoutMs: 1_000 })));
   });
 
-  it('must start out empty, and requires unique member names and ids', async () => {
+  it('rejects a non-empty directory or an invalid member list', async () => {
     const pieces = await withFilled((member) => Promise.resolve(save(member)));
     const dir = folder();
     const options = { source: pieces, dir, name: 'default' };
@@ -255,7 +255,7 @@ describe('a restored directory', () => {
     await assert.rejects(restore({ ...fresh, bumpRevision: -1 }), { code: 'invalid-argument' });
   });
 
-  it('reports a failed write promptly, rather than a later failure of the source', async (t) => {
+  it('reports the disk error if a write fails before the source stream fails', async (t) => {
     const whole = await withFilled(async (member) => {
       for (const key of ['a', 'b', 'c', 'd']) await member.kv.put(key, Buffer.alloc(1_200_000, 'x'));
       return Buffer.concat(save(member));
@@ -275,7 +275,7 @@ describe('a restored directory', () => {
     await assert.rejects(restore({ source: source(), dir: folder() }), { code: 'disk', message: /no space left/ });
   });
 
-  it('cannot be opened after a killed restore, until a retry completes it', async () => {
+  it('can be run again after being killed halfway', async () => {
     const big = Buffer.alloc(1_200_000, 'x');
     const whole = await withFilled(async (member) => {
       for (const key of ['a', 'b', 'c']) await member.kv.put(key, big);
@@ -301,7 +301,7 @@ describe('a restored directory', () => {
     await member.close();
   });
 
-  it('is cleaned up if the restore fails, so that a retry finds it empty', async () => {
+  it('removes the directory that it created if it fails', async () => {
     const whole = Buffer.concat(await withFilled((member) => Promise.resolve(save(member))));
     const dir = path.join(folder(), 'new');
     // Simulate a full disk: limit the file size so that the first log segment does not fit.
@@ -328,7 +328,7 @@ describe('a restored directory', () => {
     await member.close();
   });
 
-  it('is not written with invalid options, and the error names the option', async () => {
+  it('names the invalid option in its error and writes nothing', async () => {
     const dir = path.join(folder(), 'new');
     const a = { name: 'a', peerAddress: 'h:1', id: 1 };
     const source: Uint8Array[] = [];

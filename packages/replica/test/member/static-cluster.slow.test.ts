@@ -126,7 +126,7 @@ async function published(member: Member, count: number): Promise<void> {
 }
 
 describe('a new cluster', () => {
-  it('can add users immediately, even if one of three members has never started', () =>
+  it('accepts auth changes immediately, even if one of its three members has never started', () =>
     StaticMembers.use(3, async (members) => {
       const [first] = (await Promise.all([members.start('node1'), members.start('node2')])) as [MemberStore, Member];
       await first.ready();
@@ -138,7 +138,7 @@ describe('a new cluster', () => {
 });
 
 describe('unusual names and addresses', () => {
-  it('a member finds its cluster even if the names fill more than 64 KiB', () =>
+  it('a member recognizes its cluster even if the member names total more than 64 KiB', () =>
     StaticMembers.use(2, async (members) => {
       const [first] = (await members.startAll()) as [Member];
       for (const [n, port] of (await freePorts(7)).entries()) {
@@ -175,7 +175,7 @@ describe('the ids of a static cluster', () => {
   ];
   const ids = staticIds({ token: 't', members });
 
-  it('[M5] do not depend on the order of the list, and never change between versions', () => {
+  it('[M5] do not depend on the order of the member list, and never change between releases', () => {
     const turned = members.map((one) => ({ ...one, peerUrls: one.peerUrls.toReversed() })).toReversed();
     assert.deepEqual(staticIds({ token: 't', members: turned }), ids);
     assert.deepEqual([ids.clusterId, ...ids.members.map(({ id }) => id)], [CLUSTER_ID, ...MEMBER_IDS]);
@@ -199,7 +199,7 @@ describe('the ids of a static cluster', () => {
 });
 
 describe('a static cluster', () => {
-  it('is bootstrapped by all its members at once, without a designated first one', () =>
+  it('bootstraps when all its members start at the same time', () =>
     StaticMembers.use(3, async (cluster) => {
       const members = await cluster.startAll();
       await members[0]?.kv.put('key', 'value');
@@ -230,7 +230,7 @@ describe('a static cluster', () => {
       await waitUntil(() => members.every((member) => member.cluster.status().leaderId !== 0), 'all know a leader');
     }));
 
-  it('is bootstrapped by a majority, and the last member may start later', () =>
+  it('bootstraps with a majority of its members, and lets the last member join later', () =>
     StaticMembers.use(3, async (cluster) => {
       const [first] = await Promise.all([cluster.start('node1'), cluster.start('node2')]);
       await first.ready();
@@ -262,7 +262,7 @@ describe('a static cluster', () => {
       assert.equal((await again.kv.get('key'))?.value.toString(), 'value');
     }));
 
-  it('[M9] records the data directories of the electing majority in its first entry', () =>
+  it('[M9] records in its first log entry the data directory ids of the members that bootstrapped it', () =>
     StaticMembers.use(3, async (cluster) => {
       const majority = await Promise.all([cluster.start('node1'), cluster.start('node2')]);
       await majority[0].kv.put('key', 'value');
@@ -272,7 +272,7 @@ describe('a static cluster', () => {
       assert.deepEqual(new Set(recorded.map(({ id }) => id)), new Set(ids));
     }));
 
-  it('[M9] isolates a member with the old log from a majority that has bootstrapped again', () =>
+  it('[M9] isolates the surviving member after the other members are wiped and bootstrap again', () =>
     StaticMembers.use(3, async (cluster) => {
       const all = await cluster.startAll();
       await all[2]?.kv.put('old', 'value');
@@ -290,7 +290,7 @@ describe('a static cluster', () => {
       assert.equal((await again[1].kv.get('new'))?.value.toString(), 'value');
     }));
 
-  it('[M4] stops a re-bootstrapped member when dialled by a peer that knows its old directory', () =>
+  it('[M4] stops a member that was wiped and bootstrapped again when a former peer connects to it', () =>
     StaticMembers.use(3, async (cluster) => {
       await published((await cluster.startAll())[2] as Member, 3);
       for (const name of ['node3', 'node1', 'node2']) await cluster.stop(name);
@@ -309,7 +309,7 @@ describe('a static cluster', () => {
       assert.match(String(await first.stopped), /already been bootstrapped, from another data directory/);
     }));
 
-  it('[M9] isolates a member with the old log from a new member with an empty log', () =>
+  it('[M9] does not let a newly added member connect to a member left over from an earlier bootstrap', () =>
     StaticMembers.use(4, async (cluster) => {
       const list = cluster.list.slice(0, 3);
       const start = (...names: string[]): Promise<Member[]> =>
@@ -332,7 +332,7 @@ describe('a static cluster', () => {
       await waitUntil(isApart, 'node4 is connected to node1 and node2 only');
     }));
 
-  it('[M9] isolates the old log even if the re-bootstrapped members were removed or never started', () =>
+  it('[M9] isolates a member left over from an earlier bootstrap, even if that member had removed its peers', () =>
     StaticMembers.use(3, async (cluster) => {
       const [, old] = await Promise.all([cluster.start('node1'), cluster.start('node3')]);
       await published(old, 2);
@@ -351,7 +351,7 @@ describe('a static cluster', () => {
       await waitUntil(() => cluster.events.has('node3 network.other-cluster'), 'node2 is refused as another history');
     }));
 
-  it('[M9] stops a member that re-bootstrapped alone when a former peer dials it', () =>
+  it('[M9] stops a wiped member that bootstrapped a cluster alone when a former peer connects to it', () =>
     StaticMembers.use(2, async (cluster) => {
       const [one, two] = cluster.list as [StaticMember, StaticMember];
       const first = await cluster.start('node1', { list: [one] });
@@ -369,7 +369,7 @@ describe('a static cluster', () => {
       assert.match(String(reason), /belongs to this cluster and is unknown to member/);
     }));
 
-  it('[M4] refuses a member that has lost its directory, and accepts it as a new member', () =>
+  it('[M4] rejects a member that lost its data directory until the member is removed and added again', () =>
     StaticMembers.use(3, async (cluster) => {
       const [first] = (await cluster.startAll()) as [Member, Member, Member];
       await first.kv.put('key', 'value');
@@ -393,7 +393,7 @@ describe('a static cluster', () => {
       assert.equal(restarted.cluster.status().id, added.memberId);
     }));
 
-  it('refuses a member that was not added, or that is listed with other URLs', () =>
+  it('rejects a joining member whose peer URLs are not in the member list', () =>
     StaticMembers.use(2, async (cluster) => {
       const [one] = cluster.list as [StaticMember];
       const first = await cluster.start('node1', { list: [one] });
@@ -432,7 +432,7 @@ describe('a static cluster', () => {
       assert.equal(reason instanceof QuorateError && reason.code, 'removed');
     }));
 
-  it('[M7] keeps running without a member that was forced into its own cluster, even after a restart', () =>
+  it('[M7] keeps running after one member splits off with forceNewCluster', () =>
     StaticMembers.use(3, async (cluster) => {
       const [, second, third] = (await cluster.startAll()) as [Member, Member, Member];
       await published(second, 3);

@@ -8,7 +8,7 @@ import { waitUntil } from '@quorate/testkit/common/waiting';
 import { VERSIONS } from '@quorate/transport/wire';
 import { open } from '../../src/index.js';
 
-test("the cluster version never exceeds any member's maximum", async () => {
+test('`clusterVersionMax` stops the cluster version from rising, but never lowers it', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-version-'));
   let member = await open({ dir, clusterVersionMax: 1 });
   try {

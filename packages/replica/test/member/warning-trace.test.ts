@@ -22,7 +22,7 @@ test('an unreachable member causes a warning after five minutes, and then daily'
   assert.deepEqual(warnedAt, [10, 10 + 23 * 60]);
 });
 
-test('a member that stops itself warns, unless it was removed', (t) => {
+test('a member emits a warning when it halts, unless it was removed from the cluster', (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => {});
   const trace = warningTrace({ nowMs: () => 0 });
   for (const reason of [removedFailure.message, 'the disk failed']) trace.event('halted', { reason });
@@ -32,7 +32,7 @@ test('a member that stops itself warns, unless it was removed', (t) => {
   );
 });
 
-test('a new store warns of a rescued backup, and an existing store does not', async (t) => {
+test('open() warns about an emergency backup next to the data directory only when it creates a new store', async (t) => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-warnings-'));
   t.after(() => rmSync(root, { recursive: true }));
   writeFileSync(path.join(root, 'data.rescued-1-1.db'), '');

@@ -81,7 +81,7 @@ describe('a member with damaged files', () => {
     await refuses({}, /checksum does not match; nothing was changed: .* No automatic repair, because /);
   });
 
-  it('is repaired even if its identity and repair record are both unreadable', async (t) => {
+  it('is repaired even if identity.json and repair.json are both unreadable', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);
     const { id: formerId } = members.at(2).cluster.status();
@@ -97,7 +97,7 @@ describe('a member with damaged files', () => {
     await members.returned(2, formerId);
   });
 
-  it('asks the next member if the first has not caught up', async (t) => {
+  it('requests its repair from another peer if the first peer has not caught up', async (t) => {
     const members = await Members.start(t, 3);
     const formerId = await damage(members, 2);
     // This member of the cluster has received nothing, because its recorded address is wrong.
@@ -116,7 +116,7 @@ describe('a member with damaged files', () => {
     await members.returned(2, formerId);
   });
 
-  it('leaves no uncommittable membership change behind in a two-member cluster', async (t) => {
+  it('leaves the membership of a two-member cluster unchanged when it cannot be repaired', async (t) => {
     const members = await Members.start(t, 2);
     const { id } = members.at(1).cluster.status();
     const [dir, copy] = [members.dirOf(1), `${members.dirOf(1)}-copy`];
@@ -130,7 +130,7 @@ describe('a member with damaged files', () => {
     assert.equal(members.at(1).cluster.status().id, id);
   });
 
-  it("cannot take over its repaired successor's id from an old copy of its directory", async (t) => {
+  it('cannot start from an old copy of its data directory after it has been repaired', async (t) => {
     const members = await Members.start(t, 3);
     const [dir, copy] = [members.dirOf(2), `${members.dirOf(2)}-copy`];
     const formerId = await damage(members, 2);
@@ -150,7 +150,7 @@ describe('a member with damaged files', () => {
     await assert.rejects(members.open(2), { message: /a repair needs cluster version 6, and the cluster is at 5$/ });
   });
 
-  it('is not repaired if its files are from a newer format or another member, or it was removed', async (t) => {
+  it('is not repaired if it was removed, or if its files have a newer format or belong to another member', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);
     const { id } = members.at(2).cluster.status();
@@ -170,7 +170,7 @@ describe('a member with damaged files', () => {
     assert.equal(members.at(0).cluster.status().members.length, 2);
   });
 
-  it('waits while another member catches up', async (t) => {
+  it('postpones its repair while another member is catching up', async (t) => {
     const members = await Members.start(t, 3);
     const { cluster } = members.at(0);
     const [port] = await freePorts(1);
@@ -183,7 +183,7 @@ describe('a member with damaged files', () => {
     await members.returned(2, formerId);
   });
 
-  it('[D6] completes its repair after a crash at any write, under one new id', async (t) => {
+  it('[D6] completes its repair with a single new id, even if it crashes at any step', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);
     const formerId = await damage(members, 2);

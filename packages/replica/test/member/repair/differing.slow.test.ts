@@ -76,7 +76,7 @@ describe('[D6] an embedded member whose data has diverged', () => {
     await assert.rejects(members.open(2), { code: 'corrupt', message });
   });
 
-  it('can be closed while it waits for its repair, which the next open() completes', async (t) => {
+  it('can be closed during its repair, and completes the repair on the next open()', async (t) => {
     const { locate, goOn } = heldUp();
     const members = await Members.start(t, 3, { locate });
     const [sound, store] = [members.at(0), members.at(2)];
@@ -93,7 +93,7 @@ describe('[D6] an embedded member whose data has diverged', () => {
     await members.returned(2, formerId);
   });
 
-  it('stops without repairing under `repair: false`, and is repaired once the option is removed', async (t) => {
+  it('stops if `repair` is false, and is repaired when reopened with `repair: true`', async (t) => {
     const members = await Members.start(t, 3, { repair: false });
     const { id: formerId } = members.at(2).cluster.status();
     flipBitInMemory(members.at(2), 'key');
@@ -104,7 +104,7 @@ describe('[D6] an embedded member whose data has diverged', () => {
     await members.returned(2, formerId);
   });
 
-  it('is not repaired if another member diverged differently, which raises the alarm instead', async (t) => {
+  it('is not repaired if no majority of members agrees on the data', async (t) => {
     const members = await Members.start(t, 3);
     const ids = (await members.at(0).cluster.members()).map(({ id }) => id);
     flipBitInMemory(members.at(1), 'key', 1);

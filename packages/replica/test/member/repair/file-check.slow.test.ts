@@ -58,7 +58,7 @@ async function fill(member: MemberStore, writes: number, bytes: number): Promise
 }
 
 describe("[D7] a single member's file integrity check", () => {
-  it('reports no false damage during segment and snapshot rotation, or for large frames', async (t) => {
+  it('reports no false positives while log segments and snapshots are being rotated', async (t) => {
     const { member, events } = await alone(t, { fileCheckMs: 1, snapshotLogBytesMin: 100_000, historyBytesMax: 0 });
     await fill(member, 60, 20_000);
     await fill(member, 1, 1_200_000);
@@ -67,7 +67,7 @@ describe("[D7] a single member's file integrity check", () => {
     assert.deepEqual(events, []);
   });
 
-  it("replaces an idle member's damaged active segment", async (t) => {
+  it('replaces the active log segment if it is damaged while the member is idle', async (t) => {
     const { dir, replaces } = await alone(t);
     await replaces(flipBitOf(VALUE, dir, 'wal'));
   });
@@ -86,7 +86,7 @@ describe("[D7] a single member's file integrity check", () => {
     await replaces(flipBitOf(VALUE, dir, 'snapshots'), 2);
   });
 
-  it('detects a flipped bit after the last frame, which startup would treat as a damaged frame', async (t) => {
+  it('detects a flipped bit in the unused space at the end of a log segment', async (t) => {
     const { dir, member, events, replaces } = await alone(t);
     const file = path.join(dir, SEGMENT);
     // A late write of the member may cover the bits, so they are flipped until the member reports them.
@@ -107,7 +107,7 @@ describe("[D7] a single member's file integrity check", () => {
     }
   });
 
-  it('lets the member serve from memory while the disk has no space for the snapshot', async (t) => {
+  it('keeps the member serving from memory while the disk is too full to replace a damaged file', async (t) => {
     const { dir, member, events, replaces } = await alone(t);
     const full = t.mock.method(FileDisk.prototype, 'rename', (from: string, _to: string, done: DiskDone) => {
       setImmediate(done, new DiskError('full', 'rename', from, 'no space left'));
@@ -124,7 +124,7 @@ describe("[D7] a single member's file integrity check", () => {
     await replaces(file);
   });
 
-  it('does not report recovery while a file deleted just after its probe is still missing', async (t) => {
+  it('does not report recovery while a second file, deleted during the repair, is still missing', async (t) => {
     const hadIdentity: boolean[] = [];
     const event = (name: string, { file }: { readonly file?: unknown }): void => {
       if (!name.startsWith('file-')) return;

@@ -89,7 +89,7 @@ describe('[D7] a single member keeps every write', { concurrency: 4 }, () => {
     });
   }
 
-  it('if an older copy is written over its files', async (t) => {
+  it('if its files are overwritten with an older copy', async (t) => {
     const { dir, member } = await filled(t);
     for (const file of filesIn(dir)) fs.writeFileSync(file, fs.readFileSync(file.replace(dir, `${dir}.older`)));
     await replaced(member);
@@ -136,7 +136,7 @@ async function rescued(t: TestContext, member: MemberStore): Promise<{ folder: s
 }
 
 describe('a single member that has lost its files saves a backup', { concurrency: 3 }, () => {
-  it('before failing a call, because the program may then exit', async (t) => {
+  it('before it rejects any call, since a rejection may make the program exit', async (t) => {
     const { dir, member } = await filled(t);
     fs.rmSync(dir, { recursive: true });
     await assert.rejects(async () => {
