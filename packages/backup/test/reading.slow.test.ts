@@ -60,7 +60,7 @@ describe('restore targets', () => {
     const { archive } = await backup();
     await assert.rejects(restore(archive, at(4)), {
       kind: 'out-of-range',
-      message: /earliest moment is .*:05.000Z \(revision 10\)/,
+      message: /earliest restorable point is .*:05.000Z \(revision 10\)/,
     });
     await assert.rejects(restore(archive, { kind: 'revision', revision: 101 }), {
       kind: 'out-of-range',
@@ -150,13 +150,13 @@ describe('lost and damaged files', () => {
     await assert.rejects(restore(archive), {
       kind: 'missing',
       lastGood: momentAt(40),
-      message: /41 to 45, .* `quorate backup verify`/,
+      message: /41 to 45; the last `quorate backup verify`/,
     });
     await writer.full(60);
     await assert.rejects(restore(archive, at(55)), {
       kind: 'missing',
       lastGood: momentAt(40),
-      message: /41 to 60, .* the full/,
+      message: /41 to 60; the full/,
     });
     assert.deepEqual((await restore(archive)).span, [60, 60]);
   });

@@ -149,7 +149,7 @@ test('ambiguous AWS credential settings cause one warning that names the access 
       /\[personal\] takes precedence over the env file's/,
     ],
     [usual, { ...personal, ...key }, {}, /key used: .* takes precedence over AWS_PROFILE/],
-    [section('production', 'used'), {}, {}, /key used: the profile \[production\] .* is the only one/],
+    [section('production', 'used'), {}, {}, /key used: the profile \[production\] .* is the only profile/],
     [usual + section('default', 'later'), {}, {}, /key used: .* defined more than once/],
     [`${section('default', 'used')}role_arn = arn:role`, {}, {}, /key used: .* role_arn/],
     [section('ops', 'used'), { AWS_PROFILE: 'ops' }, {}, /key used: .* role_arn/],

@@ -98,7 +98,7 @@ test("a restore fails if a child timeline's metadata shows that the parent's las
   await assert.rejects(restore(archive, at(15)), {
     kind: 'missing',
     lastGood: momentAt(10),
-    message: /11 to 20, .* timeline 2/,
+    message: /11 to 20; .* timeline 2/,
   });
 });
 
@@ -108,7 +108,7 @@ test('a restore ignores an empty child timeline that starts at the end of its pa
   await new Writer(archive, 'b', childOf('1', '2', 100, 20)).full(100, false);
   const { span, reading } = await restore(archive);
   assert.deepEqual(span, [0, 20]);
-  assert.match(reading.warnings.join(), /timeline 2+ continued this one but has no full/);
+  assert.match(reading.warnings.join(), /child timeline 2+ has no full/);
   await archive.ensureTimeline(childOf('1', '3', 110, 10));
   await assert.rejects(restore(archive), { kind: 'ambiguous', choices: [id('1')] });
   await fill(archive, childOf('1', '4', 120, 10));
@@ -337,7 +337,7 @@ test('a retention plan is rejected if the oldest remaining full backup may come 
   const window = { nowMs: 40_000, keepMs: 5_000, stepMsMax: 60_000, writer: id('a') };
   const plan = planRetention(await listFullBackups(archive, id('1')), window);
   assert.equal(plan.earliest?.index, 30);
-  await assert.rejects(verifyRetentionPlan(archive, id('1'), plan), /in doubt/);
+  await assert.rejects(verifyRetentionPlan(archive, id('1'), plan), /may be unreliable/);
 });
 
 const suspectsAfter = async (write: (archive: Archive) => Promise<unknown>): Promise<number[]> => {
@@ -447,7 +447,7 @@ test('a restore check reports a log file that disappears after the bucket was li
   const catalog = await readCatalog(archive);
   bucket.files.delete(last);
   const { problem } = await checkRestorable(archive, catalog, { depth: 'listed' });
-  assert.match(problem?.message ?? '', /entries 11 to 20, which existed according to an earlier listing/);
+  assert.match(problem?.message ?? '', /entries 11 to 20; an earlier listing shows that these entries were written/);
 });
 
 test("a restore ends at the selected writer's last entry, even if a cloned cluster's log is longer", async () => {
@@ -468,7 +468,7 @@ test("a restore ends at the selected writer's last entry, even if a cloned clust
     await recordLogEnd(archive, id('1'), { index: 25, keepMs: 0, writer: id('c') });
     assert.match((await restore(archive, LATEST, options)).reading.warnings.join(), /c{16} had reached entry 25/);
     bucket.files.delete(last);
-    await assert.rejects(restore(archive, LATEST, options), /entries 11 to 20, .* the end-of-log marker of writer a/);
+    await assert.rejects(restore(archive, LATEST, options), /entries 11 to 20; the end-of-log marker of writer a/);
   }
 });
 

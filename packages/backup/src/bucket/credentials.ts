@@ -139,7 +139,9 @@ function fromFile(
     const warnAboutProfile = (problem: string): void =>
       warnIdentity?.(`the profile [${profile}] of ${file} ${problem}`, credentials.accessKeyId);
     if (isReplaced) {
-      warnAboutProfile('is used because it is the only one, but the AWS tools would not select it; set AWS_PROFILE');
+      warnAboutProfile(
+        'is used because it is the only profile, although the AWS tools would not use it; set AWS_PROFILE to select it',
+      );
     }
     if (sections.filter(({ name }) => name === profile).length > 1) {
       warnAboutProfile(

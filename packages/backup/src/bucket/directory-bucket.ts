@@ -266,7 +266,7 @@ export class DirectoryBucket implements Bucket {
     const isCurrent = last ? Math.max(...(await this.#listGenerationNumbers())) >= last : await this.#hasHeldBackup();
     if (isCurrent) this.#checkedRootIdentity = identity;
     else if (this.#checkedRootIdentity !== undefined || last !== undefined) {
-      const advice = `mount its disk, or create ${last ? `the empty file ${GENERATION_FILE_PREFIX}${last}` : `the folder ${TEMP_FOLDER}`} in it to continue there`;
+      const advice = `mount its disk, or create ${last ? `the empty file ${GENERATION_FILE_PREFIX}${last}` : `the folder ${TEMP_FOLDER}`} in it to use the directory anyway`;
       throw new BucketError('no-bucket', `the directory ${root} no longer contains the current backup: ${advice}`);
     }
   }

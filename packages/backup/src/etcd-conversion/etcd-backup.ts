@@ -141,7 +141,8 @@ function warningsOf(
   }
   if (!isSnapshot && members > 1) {
     warnings.push(
-      `this data comes from one of ${members} members and lacks any writes that the others acknowledged without it: restore every member from the same \`etcdctl snapshot save\` file`,
+      `this data comes from only one of ${members} members and may be missing acknowledged writes: ` +
+        'restore every member from the same `etcdctl snapshot save` file',
     );
   }
   return warnings;

@@ -17,9 +17,9 @@ import { hasUnprovenOrigin } from './ownership.js';
 function describeSuspectBackup(full: FullBackup): string {
   const { name } = full;
   return isFromDivergedMember(full)
-    ? `${name} is in doubt because a consistency check found that members differ`
-    : `${name} is in doubt because a different leader wrote the preceding log: the leader that took this backup ` +
-        "was killed at that point, was rolled back to release 0.6.0, or ran on a copy of the cluster's disks";
+    ? `${name} may be unreliable because a consistency check found that the members' data differs`
+    : `${name} may be unreliable because a different leader wrote the preceding log. The leader that took this backup ` +
+        "was killed right afterwards, was downgraded to release 0.6.0, or ran on a copy of the cluster's disks";
 }
 
 /**

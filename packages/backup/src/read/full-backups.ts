@@ -71,7 +71,10 @@ export function hasUnresolvedMismatch(full: FullBackup): boolean {
 export function mismatchWarning(conflicting: readonly FullBackup[], data: string): string | undefined {
   if (conflicting.length === 0) return undefined;
   const names = conflicting.map(({ name }) => name).join(' and ');
-  return `a check or a rehearsal has found a difference at ${names}, so ${data} may be wrong, and no later file is deleted: see docs/operating/emergencies/backup-fails.md#full-backups-that-disagree`;
+  return (
+    `a check or a rehearsal has found a difference at ${names}, so ${data} may be wrong. All later backup files ` +
+    'are being kept: see docs/operating/emergencies/backup-fails.md#full-backups-that-disagree'
+  );
 }
 
 async function withManifest(

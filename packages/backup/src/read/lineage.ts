@@ -224,7 +224,10 @@ export function chooseTimeline(catalog: Catalog): Timeline {
   if (withData.length === 0) throw noFullBackupError(newest);
   if (current === undefined) throw ambiguousTimelineError("the timelines' parent links form a cycle", withData);
   if (leaves.length > 1) {
-    throw ambiguousTimelineError(`${catalog.url} holds ${leaves.length} timelines without children`, leaves);
+    throw ambiguousTimelineError(
+      `${catalog.url} contains ${leaves.length} timelines that could each be the latest`,
+      leaves,
+    );
   }
 
   let child = current;

@@ -154,9 +154,11 @@ function chooseFullBackup(
   const full = newestBackupUpTo(usable, target);
   if (full === undefined) {
     const problem = candidates.findLast((one) => one.index < oldest.index && one.problem)?.problem;
-    const earliest = `the earliest moment is ${describeMoment(oldest.record)}`;
+    const earliest = `the earliest restorable point is ${describeMoment(oldest.record)}`;
     if (problem !== undefined) {
-      throw new ArchiveError(problem.kind, `${problem.message}; without it, ${earliest}`, { file: problem.file });
+      throw new ArchiveError(problem.kind, `${problem.message}; without that file, ${earliest}`, {
+        file: problem.file,
+      });
     }
     throw new ArchiveError('out-of-range', `the backup does not reach back to ${describeTarget(target)}: ${earliest}`);
   }
@@ -289,7 +291,7 @@ function* warningsOf(
 
   for (const child of catalog.timelines) {
     if (timeline.children.includes(child.id) && !hasData(child)) {
-      yield `timeline ${child.id} continued this one but has no full backup, so any writes that it accepted are not in the backup`;
+      yield `child timeline ${child.id} has no full backup, so any writes made in that timeline cannot be restored`;
     }
   }
 }

@@ -160,7 +160,7 @@ export class RestoreReader {
     if (fork !== undefined) return fork;
     const proof = proofs.find(({ index }) => index >= first);
     if (proof === undefined) return undefined;
-    const problem = `lacks the files with entries ${first} to ${proof.index}, which existed according to ${proof.source}`;
+    const problem = `lacks the files for log entries ${first} to ${proof.index}; ${proof.source} shows that these entries were written`;
     return fileError('missing', logFolder(this.timeline.id), problem);
   }
 
@@ -176,7 +176,7 @@ export class RestoreReader {
     const span = `between ${describeMoment(this.reached)} and ${describeTime(note.untilMs)}`;
     throw new ArchiveError(
       'out-of-range',
-      `a member's clock was wrong, so timestamps ${span} are unreliable: choose a revision`,
+      `a member's clock was wrong, so timestamps ${span} are unreliable: choose a revision instead of a time`,
     );
   }
 

@@ -117,7 +117,7 @@ export async function diagnoseMismatch(evidence: ReplayResults): Promise<StateMi
 
   const difference = `${unmatched.name} does not match the state replayed from ${first.name}`;
   if (agreeing.every((full) => outvoted.includes(full)) && outvoted.includes(last) && !suspects.has(unmatched)) {
-    const problem = `${suspect}, and replaying from it does not reproduce ${unmatched.name}: do not use it to restore any moment between the two`;
+    const problem = `${suspect}. Replaying from that backup does not reproduce ${unmatched.name}, so do not use it to restore to a point between the two`;
     return new StateMismatchError(problem, outvoted, conflicting, { file: last.name });
   }
 

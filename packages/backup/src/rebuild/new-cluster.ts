@@ -24,8 +24,8 @@ const AGE_MAX_MS = 365 * 86_400_000;
 const KEYS_PER_SWEEP_STEP = 20_000;
 
 const ADVICE =
-  'writes after that moment are lost, so schedules, `once` writes and jobs that finished later may run again. ' +
-  'Restart programs that do not handle watch failures';
+  'writes made after the restore point are lost, so schedules, `once` writes and jobs that had already run may run ' +
+  'again. Restart programs that do not handle watch failures';
 
 /**
  * Clears the alarms of `rebuilt.state`, replaces its token key and raises its revision. Returns a report for the

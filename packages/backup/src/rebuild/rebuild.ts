@@ -151,10 +151,10 @@ function requireUploaded(
   // A write that is not uploaded yet may precede the target time, so the uploads must have gone past the moment.
   const neededIndex = moment.index + (target.kind === 'time' && pendingMs > 0 ? 1 : 0);
   if (neededIndex <= uploadedIndex) return;
-  const problem = `the cluster has not confirmed that the backup at ${describeMoment(moment)} is its own`;
+  const problem = `the cluster has not confirmed that it uploaded the backup data for ${describeMoment(moment)}`;
   throw new ArchiveError(
     'out-of-range',
-    `${problem}: wait until \`quorate status\` shows that its writes are uploaded`,
+    `${problem}: wait until \`quorate status\` shows that all writes are uploaded`,
   );
 }
 
@@ -180,7 +180,7 @@ function pastBranchPointWarning(
   if (child.clusterId !== full.timeline.clusterId && child.revision >= moment.revision + REVISION_GAP / 2) {
     return undefined;
   }
-  return `the backup has revision ${moment.revision} only in timeline ${full.timeline.id}, which this cluster had left by then`;
+  return `revision ${moment.revision} is backed up only in timeline ${full.timeline.id}, and was written there after this cluster branched off`;
 }
 
 /** Returns the one timeline without children, or the reason why there is none. */

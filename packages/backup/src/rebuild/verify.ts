@@ -70,7 +70,7 @@ async function verifyAncestor(
   const { id, record, fulls, lastIndex } = timeline;
   const earlier = `the earlier timeline ${id}`;
   if (!fulls.some(isFinished)) {
-    return { isVerified: false, warnings: [`${earlier} has no full backup, so none of its moments can be restored`] };
+    return { isVerified: false, warnings: [`${earlier} has no full backup, so it cannot be restored`] };
   }
 
   // After `--force-new-cluster`, a cluster continues from its disk, which may have entries that were never uploaded.

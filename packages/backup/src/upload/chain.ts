@@ -145,7 +145,7 @@ export class BackupChain {
   #onFileLost(name: string): void {
     this.#state = { kind: 'files-lost', log: undefined, ...this.#currentBreak };
     this.#context.report.uploadedIndex = 0;
-    this.#reportGap(`the bucket has lost ${name}`);
+    this.#reportGap(`${name} is missing from the bucket`);
   }
 
   get #currentBreak(): ChainBreak {

@@ -118,8 +118,11 @@ export function destinationWarning({ start, replica, ids }: MemberContext, earli
   const { foundMissingAtMs, hasFoundStaleBackup } = start;
   const name = replica.state.directory.get(ids.memberId)?.name ?? 'this member';
   if (foundMissingAtMs !== undefined && (earliestMs ?? Infinity) >= foundMissingAtMs) {
-    return `the prefix lacked this cluster's backup, so the leader started a new one: mount the backup's disk, or restart ${name} if the URL is new`;
+    return `this cluster's backup was not found at the backup URL, so the leader started a new one: mount the backup's disk, or restart ${name} if you changed the URL`;
   }
   if (hasFoundStaleBackup !== true) return undefined;
-  return `the backup lacked files that were uploaded before, so ${name} or an earlier leader may write to an older copy: compare all members' mounts or S3 endpoints, and then restart ${name}`;
+  return (
+    `previously uploaded files were missing from the backup, so ${name} or an earlier leader may be using an ` +
+    `outdated copy: check that all members use the same mount or S3 endpoint, and then restart ${name}`
+  );
 }

@@ -139,5 +139,8 @@ export function isInFuture(lastMs: number, nowMs: number): boolean {
 export function futureTimestampWarning(lastMs: number, nowMs: number): string | undefined {
   if (!isInFuture(lastMs, nowMs)) return undefined;
   const date = new Date(lastMs).toISOString();
-  return `a clock was ahead, or the leader's is behind: until ${date}, writes get that date and are not pruned, so restore by revision and not by time`;
+  return (
+    "the backup's latest timestamp is in the future (a clock was ahead, or the leader's clock is behind). " +
+    `Until ${date}, new writes get that timestamp and are not pruned, so restore by revision instead of by time`
+  );
 }

@@ -152,5 +152,5 @@ export function isInMemory({ raft }: Replica, index: number): boolean {
 }
 
 export function gapMessage(index: number): string {
-  return `the entries after index ${index} left this member's memory before they were uploaded`;
+  return `the entries after index ${index} were evicted from memory before they were uploaded`;
 }

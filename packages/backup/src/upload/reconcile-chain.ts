@@ -25,7 +25,9 @@ export function reconcileChain(
   if (full === undefined || reachableIndex < expectedIndex) {
     report.uploadedIndex = reachableIndex;
     const gap =
-      problem?.kind === 'damaged' ? problem.message : `the bucket lacks the entries after index ${reachableIndex}`;
+      problem?.kind === 'damaged'
+        ? problem.message
+        : `the entries after index ${reachableIndex} are missing from the bucket`;
     // The previous leader may have died during the first full backup. Nothing was restorable then, so there is no loss
     // to report.
     const wasNeverRestorable = full === undefined && state.kind === 'unchecked';

@@ -57,7 +57,7 @@ export class RequestRunner {
 
   /** Makes every wait and request reject, now and later. */
   end(): void {
-    this.#endReason ??= new Error('the uploads of this leadership have ended');
+    this.#endReason ??= new Error("uploads for this leader's term have stopped");
     for (const cancel of this.#cancels) cancel(this.#endReason);
   }
 

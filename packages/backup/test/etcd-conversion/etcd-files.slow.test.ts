@@ -167,7 +167,7 @@ describe('importing an etcd database', () => {
     const member = Buffer.from('{}');
     const [alone, ofTwo] = [databaseOf({ members: { a: member } }), databaseOf({ members: { a: member, b: member } })];
     for (const [pieces, expected] of [
-      [Readable.from(ofTwo), /one of 2 members and lacks any writes/],
+      [Readable.from(ofTwo), /one of 2 members and may be missing acknowledged writes/],
       [Readable.from(alone), /^$/],
       [withDigestTrailer(ofTwo), /^$/],
     ] as const) {

@@ -173,7 +173,7 @@ it('open() fails if the bucket contains two unrelated timelines', async (t) => {
   const site = new Site(t);
   await site.save();
   await site.save({ id: '00000000000000b2' });
-  await assert.rejects(site.open('a'), /2 timelines without children/);
+  await assert.rejects(site.open('a'), /2 timelines that could each be the latest/);
 });
 
 for (const restore of ['if-empty', 'never'] as const) {
@@ -262,5 +262,8 @@ it('a majority of members can bootstrap a static cluster if there is no backup t
 });
 
 it("open() rejects restore: 'if-empty' without the `backup` option", async () => {
-  await assert.rejects(open({ dir: tmpdir(), restore: 'if-empty' }), /restore: 'if-empty' requires the backup option/);
+  await assert.rejects(
+    open({ dir: tmpdir(), restore: 'if-empty' }),
+    /restore: 'if-empty' requires the "backup" option/,
+  );
 });

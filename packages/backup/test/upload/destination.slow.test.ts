@@ -131,8 +131,8 @@ test('uploads continue when a member restarts with a new backup URL', async (t) 
 
 for (const [when, more, isEmptied] of [
   ['a restart', {}, false],
-  ['a forced new cluster', { forceNewCluster: true }, false],
-  ['a restart, even if only its timeline record was copied', {}, true],
+  ['forceNewCluster', { forceNewCluster: true }, false],
+  ['a restart, even if the copy contains only metadata', {}, true],
 ] as const) {
   test(`a stale copy of the backup directory causes a warning after ${when}`, async (t) => {
     const { point, start, swap } = machine(t);
@@ -145,11 +145,11 @@ for (const [when, more, isEmptied] of [
     swap();
     const second = await start('data', 'point', more);
     await second.isOk();
-    assert.match(second.status()?.warning ?? '', /may write to an older copy/);
+    assert.match(second.status()?.warning ?? '', /may be using an outdated copy/);
   });
 }
 
-for (const found of ['an older copy', 'only the record', 'everything'] as const) {
+for (const found of ['an older copy', 'only metadata', 'everything'] as const) {
   test(`a leader that lost its upload position checks the backup against a follower's position (bucket has ${found})`, async (t) => {
     const { point, start, swap } = machine(t);
     const [a, b] = (await freePorts(2)).map((port, at) => ({
@@ -160,8 +160,7 @@ for (const found of ['an older copy', 'only the record', 'everything'] as const)
     await first.isOk();
     const join: OpenOptions['join'] = (request) => first.member.cluster.add({ ...request, promoteWhenCaughtUp: false });
     const learner = await start('b', 'point', { ...b, join });
-    const filter = (file: string) =>
-      found !== 'only the record' || !/[\\/](?:log|full)/.test(path.relative(point, file));
+    const filter = (file: string) => found !== 'only metadata' || !/[\\/](?:log|full)/.test(path.relative(point, file));
     cpSync(point, path.join(point, '../other'), { recursive: true, filter });
     await first.isOk();
     await waitUntil(() => learner.status()?.uploadedIndex === first.status()?.uploadedIndex);
@@ -173,7 +172,7 @@ for (const found of ['an older copy', 'only the record', 'everything'] as const)
     // The leader's own uploads pass the noted index before the follower is back.
     await second.isOk();
     await second.isOk();
-    const isWarned = () => /may write to an older copy/.test(second.status()?.warning ?? '');
+    const isWarned = () => /may be using an outdated copy/.test(second.status()?.warning ?? '');
     assert.equal(isWarned(), false);
     const follower = await start('b', 'point', b);
     await waitUntil(() => follower.status()?.state === 'ok');

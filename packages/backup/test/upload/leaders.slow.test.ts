@@ -79,7 +79,7 @@ test('the leader takes a full backup and warns if entries are evicted from memor
   backed.bucket.intercept = working;
   await backed.uploaded();
   assert.deepEqual([backed.status().gaps, backed.fulls], [1, 2]);
-  assert.match(JSON.stringify(backed.eventsOf('backup-warning')), /entries after index \d+ left this member's memory/);
+  assert.match(JSON.stringify(backed.eventsOf('backup-warning')), /entries after index \d+ were evicted from memory/);
   await backed.write(2, 1_500);
   await backed.assertRestores();
 });
@@ -266,7 +266,10 @@ test('a restore avoids a full backup taken by a leader whose data had diverged',
   // No check has been equal, so the first full is in doubt too. Its state is right, as if another member had led then.
   const [first = '', wrong = ''] = backed.names('/doubt');
   assert.equal(backed.names('/doubt').length, 2);
-  assert.match((await rebuild(backed.archive, target)).warnings.join(), /is in doubt because a consistency check/);
+  assert.match(
+    (await rebuild(backed.archive, target)).warnings.join(),
+    /may be unreliable because a consistency check/,
+  );
   backed.bucket.files.delete(first);
   const { state, warnings } = await rebuild(backed.archive, target);
   assert.deepEqual(state.store.range(rangeOf('key', '')), sound);

@@ -47,7 +47,7 @@ test('a forward clock jump does not cause files within the retention window to b
   assert.equal(backed.status().warning, undefined);
   backed.leader.dateErrorMs = 0;
   await backed.write(2, 2_100);
-  assert.match(backed.status().warning ?? '', /^a clock was ahead.*restore by revision/);
+  assert.match(backed.status().warning ?? '', /^the backup's latest timestamp is in the future.*restore by revision/);
 });
 
 test('a bucket that refuses deletions causes only a warning', async () => {

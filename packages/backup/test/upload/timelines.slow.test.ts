@@ -316,18 +316,21 @@ test('rebuild() rejects a revision from the parent timeline if the running clust
   backed.bucket.intercept = async (_operation, _name, perform) => perform();
   await backed.uploaded();
   const uploaded = backed.status();
-  await assert.rejects(rebuild(backed.archive, target, { timeline: uploaded.timeline, uploaded }), /had left by then/);
+  await assert.rejects(
+    rebuild(backed.archive, target, { timeline: uploaded.timeline, uploaded }),
+    /after this cluster branched off/,
+  );
   const { warnings } = await rebuild(
     backed.archive,
     { kind: 'time', timeMs },
     { timeline: uploaded.timeline, uploaded },
   );
-  assert.match(warnings.join(), /had left by then: retry with --at/);
+  assert.match(warnings.join(), /after this cluster branched off: retry with --at/);
   // A restore from a file gives the cluster another id, and keeps the numbering too.
   const catalog = await readCatalog(backed.archive);
   const timelines = catalog.timelines.map((one) => ({ ...one, record: one.record && { ...one.record, clusterId: 1 } }));
   const options = { timeline: uploaded.timeline, uploaded, catalog: { ...catalog, timelines } };
-  await assert.rejects(rebuild(backed.archive, target, options), /had left by then/);
+  await assert.rejects(rebuild(backed.archive, target, options), /after this cluster branched off/);
 });
 
 test('pruning keeps a timeline that can be restored only with a different key', async () => {
