@@ -30,11 +30,14 @@ export function memberOptions(options: ClusterOptions): OpenOptions {
   const own = peer?.advertise ?? peer?.listen;
   const shown = cluster.map(String).join(', ');
   if (own === undefined) {
-    throw invalidArgument(`the cluster option requires peer: { listen } with one of these addresses: ${shown}`);
+    throw invalidArgument(`option "cluster" requires "peer.listen" to be one of these addresses: ${shown}`);
   }
-  if (!cluster.includes(own)) throw invalidArgument(`the peer address ${own} is not listed in cluster: ${shown}`);
+  if (!cluster.includes(own))
+    throw invalidArgument(`the peer address ${own} is not listed in option "cluster": ${shown}`);
   if (name !== undefined && name !== own) {
-    throw invalidArgument('omit name when cluster is a list of addresses: each member is named after its address');
+    throw invalidArgument(
+      'option "name" cannot be set when "cluster" is a list of addresses: each member is named after its address',
+    );
   }
   const members = cluster.map((address) => ({ name: address, peerUrls: [`http://${address}`] }));
   return { ...others, name: own, cluster: { token: 'quorate', members, state: 'new' } };

@@ -7,7 +7,11 @@ import { failure, type Result, success } from '@quorate/core';
 import { type PutOperation, rangeOf, type Store } from '@quorate/store';
 import { type ServedDoor, UserDoor } from '../member/user-door.js';
 
-const REVISION_UNAVAILABLE = failure('outcome-unknown', 'unknown', "applied, but this member lacks the put's revision");
+const REVISION_UNAVAILABLE = failure(
+  'outcome-unknown',
+  'unknown',
+  'the put was applied, but its revision is not available on this member',
+);
 
 /**
  * Turns `returnPrevious` off. A put that would be denied stays unchanged, so that a missing read permission still

@@ -126,5 +126,7 @@ function refusalOf(key: Bytes, options: MemberPutOptions | undefined): Promise<n
     options?.limits === undefined
       ? undefined
       : INCOMPATIBLE_WITH_WRITE_LIMITS.find((name) => options[name] !== undefined);
-  return other === undefined ? undefined : Promise.reject(invalidArgument(`a put cannot combine limits with ${other}`));
+  return other === undefined
+    ? undefined
+    : Promise.reject(invalidArgument(`put: option "limits" cannot be combined with "${other}"`));
 }

@@ -44,7 +44,7 @@ export async function readRangeInSlices(
     try {
       await slicedWork.run(() => {
         signal?.throwIfAborted();
-        if (walk.isAborted) throw new QuorateError('busy', 'rejected', 'too many slow reads are under way');
+        if (walk.isAborted) throw new QuorateError('busy', 'rejected', 'too many slow reads are in progress');
         copy(SLICE_STEPS);
         return !walk.isDone;
       });

@@ -30,7 +30,7 @@ export function warningTrace(clock: Clock): Tracer {
   const handlers: Handlers = {
     'file-damaged': ({ reason }) => process.emitWarning(`${reason}. ${CLEANUP_ADVICE}`, { code: 'QUORATE_DIRECTORY' }),
     'snapshot-contradicts': ({ reason, kept }) => {
-      const problem = `the leader's data contradicts this member's, which is now in ${kept}: ${reason}`;
+      const problem = `this member's data conflicts with the leader's and has been saved in ${kept}: ${reason}`;
       process.emitWarning(`${problem}; ${SEE_DIFFERS}`, 'QuorateWarning');
     },
     halted: ({ reason, hasLostFiles }) =>
@@ -49,7 +49,11 @@ export function warningTrace(clock: Clock): Tracer {
     'certificate-expires': (expiry) => warn('CERTIFICATE', 'expiry', describeExpiry(expiry)),
     'certificate-unfit': ({ reason }) => warn('CERTIFICATE', 'unfit', reason),
     'certificates-refused': ({ reason }) =>
-      warn('CERTIFICATE', 'reload', `the old certificates stay in use: ${reason}`),
+      warn(
+        'CERTIFICATE',
+        'reload',
+        `failed to reload TLS certificates, so the old certificates stay in use: ${reason}`,
+      ),
     'network.connected': ({ peer }) => absentSinceMs.delete(peer),
     'network.dial-failed': ({ peer, address, reason, channel }) => {
       if (channel !== 'control') return;

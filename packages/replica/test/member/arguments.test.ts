@@ -61,7 +61,7 @@ describe('call options', () => {
       ["get has no option 'revison'; did you mean revision?", (kv) => kv.get('a', as({ revison: 1 }))],
       ["range has no option 'limits'; did you mean limit?", (kv) => kv.range(as({ limits: 1 }))],
       ["put has no option 'ttlms'; did you mean ttlMs?", (kv) => kv.put('a', 'b', as({ ttlms: 60 }))],
-      ['a put cannot combine limits with once', (kv) => kv.put('a', 'b', as({ limits: {}, once: 'a' }))],
+      ['put: option "limits" cannot be combined with "once"', (kv) => kv.put('a', 'b', as({ limits: {}, once: 'a' }))],
       ["delete has no option 'Signal'; did you mean signal?", (kv) => kv.delete('a', as({ Signal: 1 }))],
     ];
     for (const [message, call] of misspelt) {

@@ -54,7 +54,7 @@ for (const isSecure of [false, true]) {
 
     // A supervisor restarts the copy while its original is down.
     await originals[2]?.close();
-    await assert.rejects(start('copy', 2), /copy-of keeps this copy from starting/);
+    await assert.rejects(start('copy', 2), /copy-of prevents this copy from starting/);
   });
 }
 

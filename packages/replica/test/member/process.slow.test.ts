@@ -18,7 +18,7 @@ function alone(dir: string): Promise<Member> {
 
 describe('a program that embeds a member', () => {
   for (const [kind, start] of [
-    ['with a log', () => alone(path.join(root, 'loop'))],
+    ['on disk', () => alone(path.join(root, 'loop'))],
     ['in memory', () => Promise.resolve(openStandalone())],
   ] as const) {
     it(`still runs its timers while it reads from the member in a tight loop (${kind})`, async () => {

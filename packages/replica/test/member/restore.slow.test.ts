@@ -194,7 +194,7 @@ describe('restore()', () => {
     const members = Array.from({ length: 9_000 }, (_, i) => ({ id: i + 1, name: String(i), peerAddress: '' }));
     await assert.rejects(
       restore({ source: [], dir: folder(), name: '0', clusterId: 1, members }),
-      /members is too long/,
+      /the member list is too long/,
     );
   });
 

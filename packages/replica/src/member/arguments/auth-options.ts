@@ -67,12 +67,12 @@ const permission: Check<AuthRole['permissions'][number]> = (name, value) => {
   const checked = permissionFields(name, value);
   const { key, prefix, from, to } = checked;
   if ([key, prefix, from].filter((one) => one !== undefined).length !== 1) {
-    throw invalidArgument(`${name} must have exactly one of key, prefix and from`);
+    throw invalidArgument(`${name} must have exactly one of "key", "prefix" and "from"`);
   }
   if (key?.length === 0) throw invalidArgument(`${name}.key is empty`);
   const isOfCluster = clusterPermissionOf({ key: from?.toString() ?? '', rangeEnd: to?.toString() }) !== undefined;
   if (to !== undefined && !isOfCluster && (from === undefined || from.compare(to) >= 0)) {
-    throw invalidArgument(`${name}.to requires \`from\`, and must be greater than it`);
+    throw invalidArgument(`${name}: "to" requires "from" and must be greater than "from"`);
   }
   return checked as AuthRole['permissions'][number];
 };
@@ -103,7 +103,9 @@ export const authOptions: Check<AuthOptions> = secretCheck('an object with rootP
   const checked = fields(name, value);
   const { roles = [], users = [] } = checked;
   if (new Set(['root', ...users.map((one) => one.name)]).size <= users.length) {
-    throw invalidArgument(`${name}.users must not contain duplicate names or root, which is declared by rootPassword`);
+    throw invalidArgument(
+      `${name}.users must not contain duplicate names or "root" (use "rootPassword" to set up root)`,
+    );
   }
   if (new Set(roles.map((one) => one.name)).size < roles.length) {
     throw invalidArgument(`${name}.roles contains a duplicate name`);

@@ -131,7 +131,7 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
 
     const { key, rangeEnd } = range;
     if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && rangeEnd <= key) {
-      throw invalidArgument('the range is empty: rangeEnd must be greater than key');
+      throw invalidArgument('the range is empty: "rangeEnd" must be greater than "key"');
     }
     if (!this.#door.canWatch) {
       throw new QuorateError('busy', 'rejected', 'this member has reached its limit of watchers');

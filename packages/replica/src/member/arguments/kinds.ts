@@ -37,7 +37,7 @@ export const publishedUrls: Check<readonly string[]> = (name, value) => {
 export function requireMembersFit(bytes: number): void {
   if (bytes > MEMBER_LIST_FULL_BYTES) {
     throw invalidArgument(
-      `members is too long: names and addresses must total at most ${MEMBER_LIST_FULL_BYTES} bytes`,
+      `the member list is too long: names and addresses must total at most ${MEMBER_LIST_FULL_BYTES} bytes`,
     );
   }
 }

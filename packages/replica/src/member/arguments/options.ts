@@ -310,7 +310,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
   const { heartbeatMs, electionMs, requestTimeoutMs, quotaBytes, userLeasesMax, historyBytesMax } = options;
 
   if ((options.restore ?? 'never') !== 'never' && options.backup === undefined) {
-    throw invalidArgument(`restore: '${options.restore}' requires the backup option, which specifies the bucket`);
+    throw invalidArgument(`restore: '${options.restore}' requires the "backup" option, which specifies the bucket`);
   }
   checks.integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
 

@@ -111,11 +111,11 @@ export function planRestore(given: RestoreOptions): CheckedRestore {
   const { members = [{ name, peerAddress: '' }], requireDigest = false } = options;
 
   const own = members.findIndex((one) => one.name === name);
-  if (own < 0) throw invalidArgument(`members must include "${name}", the member to restore`);
+  if (own < 0) throw invalidArgument(`option "members" must include the member being restored, "${name}"`);
   const isComplete = options.clusterId !== undefined && members.every((one) => one.id !== undefined);
   if (members.length > 1 && !isComplete) {
     throw invalidArgument(
-      'restoring several members requires clusterId and all member ids, with the same values for every directory',
+      'restoring a multi-member cluster requires "clusterId" and an id for each member; use the same ids on all members',
     );
   }
 

@@ -30,7 +30,7 @@ const PAUSE_FIRST_MS = 500;
 const PAUSE_MAX_MS = 10_000;
 const PROGRESS_MS = 5_000;
 
-const UNREADABLE_BUCKET_REASON = 'the bucket cannot be read, and may hold a backup';
+const UNREADABLE_BUCKET_REASON = 'the bucket cannot be read, so it is unknown whether a backup exists';
 const NO_BACKUP_REASON =
   "holds no backup, but one is required: check the URL and the mount, or use 'if-empty' for a cluster's first start";
 const ADVICE = 'Nothing was restored: see docs/operating/emergencies/everything-lost.md';
@@ -89,7 +89,8 @@ export class LatestBackupReader {
     // uploads.
     if (await isBackupGrowing(archive, rebuilt, backup.intervalMs, signal)) {
       return await this.#wait(
-        'the backup is still growing, so the cluster that writes it is alive: join it or stop it. To join it, list its members in QUORATE_JOIN',
+        'the backup is still growing, so its cluster is still running: stop that cluster, or join it by listing its ' +
+          'members in QUORATE_JOIN',
       );
     }
 

@@ -53,5 +53,5 @@ export async function refuseCopy({ identity, recovered }: BootResult, member: St
     if (peerAddress === listed) throw refusal(listed);
     writeFileSync(file, listed);
   }
-  throw refusal(readFileSync(file, 'utf8'), `. The file ${file} keeps this copy from starting`);
+  throw refusal(readFileSync(file, 'utf8'), `. The marker file ${file} prevents this copy from starting`);
 }
