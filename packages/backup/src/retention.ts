@@ -136,8 +136,9 @@ export async function verifyRetentionPlan(
   // The plan may have missed that a clone of the cluster could have written this backup, because only the whole log
   // shows that.
   const full = oldest.find((one) => !isSuspect(one))?.name;
-  if (full === undefined)
+  if (full === undefined) {
     throw new ArchiveError('ambiguous', 'the oldest full backup to be retained may be unreliable');
+  }
 
   await requireRestorable(archive, remaining, { depth: 'listed', signal });
   await requireRestorable(archive, remaining, { depth: 'read', full, isFullBackupOnly: true, checkState, signal });
