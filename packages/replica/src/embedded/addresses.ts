@@ -32,8 +32,9 @@ export function memberOptions(options: ClusterOptions): OpenOptions {
   if (own === undefined) {
     throw invalidArgument(`option "cluster" requires "peer.listen" to be one of these addresses: ${shown}`);
   }
-  if (!cluster.includes(own))
+  if (!cluster.includes(own)) {
     throw invalidArgument(`the peer address ${own} is not listed in option "cluster": ${shown}`);
+  }
   if (name !== undefined && name !== own) {
     throw invalidArgument(
       'option "name" cannot be set when "cluster" is a list of addresses: each member is named after its address',
