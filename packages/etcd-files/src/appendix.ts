@@ -60,8 +60,9 @@ export class AppendixReader {
       Math.max(1, Math.min(VARINT_BYTES_MAX, this.#file.bytes - this.#position)),
     );
     const order = readVarint(bytes, 0, bytes.length);
-    if (order < 0 || order >= 2 ** 32)
+    if (order < 0 || order >= 2 ** 32) {
       throw corruptionError(this.#position, 'the Quorate metadata appendix is malformed');
+    }
     this.#position += varintBytes(order);
     return order;
   }
