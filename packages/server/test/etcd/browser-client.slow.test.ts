@@ -85,7 +85,7 @@ test('a failed write is not retried, and the next write goes to another member',
   assert.equal((await store.kv.range({ prefix: '' })).count, 1);
 });
 
-test('adding watches to a shared HTTP request does not lose or repeat events', async (t) => {
+test('no events are lost or duplicated when several watches share one HTTP stream', async (t) => {
   const { network, watch, put } = await setUp(t);
   const written = [await put('a')];
   const readers = [];
@@ -135,7 +135,7 @@ test('idle watches still receive events after repeated compactions', async (t) =
   for (const read of readers) assert.deepEqual(await read(), written);
 });
 
-test('a watch created while another watch request is pending misses no writes', async (t) => {
+test('a new watch misses no writes while an earlier watch is still connecting', async (t) => {
   const { network, store, watch, put } = await setUp(t);
   const held = new Promise<(response: Response) => void>((resolve) => {
     network.intercept = () => new Promise(resolve);

@@ -58,7 +58,7 @@ for (const [code, [grpcCode, text]] of Object.entries(EXPECTED)) {
   });
 }
 
-test('the client reports an oversized write response as "answer-too-large" rather than as overload', () => {
+test('the client reports "answer-too-large" when the response to a write exceeds the size limit', () => {
   const { code, message } = errorFailure(
     new QuorateError('answer-too-large', 'unknown', 'applied, but its answer has 9'),
   );

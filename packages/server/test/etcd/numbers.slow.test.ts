@@ -85,7 +85,7 @@ test('comparisons with huge numbers return the correct result', async (t) => {
   }
 });
 
-test('compacting at an extreme revision fails with a "future revision" or "compacted" error', async (t) => {
+test('compaction is rejected for a huge positive or negative revision', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   for (const revision of HUGE) {
     await assertEtcdError(call(server, KV.Compact, { revision }), revision > 0 ? 'FutureRevision' : 'Compacted');
@@ -111,7 +111,7 @@ test('a watch from a far-future revision is created, but receives no events', as
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('lease and election calls preserve 64-bit ids and reject huge TTLs and revisions', async (t) => {
+test('lease and election calls handle extreme 64-bit values correctly', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   const ID = 2n ** 63n - 1n;
   await assertEtcdError(call(server, Lease.LeaseGrant, { ID, TTL: 2 ** 60 }), 'LeaseTtlTooLarge');

@@ -235,7 +235,7 @@ test('Lease: keep-alive responses arrive in order, with a TTL of 0 for an unknow
   assert.equal(renewals.error, undefined);
 });
 
-test('Lease: a keep-alive stream limits in-flight renewals, and responds in order', async (t) => {
+test('Lease: a keep-alive stream processes at most 1,024 renewals at a time', async (t) => {
   const { member } = await runEtcd(t);
   const underWay: (() => void)[] = [];
   const door = doorWith(member.door, {
@@ -431,7 +431,7 @@ test('Maintenance: the CORRUPT alarm blocks all data access', async (t) => {
   await assertEtcdError(call(server, KV.DeleteRange, { key: A }), 'Corrupt');
 });
 
-test('Maintenance: a snapshot consists of whole pages followed by their digest', async (t) => {
+test('Maintenance: a snapshot is padded to a multiple of 512 bytes and followed by its SHA-256 digest', async (t) => {
   const server = await runEtcd(t);
   for (let index = 0; index < 30; index += 1) await server.member.kv.put(`k${index}`, Buffer.alloc(100_000, index));
   const parts = await collect(server, MAINTENANCE.Snapshot, {});

@@ -17,7 +17,7 @@ const REQUESTS = 800;
  */
 const SEED = 1;
 
-describe('Quorate compared with a real etcd', () => {
+describe('comparison with a real etcd', () => {
   let systems: readonly ForeignSystem[] = [];
   before(async () => {
     if (findTool('etcd') === undefined) return;
@@ -25,7 +25,7 @@ describe('Quorate compared with a real etcd', () => {
   });
   after(() => Promise.all(systems.map((system) => system.stop())));
 
-  it('returns the same responses and watch events as etcd for random requests', async (t) => {
+  it('random requests produce the same responses and watch events in Quorate and etcd', async (t) => {
     if (!optionalTool(t, 'etcd')) return;
     const [etcd = '', quorate = ''] = systems.map(({ endpoints }) => endpoints);
     const result = await new DifferentialSession(etcd, quorate, { seed: SEED, requests: REQUESTS }).run();
@@ -35,7 +35,7 @@ describe('Quorate compared with a real etcd', () => {
     assert.ok(result.refused > REQUESTS / 50 && result.refused < REQUESTS / 2, `${result.refused} refused`);
   });
 
-  it('responds like etcd to an empty request for every method', async (t) => {
+  it('every method responds to an empty request in the same way as in etcd', async (t) => {
     if (!optionalTool(t, 'etcd')) return;
     const clients = systems.map(({ endpoints }) => new GrpcClient(endpoints));
     try {

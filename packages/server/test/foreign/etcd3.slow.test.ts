@@ -83,7 +83,7 @@ describe('the npm package etcd3', () => {
   });
 
   for (const [isolation, name] of ISOLATIONS.entries()) {
-    it(`loses no increments in software transactions: ${name}`, async () => {
+    it(`increments a counter atomically with concurrent stm() transactions: ${name}`, async () => {
       const key = `stm/${isolation}`;
       await client.put(key).value(0);
       // oxlint-disable-next-line typescript/no-unsafe-enum-assignment -- cannot name another package's const enum

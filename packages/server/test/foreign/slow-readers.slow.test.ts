@@ -17,7 +17,7 @@ function expectUndisturbed({ calls, failures, worstMs }: ProbeResult): void {
   assert.ok(worstMs < OTHERS_WAIT_MS_MAX, `another client waited ${worstMs} ms`);
 }
 
-describe('three members with slow readers', () => {
+describe('slow clients in a three-member cluster', () => {
   let system: ForeignSystem;
   let leader: ForeignMember;
 
@@ -32,11 +32,11 @@ describe('three members with slow readers', () => {
     expectUndisturbed(await watchSlowly(leader, sizes));
   });
 
-  it('a connection stays usable when many of its reads time out at once', async () => {
+  it('a connection remains usable after 1,000 read requests time out at once', async () => {
     expectUndisturbed(await timeOutTogether(system, { reads: 1000, timeoutMs: 2000 }));
   });
 
-  it('all concurrent large range requests complete', async () => {
+  it('large range requests all succeed when they are sent concurrently', async () => {
     expectUndisturbed(await listAtOnce(leader, { lists: 15, keys: 10_000 }));
   });
 });

@@ -112,7 +112,7 @@ for (const [name, start] of [
   ['tokens', startWithPasswords],
   ['certificates and JWTs', startWithCertificates],
 ] as const) {
-  it(`Quorate responds like etcd 3.7 to callers that use ${name}`, async (t) => {
+  it(`Quorate makes the same access decisions as etcd 3.7 for clients that use ${name}`, async (t) => {
     const etcd = newEtcdTool(t, 'etcd');
     if (etcd === undefined) return;
     const [ours, theirs] = [await start(t, QUORATE_ETCD), await start(t, [etcd])];

@@ -69,7 +69,7 @@ function lineOf({ type, kv }: Event): string {
   return `${type} ${Buffer.from(kv?.key ?? []).toString()} at ${kv?.modRevision}`;
 }
 
-describe('a watch whose member is killed with SIGKILL', () => {
+describe('watch failover after SIGKILL', () => {
   let system: ForeignSystem;
 
   before(async () => {
@@ -103,7 +103,7 @@ describe('a watch whose member is killed with SIGKILL', () => {
     });
   }
 
-  it('resumes on another member without missing or repeating events', async () => {
+  it('a watch resumes on another member without missing or repeating events', async () => {
     const [first] = system.members as [ForeignMember];
     const watch = new ResumingWatch(first, 0 + 1, (lost) => running().find((member) => member !== lost) ?? lost);
     let writes = 0;

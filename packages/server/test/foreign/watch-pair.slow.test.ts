@@ -43,8 +43,8 @@ class ScriptedSystem {
   }
 }
 
-describe('the watch comparison helper', () => {
-  it('does not attribute a late event from an earlier watch to the current watch', async () => {
+describe('WatchPair test helper', () => {
+  it('a late event from an earlier watch is not attributed to the current watch', async () => {
     const early = new ScriptedSystem();
     const late = new ScriptedSystem();
     const pair = new WatchPair(early.open, late.open);

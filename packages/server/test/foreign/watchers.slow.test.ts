@@ -74,7 +74,7 @@ describe('watchers on one member', () => {
     }
   });
 
-  it('a stalled watcher uses bounded memory and neither misses events nor delays other watchers', async () => {
+  it('a watcher that stops reading does not delay other watchers or cause unbounded memory use', async () => {
     const WATCHES = 100;
     const WRITES = 400;
     const VALUE_BYTES = 8192;

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { GatheredBytes } from '../../src/http/gathered-bytes.js';
 
-test('chunks of any size are joined in order, and the buffer resets for the next body', () => {
+test('the chunks of each request body are concatenated in order', () => {
   const bodies = fc.array(fc.array(fc.uint8Array({ maxLength: 2000 }), { maxLength: 20 }), { maxLength: 4 });
   fc.assert(
     fc.property(bodies, (all) => {

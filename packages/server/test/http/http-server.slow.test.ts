@@ -288,7 +288,7 @@ test('an absolute request URL from a proxy is routed by its path', async (t) => 
   await connection.until(/world!/);
 });
 
-test('an incomplete request body times out even if the response has already been sent', async (t) => {
+test('a connection is closed if the client never finishes the body of an already answered request', async (t) => {
   const pass = stopClock(t);
   const { address } = await run(t, { requestTimeoutMs: 30 });
   const connection = await RawConnection.open(address);

@@ -12,7 +12,7 @@ const get = (more = ''): string => `GET /hello HTTP/1.1\r\nHost: x\r\n${more}\r\
 const statusesOf = (text: string): readonly string[] => text.match(/(?<=HTTP\/1\.1 )\d+/g) ?? [];
 const TOO_MANY = get().repeat(PIPELINED_MAX + 1);
 
-test('the server survives a connection reset after it discards a pipelined upgrade request', async (t) => {
+test('the server does not crash if a client pipelines an Upgrade request and then resets the connection', async (t) => {
   const { address, member, observed } = await run(t);
   member.failureMode = 'slow';
   const connection = await RawConnection.open(address);
@@ -51,7 +51,7 @@ for (const [status, request] of [
   ['400', 'GET / HTTP/1.1\r\n\r\n'],
   ['417', get('Expect: more\r\n')],
 ] as const) {
-  test(`requests that get status ${status} count towards the pipelining limit`, async (t) => {
+  test(`requests answered with status ${status} count towards the pipelining limit`, async (t) => {
     const { address, member } = await run(t);
     member.failureMode = 'slow';
     const entered = t.mock.method(Pipelines.prototype, 'enter');
@@ -65,7 +65,7 @@ for (const [status, request] of [
   });
 }
 
-test('bodies sent in tiny chunks arrive intact without blocking a short request', async (t) => {
+test('clients that send request bodies in tiny chunks do not block other clients', async (t) => {
   const { address, observed } = await run(t, { bodyBytesMax: 4096 });
   // Each reading of this clock uses up a turn.
   let nowMs = performance.now();

@@ -97,8 +97,8 @@ const CALLS: readonly Asked[] = [
   { ...get('a'), trouble: 'no-leader' },
 ];
 
-describe('the HTTP fast path', () => {
-  it('sends the same responses as node:http on keep-alive connections', async (t) => {
+describe('HTTP fast path', () => {
+  it('responses on keep-alive connections are identical to those from node:http', async (t) => {
     const plain = await run(t);
     const ordinary = await run(t);
     const one = await RawConnection.open(plain.address);
@@ -114,7 +114,7 @@ describe('the HTTP fast path', () => {
     assert.deepEqual(plain.observed, ordinary.observed);
   });
 
-  it('falls back to node:http at the first unsupported request, preserving order', async (t) => {
+  it('requests stay in order when a connection falls back to node:http', async (t) => {
     const { address, slowPathRequests: ordinary } = await run(t);
     const connection = await RawConnection.open(address);
     assert.match(await answerTo(connection, text(create('a', 'b'))), / 201 /);
@@ -127,7 +127,7 @@ describe('the HTTP fast path', () => {
     assert.deepEqual(ordinary, ['POST /key', 'GET /key/c']);
   });
 
-  it('falls back to node:http for a request that arrives in several chunks', async (t) => {
+  it('a request that arrives in several chunks is handed over to node:http', async (t) => {
     const { address, member, slowPathRequests: ordinary } = await run(t);
     const whole = text(create('a', 'b'));
     for (const cut of [3, 10, head(create('a', 'b')).length, whole.length - 1]) {
@@ -143,7 +143,7 @@ describe('the HTTP fast path', () => {
     assert.equal(ordinary.length, 4);
   });
 
-  it('queues a request that arrives while the previous one is in progress', async (t) => {
+  it('a request is queued while the previous request is in progress', async (t) => {
     const { address, member } = await run(t);
     const connection = await RawConnection.open(address);
     member.failureMode = 'slow';
@@ -161,7 +161,7 @@ describe('the HTTP fast path', () => {
     assert.deepEqual(statuses, ['HTTP/1.1 201', 'HTTP/1.1 200', 'HTTP/1.1 404']);
   });
 
-  it('stops reading from a client that does not read its responses', async (t) => {
+  it('the server stops reading requests from a client that is not reading responses', async (t) => {
     const { address, member, slowPathRequests: ordinary } = await run(t);
     const connection = await askedWithoutReading(address, member);
     connection.write(text(get('big')));
@@ -172,7 +172,7 @@ describe('the HTTP fast path', () => {
     assert.deepEqual(ordinary, []);
   });
 
-  it('finishes sending a response when the server shuts down', async (t) => {
+  it('a partly sent response is completed when the server shuts down', async (t) => {
     const { address, member, server } = await run(t);
     const connection = await askedWithoutReading(address, member);
     const drained = server.drain();
@@ -182,7 +182,7 @@ describe('the HTTP fast path', () => {
     await drained;
   });
 
-  it('times out idle connections, but not connections that are waiting for a response', async (t) => {
+  it('the idle timeout does not close a connection that is waiting for a response', async (t) => {
     const { address, member } = await run(t, { keepAliveMs: 40 });
     member.failureMode = 'slow';
     const busy = await RawConnection.open(address);
@@ -197,7 +197,7 @@ describe('the HTTP fast path', () => {
     await busy.ended;
   });
 
-  it('closes its connections when the server shuts down', async (t) => {
+  it('connections are closed when the server shuts down', async (t) => {
     const { address, server } = await run(t);
     const connection = await RawConnection.open(address);
     await answerTo(connection, text(get('a')));
@@ -205,7 +205,7 @@ describe('the HTTP fast path', () => {
     await connection.ended;
   });
 
-  it('closes a connection after the current request during shutdown', async (t) => {
+  it('during shutdown, a connection is closed once its current request completes', async (t) => {
     const { address, server } = await run(t);
     const connection = await RawConnection.open(address);
     await answerTo(connection, text(get('a')));
@@ -224,8 +224,8 @@ function request(line: string, ...fields: string[]): string {
   return `${[line, ...fields].join('\r\n')}\r\n\r\n`;
 }
 
-describe('the fast request parser', () => {
-  it('accepts requests from curl, fetch, Go and wrk', () => {
+describe('fast HTTP request parser', () => {
+  it('requests from curl, fetch, Go and wrk are accepted', () => {
     const body = '{"key":"a","value":"b"}';
     const clients = {
       curl: `POST /key HTTP/1.1\r\nHost: localhost:8888\r\nUser-Agent: curl/7.88.1\r\nAccept: */*\r\nContent-Length: 23\r\nContent-Type: application/x-www-form-urlencoded\r\n\r\n${body}`,
@@ -239,7 +239,7 @@ describe('the fast request parser', () => {
     }
   });
 
-  it('reuses the previously parsed headers only if the next request has identical headers', () => {
+  it('parsed headers are reused only if the next request has identical headers', () => {
     const first = parse(text(create('a', 'bb')));
     const again = parsePlainRequest(Buffer.from(text(create('c', 'dd'))), first?.fields);
     assert.equal(again?.fields, first?.fields);
@@ -248,7 +248,7 @@ describe('the fast request parser', () => {
     assert.equal(longer?.body?.toString(), '{"key":"c","value":"ddd"}');
   });
 
-  it('falls back to node:http for requests that it does not support', () => {
+  it('unsupported requests are left for node:http to parse', () => {
     const unusual = {
       'another path': request('GET /hello HTTP/1.1', 'Host: x'),
       'another method': request('HEAD /key/a HTTP/1.1', 'Host: x'),

@@ -11,7 +11,7 @@ import { TlsRecordThrottle } from '../../src/http/input-throttle.js';
 
 const [CLIENTS, RECORDS] = [4, 2_500];
 
-test('each event loop iteration decrypts TLS records for only a few connections', async (t) => {
+test('the amount of TLS data decrypted in one event loop iteration is limited', async (t) => {
   const ca = new TestCa(t);
   const records = new TlsRecordThrottle();
   let [accepted, received, inTurn, most] = [0, 0, 0, 0];

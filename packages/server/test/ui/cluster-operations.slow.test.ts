@@ -23,7 +23,7 @@ function slowAt(agoMs: number): Partial<MemberReport> {
   return { server: { release: '', slowRequests: Array.from({ length: 10 }, () => ({ ...SLOW, agoMs })) } };
 }
 
-test('the overview lists operational problems, but reports "degraded" only for ongoing failures', async (t) => {
+test('the cluster overview shows the status "degraded" only while a failure is ongoing', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-operations-'));
   const member = await open({ dir, name: 'node1' });
   t.after(async () => {

@@ -147,7 +147,7 @@ test('the overview reflects leader loss and quorum loss', async (t) => {
   assert.ok(texts.includes('node3 lost its connection to node2'), texts.join('\n'));
 });
 
-test('a member with an older protocol version is shown as reachable without being polled', async (t) => {
+test('a member that is too old to support status polling is still shown as reachable', async (t) => {
   const [leader, , old] = await startThree(t, { clusterVersionMax: 4 });
   const received = t.mock.method(reportsOf(old), 'receive').mock;
   const overview = await openPage(t, leader).shows(

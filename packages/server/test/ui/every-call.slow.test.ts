@@ -12,7 +12,7 @@ async function assertAll(page: PageClient, names: readonly string[], outcome: st
   for (const name of names) assert.equal(await page.outcome(name, given), outcome, name);
 }
 
-test('only the session endpoints of the web UI are declared as not requiring a login', () => {
+test('every web UI endpoint except the session endpoints is marked as requiring a login', () => {
   assert.equal(TABLES.flatMap(Object.keys).length, CALLS.size);
   assert.deepEqual(
     NAMES.filter((name) => CALLS.get(name)?.needs === 'nobody'),

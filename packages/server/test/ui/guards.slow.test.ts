@@ -126,7 +126,7 @@ test('a stream ends when authentication is enabled or disabled, and when the mem
   assert.equal(await codeAfter(page, 'c', () => store.close()), 'stopped');
 });
 
-test('a stream ends and removes its listener when the member is quarantined', async (t) => {
+test('an open stream ends with an error when the member is quarantined', async (t) => {
   const listeners = new Set<() => void>();
   const onQuarantine = (listener: () => void): (() => void) => {
     listeners.add(listener);
@@ -174,7 +174,7 @@ test('a member does not serve keys until it has caught up with the cluster', asy
   }
 });
 
-test('a member serves no keys during a split brain, or while waiting for authentication to be enabled', async (t) => {
+test('key requests fail during a split brain, or if authentication is required but not yet enabled', async (t) => {
   const yielding = await serveCalls(t, CALLS);
   yielding.callers.isYielding = () => true;
   const unprotected = await serveCalls(t, CALLS, { isAuthRequired: true });
@@ -228,7 +228,7 @@ test('each caller can have only a limited number of streams open at once', async
   await waitUntil(async () => (await anna.open('POST', 'api/1/test/idle')).resume().statusCode === 200, 'a free slot');
 });
 
-test('pipelined calls end when their connection closes', async (t) => {
+test('all pipelined requests are aborted when their connection closes', async (t) => {
   const signals: AbortSignal[] = [];
   const idle = stream({}, async (_, { signal }: PageCallContext) => {
     signals.push(signal);
@@ -280,7 +280,7 @@ test('a stream pauses while its client is not reading', async (t) => {
 
 const value = (bytes: number): object => ({ value: { base64: Buffer.alloc(bytes).toString('base64') } });
 
-test('the request body limit allows a 1.5 MiB value, but is much lower for login requests', async (t) => {
+test('login requests have a much lower body size limit than other requests', async (t) => {
   const size = write({ value: bytesArgument }, ({ value }: { readonly value: Buffer }) => value.length);
   const { page } = await serveCalls(t, { 'test/size': size });
   assert.equal(await page.call('test/size', value(1.5 * 2 ** 20)), 1.5 * 2 ** 20);
@@ -290,7 +290,7 @@ test('the request body limit allows a 1.5 MiB value, but is much lower for login
   assert.equal(await chunked.outcome('login', { name: 'x'.repeat(9000), password: '' }), '413 request-too-large');
 });
 
-test('a hung call times out, and internal error details are logged but not returned', async (t) => {
+test('internal errors are hidden from the client, and hung requests time out', async (t) => {
   const bug = new Error('secret detail');
   const faults: unknown[] = [];
   const failing = await serveCalls(t, { 'test/bug': read({}, () => Promise.reject(bug)) }, { faults });

@@ -65,7 +65,7 @@ for (const [name, start] of Object.entries(APPS)) {
   });
 }
 
-test('without access control, the web UI is read-only and limited to local browsers in development', async (t) => {
+test('the web UI allows only local, read-only access if no access control is configured', async (t) => {
   const store = storeFor(t);
   const page = pageAt(await inExpress()(t, store, { hosts: ['*'] }));
   assert.equal(await page.outcome('session'), '200');

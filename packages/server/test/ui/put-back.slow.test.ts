@@ -75,14 +75,14 @@ test('a restore is rejected if its own writes could trigger compaction of the ta
   assert.deepEqual(await restore(page, { keys: ['a/1'], revision, seenRevision }), [1]);
 });
 
-test('deleted keys are restored in batches even if the history is nearly full', async (t) => {
+test('deleted keys can be restored even if the revision history is close to its size limit', async (t) => {
   const { page, store } = await started(t, { historyBytesMax: 3.1 * LARGE });
   const revision = await fill(store, 3, 'g');
   const { revision: seenRevision } = await store.kv.deleteRange({ prefix: 'a/' });
   assert.deepEqual(await restore(page, { prefix: 'a/', revision, seenRevision }), [1, 1, 1]);
 });
 
-test('a restore is rejected if it would write more revisions than the history retains', async (t) => {
+test('a restore is rejected if it would create more revisions than the history retention limit', async (t) => {
   const { page, store } = await started(t, { historyMode: 'revision', historyRetentionRevisions: 2 });
   const revision = await fill(store, 3, 'g');
   const { revision: seenRevision } = await store.kv.deleteRange({ prefix: 'a/' });

@@ -78,7 +78,7 @@ test('the queue view shows job counts, the oldest ready job, and the jobs in exe
   assert.deepEqual(refusals, ['404 not-found', '409 conflict', '400 invalid-argument', '400 invalid-argument']);
 });
 
-test('a waiting job is listed after earlier jobs in its group, regardless of id and priority', async (t) => {
+test('jobs in the same group are listed in insertion order, regardless of id and priority', async (t) => {
   const { store, page } = await runPage(t);
   const queue = store.queue('q');
   const group = 'shop/7';
@@ -200,7 +200,7 @@ test('a bulk retry works in batches and requeues each failed job exactly once', 
   assert.deepEqual([steps.reduce((sum, count) => sum + count), (await store.queue('q').counts()).waiting], [600, 600]);
 });
 
-test('a bulk removal of failed jobs keeps jobs that failed after the user loaded the list', async (t) => {
+test('removing all failed jobs does not remove those that failed after the list was loaded', async (t) => {
   const { store, page } = await runPage(t);
   const job = { value: 0, failures: 5, error: 'no' };
   await putAll(store, 'q/failed/', ['again', 'seen'], job);
@@ -270,7 +270,7 @@ test('users can view and change only the queues and schedules that their permiss
 
 const affected = (...names: string[]): object => ({ count: names.length, names, isMore: false });
 
-test('the problem list includes all failed jobs and missed scheduled runs that the user can read', async (t) => {
+test('users see failed jobs and missed runs for the queues and schedules that they can read', async (t) => {
   const users = { anna: { 'a/': 'read' }, lister: { 'quorate/queues/': 'read' } } as const;
   const { store, page } = await runPage(t, { users });
   const queues = [...idsTo(300), 'a/q', 'b/q'].map((name) => `${name}/`);
@@ -309,7 +309,7 @@ test('the problem list includes all failed jobs and missed scheduled runs that t
   assert.deepEqual((await seenBy('anna')).schedules, affected());
 });
 
-test('queues without a worker and failing schedules are listed as problems until they recover', async (t) => {
+test('the web UI warns about failing schedules and about queues that have no worker', async (t) => {
   const { store, page } = await runPage(t, { users: { lister: { 'quorate/queues/': 'read' } } });
   const [root, lister] = [await page.logIn('root'), await page.logIn('lister')];
   const stopping = new AbortController();

@@ -93,7 +93,7 @@ test('the relay forwards a stream, including its final error', async (t) => {
   assert.equal((await passed.next()).error.code, 'stopped');
 });
 
-test('the relay serves playground calls even when no member is running', async (t) => {
+test("the playground's own endpoints work even when no member is running", async (t) => {
   const calls = { 'test/own': read({}, (_, { signal }: BaseCallContext) => ({ isOver: signal.aborted })) };
   const page = await relayTo(t, [], { calls, isPlayground: true });
   assert.equal((await page.call('session')).isPlayground, true);

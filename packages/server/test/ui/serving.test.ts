@@ -27,7 +27,7 @@ test('a request for / redirects browsers to the web UI and returns 404 to other 
   for (const path of ['/', '/uix']) assert.equal((await page.with({ accept: '*/*' }).fetch('GET', path)).status, 404);
 });
 
-test('static files support compression, and are cacheable only if their names contain a hash', async (t) => {
+test('static files are served with the correct compression and caching headers', async (t) => {
   const { page } = await runPage(t);
   const { headers, body } = await page.fetch('GET', './?any');
   assert.match(
@@ -60,7 +60,7 @@ test('QUORATE_UI=off disables the web UI completely', async (t) => {
   assert.equal((await page.send('session')).status, 404);
 });
 
-test('sites that may embed the web UI in a frame must be specified as origins', async (t) => {
+test('QUORATE_UI_FRAME_ANCESTORS accepts only valid origins', async (t) => {
   const { page } = await runPage(t, {
     env: { QUORATE_UI_FRAME_ANCESTORS: 'https://a.example/, https://*.b.example:8443' },
   });

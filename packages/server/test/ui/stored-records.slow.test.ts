@@ -13,7 +13,7 @@ const HEAVY = `[${'{},'.repeat(300_000)}{}]`;
 const settingsOf = (pattern: string, more: object = {}): string =>
   JSON.stringify({ process: 'p', startedAt: 1, pattern, timeZone: 'UTC', ttlMs: 1, attempts: 1, ...more });
 
-test('schedules with malformed records are flagged and listed alongside valid ones', async (t) => {
+test('a malformed schedule record does not prevent valid schedules from being listed', async (t) => {
   const { store, page } = await runPage(t);
   const put = (name: string, key: string, value: string): Promise<unknown> =>
     store.kv.put(`quorate/schedules/${name}/.schedule/${key}`, value);
@@ -62,7 +62,7 @@ test('schedules with malformed records are flagged and listed alongside valid on
   assert.match((await store.scheduled('heavy').status())?.problem ?? '', /heavy\/.schedule\/processes\/1 is too large/);
 });
 
-test('invalid queue names are skipped, and malformed workers and jobs are flagged', async (t) => {
+test('listings tolerate invalid queue names and malformed worker and job records', async (t) => {
   const { store, page } = await runPage(t);
   const queue = store.queue('q');
   await queue.add('sound', { id: 'sound' });
@@ -116,13 +116,13 @@ test('the queue list flags a queue whose job ids are too long', async (t) => {
   assert.match((await page.call('queues')).rows[0].problem, /averaging 1024 bytes/);
 });
 
-test('computing the next run time does bounded work for a cron pattern that never matches', (t) => {
+test('the search for the next run time terminates for a cron pattern that never matches', (t) => {
   const dates = t.mock.method(Date, 'UTC');
   assert.deepEqual(storedTimesAfter('0 0 0 1 * +5L', 'UTC', [0]), [undefined]);
   assert.ok(dates.mock.callCount() < 100_000, String(dates.mock.callCount()));
 });
 
-test('the web UI limits memory use by running reads one at a time and rejecting overly complex JSON', async (t) => {
+test('the web UI runs key reads one at a time and rejects overly complex JSON', async (t) => {
   const { store, page } = await runPage(t);
   await store.kv.put('a', '1');
   const views = { most: 0 };

@@ -82,7 +82,7 @@ const watchers = (server: RunningEtcd): number => server.member.metrics().watche
 const ended = (server: RunningEtcd, name: string, code: number): number =>
   server.etcd.counts.all().find((count) => count.name === name)?.ended[code] ?? 0;
 
-test('late cancellation of a waiting Lock does not affect a newer call with the same lease', async (t) => {
+test('cancelling an old Lock call does not affect a newer call with the same lease', async (t) => {
   const pause = pausable();
   const server = await start(t, pause.door);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
@@ -101,7 +101,7 @@ test('late cancellation of a waiting Lock does not affect a newer call with the 
   await other.ended;
 });
 
-test('late cancellation of a waiting Campaign does not affect a newer call with the same lease', async (t) => {
+test('cancelling an old Campaign call does not affect a newer call with the same lease', async (t) => {
   const pause = pausable();
   const server = await start(t, pause.door);
   const first = await call(server, Campaign, { name: NAME, lease: 1n, value: bytes('one') });
@@ -138,7 +138,7 @@ test('a waiting Lock call fails if its lock key was deleted and recreated', asyn
   await until(() => watchers(server) === 0);
 });
 
-test('cancelling a Lock call does not release a lock that another call acquired with the same lease', async (t) => {
+test("when two Lock calls share a lease, cancelling one does not release the other's lock", async (t) => {
   const pause = pausable();
   const server = await start(t, pause.door);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
@@ -170,7 +170,7 @@ test('a lock key shared by two waiting calls is deleted once both are cancelled'
   assert.deepEqual(await keys(server), ['name/1']);
 });
 
-test("the server retries deleting a cancelled call's lock key until a leader is available", async (t) => {
+test('the key of a Lock call cancelled during a leader outage is deleted once a leader is available', async (t) => {
   let isLeaderless = false;
   const server = await start(t, (door) =>
     doorWith(door, {

@@ -11,7 +11,7 @@ const ENTRIES: Readonly<Record<string, (server: RunningEtcd, lease: bigint) => P
 };
 
 for (const [method, enter] of Object.entries(ENTRIES)) {
-  test(`a waiting ${method} call fails if it reaches the front of the queue during a split brain`, async (t) => {
+  test(`a waiting ${method} call fails instead of being granted during a split brain`, async (t) => {
     let isYielding = false;
     const server = await runEtcd(t, { isYielding: () => isYielding });
     const keys = (): number => server.member.cluster.status().keys;

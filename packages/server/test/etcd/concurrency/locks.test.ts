@@ -34,7 +34,7 @@ async function keys(server: RunningEtcd): Promise<readonly string[]> {
 
 const watchers = (server: RunningEtcd): number => server.member.metrics().watchers;
 
-test('waiters acquire a lock in order, each with a key made of the lock name and the lease id', async (t) => {
+test('waiting clients acquire a lock in the order in which they requested it', async (t) => {
   const server = await runEtcd(t);
   for (const id of [0xaan, 1n, 2n]) await lease(server, id);
   const first = await call(server, Lock, { name: NAME, lease: 0xaan });
@@ -54,7 +54,7 @@ test('waiters acquire a lock in order, each with a key made of the lock name and
   assert.equal(watchers(server), 0);
 });
 
-test('a lock is reentrant for the same lease, and independent of locks with other names', async (t) => {
+test('a held lock does not block calls with the same lease or calls for other locks', async (t) => {
   const server = await runEtcd(t);
   await lease(server, 1n);
   for (const _ of [0, 1]) assert.equal(text((await call(server, Lock, { name: NAME, lease: 1n })).key), 'name/1');
@@ -139,7 +139,7 @@ test('the next candidate takes over when the elected leader resigns', async (t) 
   assert.equal(text((await call(server, Leader, { name: NAME })).kv?.value), 'two');
 });
 
-test('a leader that campaigns again with a different value updates its proclaimed value', async (t) => {
+test('an election leader can update its value by campaigning again', async (t) => {
   const server = await runEtcd(t);
   await lease(server, 1n);
   const first = await call(server, Campaign, { name: NAME, lease: 1n, value: bytes('one') });

@@ -94,7 +94,7 @@ describe('stream authorization', () => {
     watching.stream.cancel();
   });
 
-  it('a watch stream reports no progress to a deleted user', async (t) => {
+  it('a watch progress request is denied after the user is deleted', async (t) => {
     const [server, { reader }] = await start(t);
     const watching = new WatchCall(server, { token: reader });
     watching.create({ key: bytes('mine') });

@@ -122,7 +122,7 @@ async function admittedByPage({ address }: RunningServer, token: string, withSta
 
 const isVoter = ({ member }: RunningServer): boolean => !member.door.isLearner();
 
-describe('the permission table', () => {
+describe('permissions on members with outdated state', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-rights-'));
   const servers: RunningServer[] = [];
   let first: RunningServer;
@@ -192,7 +192,7 @@ describe('the permission table', () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it('is enforced on a joining member', async (t) => {
+  it('a member enforces permissions while it is joining the cluster', async (t) => {
     valve.isShut = true;
     third = await serve('third', { peer: thirdPeer, join });
     assert.equal(third.member.door.rights().auth.isEnabled, false);
@@ -202,7 +202,7 @@ describe('the permission table', () => {
     await waitUntil(() => isVoter(third), 'the third member votes');
   });
 
-  it("is enforced on a partitioned member that has not learned of an administrator's deletion", async (t) => {
+  it('a partitioned member enforces permissions after an administrator is deleted', async (t) => {
     const { auth } = clientOf(t, first, 'root');
     const operation = { kind: 'auth', change: 'add-user', user: 'former', passwordHash: CHEAP_HASH } as const;
     await new Promise((resolve) =>
@@ -225,7 +225,7 @@ describe('the permission table', () => {
     );
   });
 
-  it('is enforced on a member restored from a backup', async (t) => {
+  it('a member enforces permissions after it is restored from a backup', async (t) => {
     const snapshot = first.member.door.snapshot();
     const source: Uint8Array[] = [];
     for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) source.push(piece.slice());
@@ -235,7 +235,7 @@ describe('the permission table', () => {
     assert.deepEqual(await wrongAnswers(clientsOf(t, restored.address, own)), []);
   });
 
-  it('is enforced on a removed member that restarts unaware of its removal', async (t) => {
+  it('a removed member still enforces permissions after it restarts', async (t) => {
     const { id } = third.member.cluster.status();
     await third.close();
     await first.member.cluster.remove(id);

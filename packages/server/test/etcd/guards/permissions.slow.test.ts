@@ -30,20 +30,20 @@ test('GHSA-q8m4-xhhv-38mg: a method that is missing from the permission table is
   );
 });
 
-describe('permissions for every call over every protocol', () => {
-  it('are enforced for callers with a valid, invalid or missing token', async (t) => {
+describe('permission checks', () => {
+  it('every method enforces permissions, whether the token is valid, invalid or missing', async (t) => {
     const server = await runEtcd(t);
     assert.deepEqual(await wrongAnswers(clientsOf(t, server.address, await setUpAuth(server))), []);
   });
 
-  it('are enforced for callers that use JWTs or client certificates (GHSA-h6xx-pmxh-3wgp)', async (t) => {
+  it('every method enforces permissions for JWTs and client certificates (GHSA-h6xx-pmxh-3wgp)', async (t) => {
     const { callers } = await startWithCertificates(t, QUORATE_ETCD);
     assert.deepEqual(await wrongAnswers(callers), []);
   });
 });
 
-describe('streams', () => {
-  it('a watch without permission gets its error in a response message, as in etcd', async (t) => {
+describe('stream permissions', () => {
+  it('an unauthorized watch is cancelled with the same reason as in etcd', async (t) => {
     const server = await runEtcd(t);
     const tokens = await setUpAuth(server);
     const expectations: readonly (readonly [TokenCaller, string])[] = [
@@ -98,8 +98,8 @@ describe('streams', () => {
   });
 });
 
-describe('a token', () => {
-  it('is invalidated by changing the password or disabling authentication', async (t) => {
+describe('password authentication', () => {
+  it('a token becomes invalid when the password changes or authentication is disabled', async (t) => {
     const server = await runEtcd(t);
     const { root, writer } = await setUpAuth(server);
     const put = { key: bytes('mine'), value: bytes('1') };
@@ -115,7 +115,7 @@ describe('a token', () => {
     await assertEtcdError(call(server, KV.Put, put, { token: root }), 'InvalidAuthToken');
   });
 
-  it('cannot be obtained by rapid password guessing', async (t) => {
+  it('logins are throttled after five wrong passwords', async (t) => {
     // Freeze the clock, so that the login lockout cannot expire on a slow machine.
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
     const server = await runEtcd(t);

@@ -117,7 +117,7 @@ test('a JSON stream does not time out if its client has read everything', async 
   leaders.request.destroy();
 });
 
-test('a stalled client is disconnected when its buffered JSON response blocks other clients', async (t) => {
+test('a client that stops reading a JSON response is disconnected when other clients need the buffer space', async (t) => {
   const server = await runEtcd(t, { ...UNSLICED_WRITE_RESPONSES, budget: { unreadBytesMax: 1_000_000 } });
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);

@@ -68,7 +68,7 @@ function audited({ entries }: RunningEtcd): unknown[] {
 }
 
 for (const [name, send] of Object.entries(CALLS)) {
-  test(`${name} produces the same response and audit entry with and without chunking`, async (t) => {
+  test(`sending the response in chunks does not change its content or the audit entry: ${name}`, async (t) => {
     const [server, reference] = [
       await filled(t, { isAudited: true }),
       await filled(t, { ...UNSLICED_WRITE_RESPONSES, isAudited: true }),

@@ -43,7 +43,7 @@ test('malformed reads never take the fast path', () => {
   assert.ok(taken.length > 0);
 });
 
-test('the fast path encodes a get response exactly like the ordinary encoder', () => {
+test('the optimized and general encoders produce identical get responses', () => {
   const number = fc.constantFrom(1, 127, 128, 2 ** 31, Number.MAX_SAFE_INTEGER);
   const keyValue = fc.record({
     key: fc.constantFrom(1, 49, 127).map((length) => '\xff'.repeat(length)),

@@ -83,7 +83,7 @@ const sized = (sizes: readonly number[]): fc.Arbitrary<Uint8Array> =>
 const key = sized([0, 1, 127, 128, 300, 16_383, 16_384]);
 const value = sized([0, 1, 127, 128, 16_383, 16_384, 70_000, 2 ** 21 - 1, 2 ** 21]);
 
-test('the fast path builds the same command as the ordinary path for puts of any size', () => {
+test('the optimized and general put decoders produce the same command for puts of any size', () => {
   fc.assert(
     fc.property(key, value, added, (aKey, aValue, fields) => {
       const isShort = check(PutRequest.encode({ key: aKey, value: aValue, ...fields }));
@@ -107,7 +107,7 @@ test('a put with a lease, ignore_value or ignore_lease does not take the fast pa
   );
 });
 
-test('the fast path never accepts a malformed put that the ordinary path rejects', () => {
+test('the optimized put decoder rejects every malformed request that the general decoder rejects', () => {
   const small = fc.record({ key: fc.uint8Array({ maxLength: 6 }), value: fc.uint8Array({ maxLength: 6 }) });
   const damage = fc.array(fc.tuple(fc.nat(20), fc.constantFrom(0, 1, 2, 0x0a, 0x12, 0x18, 0x7f, 0x80, 0x81, 0xff)), {
     maxLength: 3,
@@ -153,7 +153,7 @@ const refusal = (code: Failure['code']): Failure => ({
 const identity = fc.oneof(fc.nat(2 ** 31 - 1), fc.maxSafeNat());
 const number = fc.oneof(fc.constantFrom(0, 127, 128, 16_383, 16_384, 2 ** 31 - 1, 2 ** 31, 2 ** 32), fc.maxSafeNat());
 
-test('the fast path encodes a put response exactly like the ordinary encoder', () => {
+test('the optimized and general encoders produce identical put responses', () => {
   fc.assert(
     fc.property(identity, identity, fc.array(fc.tuple(number, number)), (clusterId, memberId, answers) => {
       const state = { clusterId, memberId, revision: 0, raftTerm: 0 };
@@ -167,7 +167,7 @@ test('the fast path encodes a put response exactly like the ordinary encoder', (
   );
 });
 
-test('a plain put gets the same result or error on the fast path as on the ordinary path', async (t) => {
+test('the optimized and general put handlers return the same results and errors', async (t) => {
   let end: Result<Response> | number = 0;
   const answering = (door: MemberDoor): MemberDoor =>
     doorWith(door, {
@@ -199,7 +199,7 @@ test('a plain put gets the same result or error on the fast path as on the ordin
   }
 });
 
-test('the fast path for puts enforces the same size, learner and leader checks as the ordinary path', async (t) => {
+test('the optimized put handler performs the same checks as the general handler', async (t) => {
   const request = { key: Buffer.from('a'), value: Buffer.alloc(100) };
   const small = await runEtcd(t, { requestBytesMax: 50 });
   await assertEtcdError(call(small, Put, request), 'RequestTooLarge');

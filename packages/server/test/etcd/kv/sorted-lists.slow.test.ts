@@ -55,7 +55,7 @@ test('a transaction whose sorted ranges would not fit into the heap is refused',
   assert.deepEqual([isAccepted(2, 0), begun], [true, 1]);
 });
 
-test('a sorted range request can grow its memory reservation if enough memory is free', async () => {
+test('a range request can reserve more memory for sorting if enough memory is free', async () => {
   const lists = new SortMemoryLimiter(64 * MILLION);
   const [first, second] = [lists.reserve(MILLION), lists.reserve(0)];
   assert.deepEqual([first.tryGrow(MILLION), first.tryGrow(MILLION + 1)], [true, false]);

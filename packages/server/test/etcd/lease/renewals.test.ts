@@ -78,7 +78,7 @@ test('most renewals skip the Raft log when a lease is renewed frequently', () =>
   assert.deepEqual([member.logged, member.reads, member.counted], [20, 90, 180]);
 });
 
-test('a renewal goes through Raft if the lease was recreated or the caller lost permission', () => {
+test('a lease renewal is written to the Raft log if the lease was recreated or the caller lost permission', () => {
   for (const ttlSeconds of [9, 2, 20]) {
     const member = new Member();
     member.renew(0);
@@ -94,7 +94,7 @@ test('a renewal goes through Raft if the lease was recreated or the caller lost 
   assert.deepEqual([member.logged, member.counted], [2, 0]);
 });
 
-test('a renewal goes through Raft if the lease is missing, the clock jumped, or the cluster version is old', () => {
+test('a lease renewal is written to the Raft log whenever skipping the log would be unsafe', () => {
   const member = new Member();
   member.renew(0);
   member.renew(10, 5_000);

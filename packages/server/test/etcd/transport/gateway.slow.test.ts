@@ -30,7 +30,7 @@ test('every gateway path and every API method has a handler', async (t) => {
   );
 });
 
-test('unary responses use proto names, base64 bytes and string int64s, and omit zero values', async (t) => {
+test('unary responses follow the protobuf JSON mapping, with the original field names', async (t) => {
   const server = await runEtcd(t);
   const put = await postJson(server, '/v3/kv/put', { key: FOO, value: base64('bar') });
   assert.equal(put.status, 200);
@@ -142,7 +142,7 @@ test('the request size limit applies to the protobuf message rather than to its 
   assert.match(overGrpcs.body.message, /^grpc: received message larger than max \(534297 vs. 534288\)$/);
 });
 
-test('an endless body is rejected at the size limit, and the connection is closed', async (t) => {
+test('a request body that never ends is rejected once it exceeds the size limit', async (t) => {
   const { address } = await runEtcd(t, { requestBytesMax: 1000 });
   const connection = await RawConnection.open(address);
   connection.write('POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n');
@@ -298,7 +298,7 @@ test('watch: requests are parsed correctly no matter how the body is split into 
   await watch.ended();
 });
 
-test('a malformed message fails a stream only if it is the first message', async (t) => {
+test('a stream is rejected for malformed JSON only if the error is in its first message', async (t) => {
   const server = await runEtcd(t);
   for (const first of ['junk', '[]', '{"create_request":7}', '{"create_request"}', '{"create_request":']) {
     const watch = new JsonStream(server, '/v3/watch');
@@ -400,7 +400,7 @@ test('shutdown ends open streams and waiting Lock calls with a 503 error', async
   assert.equal(server.member.metrics().watchers, 0);
 });
 
-test("each stream message is one HTTP chunk, and the final error uses etcd 3.4's format", async (t) => {
+test("streams use one HTTP chunk per message and report errors in etcd 3.4's format", async (t) => {
   const server = await runEtcd(t);
   const connection = await RawConnection.open(server.address);
   t.after(() => connection.socket.destroy());

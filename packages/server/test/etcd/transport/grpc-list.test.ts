@@ -9,7 +9,7 @@ import { runEtcd, text } from '@quorate/testkit/servers/server';
 import { PendingListResponse } from '../../../src/etcd/kv/list.js';
 import { GrpcListSender } from '../../../src/etcd/transport/grpc-list.js';
 
-test('starting the next queued range request does not overwrite the previous response', async (t) => {
+test("consecutive range requests do not overwrite each other's responses", async (t) => {
   const { member } = await runEtcd(t);
   await member.kv.put('a', 'first');
   await member.kv.put('b', 'other');

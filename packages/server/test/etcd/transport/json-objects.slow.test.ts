@@ -34,7 +34,7 @@ test('all JSON objects are extracted no matter how the stream is split into chun
   );
 });
 
-test('a run of backslashes can be split across chunks at any point', () => {
+test('escaped backslashes are parsed correctly when they are split across chunks', () => {
   const values = ['\\', '\\\\', '"}', '\\"}', '\\\\"}\\', ''].map((a) => ({ a }));
   const bytes = Buffer.from(values.map((value) => JSON.stringify(value)).join(''));
   for (let first = 0; first < bytes.length; first += 1) {
@@ -45,7 +45,7 @@ test('a run of backslashes can be split across chunks at any point', () => {
   }
 });
 
-test('the parser returns the preceding objects before it reports input that is not an object', () => {
+test('the parser returns all valid objects that precede invalid input', () => {
   for (const junk of ['x', '[', '"', '1', '}', 'null']) {
     const { objects, results } = cut([Buffer.from(`{"a":"}{"} ${junk}`)]);
     assert.deepEqual([objects, results], [[{ a: '}{' }], ['not-an-object']]);

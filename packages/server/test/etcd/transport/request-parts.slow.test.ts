@@ -30,7 +30,7 @@ function statusOf({ client }: RunningEtcd, path: string, message: Buffer): Promi
   });
 }
 
-test('every method rejects a request with too many fields, counting unknown fields', async (t) => {
+test('every method rejects a request that has too many fields, even if the fields are unknown', async (t) => {
   const server = await runEtcd(t);
   const unknownField = Buffer.from([0xf8, 0x03, 0]);
   for (const { method } of server.etcd.services) {
@@ -82,7 +82,7 @@ test('a transaction can use the full operation limit when --max-txn-ops is set t
   await assertEtcdError(call(server, KV.Txn, nested(16_385)), 'TooManyOps');
 });
 
-test('decoded operations count towards the memory budget', async (t) => {
+test('a transaction is rejected if its decoded operations exceed the memory budget', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * 1024 } });
   const request = nested(24, 24, 24);
   await assert.rejects(call(server, KV.Txn, request), { code: 8, details: /^too many requests and watches/ });

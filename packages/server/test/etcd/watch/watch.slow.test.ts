@@ -122,7 +122,7 @@ test('creating a watch fails when the watcher limit is reached', async (t) => {
   watching.stream.cancel();
 });
 
-test('the id of a compacted watch stays reserved until the client cancels the watch, as in etcd', async (t) => {
+test('a watch id cannot be reused after a compaction error until the client cancels the watch', async (t) => {
   const server = await runEtcd(t);
   for (const value of ['1', '2', '3']) await put(server, 'a', value);
   await call(server, Compact, { revision: 3 });
@@ -181,7 +181,7 @@ test('all events in one revision arrive in one response', async (t) => {
   watching.stream.cancel();
 });
 
-test('a watch from a compacted revision is confirmed, then cancelled with the compact revision', async (t) => {
+test('a watch that starts at a compacted revision is created and then immediately cancelled', async (t) => {
   const server = await runEtcd(t);
   for (const key of ['a', 'a', 'a']) await put(server, key);
   await call(server, Compact, { revision: 3 });
@@ -476,7 +476,7 @@ test('a stream that requires a leader fails when the cluster remains leaderless'
   await until(() => server.member.metrics().watchers === 0);
 });
 
-test('a slow watcher falls behind without delaying others or missing events', async (t) => {
+test('a slow watcher receives every event and does not delay other watchers', async (t) => {
   const server = await runEtcd(t);
   const slow = new WatchCall(server);
   const fast = new WatchCall(server);
@@ -503,7 +503,7 @@ test('a slow watcher falls behind without delaying others or missing events', as
   for (const one of [slow, fast]) one.stream.cancel();
 });
 
-test('a watch stream holds back events while its send queue is full, and loses none', async (t) => {
+test("no watch events are lost when the stream's send queue is full", async (t) => {
   const { member } = await runEtcd(t);
   const queue = new FullQueue();
   const headers = new Headers(member.door);
@@ -581,7 +581,7 @@ test('cancelling a lagging watch frees its space in the shared event buffer', as
   watching.stream.cancel();
 });
 
-test('watch ids of any magnitude are preserved exactly', async (t) => {
+test('64-bit watch ids do not lose precision', async (t) => {
   const server = await runEtcd(t);
   const ids = [2n ** 53n + 1n, 2n ** 63n - 1n, -5n, 2n ** 53n - 1n];
   const watching = new WatchCall(server);
