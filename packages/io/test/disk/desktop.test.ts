@@ -35,7 +35,7 @@ test('a data directory counts as empty if it contains only files left by a deskt
   assert.equal(String((await second.kv.get('a'))?.value), 'b');
 });
 
-test("waiting for another host's lock file emits a single warning", async (t) => {
+test('a process warns only once while it waits for a lock held by another host', async (t) => {
   const dir = emptied('renamed');
   const claim = { pid: 7, startTime: '', boot: '', host: 'at-the-office', isLocal: false, isHeld: true };
   writeFileSync(path.join(dir, 'lock-7-1'), JSON.stringify(claim));

@@ -135,7 +135,7 @@ function currentBoot(): string {
 }
 
 describe('data directory lock', () => {
-  test('a lock owner is considered dead if its lock file was deleted, but not if it was renamed to .taken', () =>
+  test('a lock holder is considered dead if its lock file was deleted rather than renamed', () =>
     withFolder(async (folder) => {
       const [name, own] = [`lock-${process.pid}-7`, describeThisProcess(folder, true)];
       assert.equal((await checkLockOwner(folder, name, own)).state, 'dead');
@@ -258,7 +258,7 @@ describe('data directory lock: lock files from version 0.1.0', { skip: linuxSkip
     }),
   );
 
-  test('[D2] a lock is not taken over while the log is being written, even if its owner cannot be found', (t) =>
+  test('[D2] a lock is not taken over while an unknown process is writing to the write-ahead log', (t) =>
     withFolder(async (folder) => {
       const claim = { pid: process.ppid, startTime: '1', boot: currentBoot() };
       oldClaim(folder, claim);
@@ -292,11 +292,11 @@ describe('data directory lock: lock files from version 0.1.0', { skip: linuxSkip
     }));
 });
 
-describe('data directory lock: a holder on another machine', () => {
+describe('data directory lock across machines', () => {
   const far = { pid: 1, startTime: '7', boot: 'that machine\u2019s', host: 'far', isLocal: false, isHeld: true };
   const NAME = 'lock-1-4711';
 
-  test('[D2] keeps the lock until it stops renewing the lock file', (t) =>
+  test('[D2] a remote process keeps the lock for as long as it renews the lock file', (t) =>
     withFolder(async (folder) => {
       const claim = join(folder, NAME);
       fs.writeFileSync(claim, JSON.stringify(far));
@@ -314,7 +314,7 @@ describe('data directory lock: a holder on another machine', () => {
       assert.deepEqual(fs.readdirSync(folder), []);
     }));
 
-  test('[D2] is notified when its lock file is deleted', () =>
+  test('[D2] the lock holder is notified when its lock file is deleted', () =>
     withFolder((folder) =>
       withHolder(folder, [], async (holder) => {
         for (const name of fs.readdirSync(folder)) fs.unlinkSync(join(folder, name));
@@ -323,7 +323,7 @@ describe('data directory lock: a holder on another machine', () => {
       }),
     ));
 
-  test('[D2] does not write again if it lost the lock while paused', () =>
+  test('[D2] a process that lost the lock while it was paused can no longer write', () =>
     withFolder(async (folder) => {
       const takeoverTimeoutMs = 40;
       const lost: DiskError[] = [];
@@ -348,7 +348,7 @@ describe('data directory lock: a holder on another machine', () => {
       lock.release();
     }));
 
-  test("[D2] cannot overwrite the next holder's log after being paused in the middle of a takeover", () =>
+  test("[D2] a process that was paused during a takeover cannot overwrite the new holder's log", () =>
     withFolder(async (folder) => {
       const taken = join(folder, `${NAME}.taken`);
       fs.writeFileSync(taken, JSON.stringify(far));

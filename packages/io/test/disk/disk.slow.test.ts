@@ -311,7 +311,7 @@ describe('node platform', () => {
     }
   });
 
-  test('allocated arrays do not overlap, and their slices are copies', () => {
+  test('allocate() returns arrays that do not share bytes with each other', () => {
     const bytes = nodePlatform.allocate(10);
     assert.equal(bytes.length, 10);
     const neighbour = nodePlatform.allocate(10).fill(3);

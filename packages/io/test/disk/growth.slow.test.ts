@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { waitWhileGrowing } from '../../src/disk/growth.js';
 
-test('waitWhileGrowing() extends its timeout until the directory stops growing', async (t) => {
+test('waitWhileGrowing() does not time out while files in the directory are still growing', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-growth-'));
   let writesLeft = 20;
   const timer = setInterval(() => writesLeft-- > 0 && appendFileSync(join(dir, 'file'), 'x'), 200);

@@ -61,8 +61,8 @@ class Claims implements ForeignLockFiles {
   }
 }
 
-describe('the holder of a shared directory', () => {
-  test('assumes that its lock may be lost after failing to renew it for half the takeover timeout', () => {
+describe('shared directory ownership', () => {
+  test('a holder stops trusting its lock after half the takeover timeout passes without a renewal', () => {
     const held = new Held();
     held.nowMs = TAKEOVER_TIMEOUT_MS / 2;
     assert.equal(held.folder.mayBeLost, false);
@@ -72,7 +72,7 @@ describe('the holder of a shared directory', () => {
     assert.equal(held.folder.mayBeLost, false);
   });
 
-  test('[D2] does not regain a lost lock even if the lock file reappears', () => {
+  test('[D2] a holder does not regain a lost lock even if the lock file reappears', () => {
     const held = new Held();
     held.isThere = false;
     const answers: (string | undefined)[] = [];
@@ -85,8 +85,8 @@ describe('the holder of a shared directory', () => {
   });
 });
 
-describe('a process taking over a shared directory', () => {
-  test('revokes the existing locks if they are not renewed within the takeover timeout', () => {
+describe('shared directory takeover', () => {
+  test('locks that are not renewed within the takeover timeout are revoked', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     assert.equal(takeover.poll(TAKEOVER_TIMEOUT_MS - 1), undefined);
@@ -94,7 +94,7 @@ describe('a process taking over a shared directory', () => {
     assert.deepEqual([...claims.taken.keys()], ['a', 'b']);
   });
 
-  test('[D2] gives up when a current holder renews its lock', () => {
+  test('[D2] the takeover is aborted if the current holder renews its lock', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.signs.set('b', '2');
@@ -102,7 +102,7 @@ describe('a process taking over a shared directory', () => {
     assert.equal(claims.taken.size, 0);
   });
 
-  test('[D2] restores the revoked lock files if a holder renews its lock during the revocation', () => {
+  test('[D2] the takeover is rolled back if a holder renews its lock at the last moment', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.onTake = (claim) => {
@@ -112,7 +112,7 @@ describe('a process taking over a shared directory', () => {
     assert.deepEqual([...claims.signs.keys()], ['a', 'b']);
   });
 
-  test('ignores a lock that is released during the takeover', () => {
+  test('the takeover succeeds even if a holder releases its lock in the meantime', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.signs.delete('a');

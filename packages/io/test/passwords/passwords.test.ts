@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import { hashPassword, verifyPassword } from '../../src/passwords/passwords.js';
 
-test('a bcrypt hash matches only its own password and is computed in another thread', async () => {
+test('bcrypt verifies passwords correctly without blocking the main thread', async () => {
   for (const password of ['', 'pässword', 'a\0b', 'x'.repeat(72)]) {
     const hash = await hashPassword(password, 4);
     assert.match(hash, /^\$2a\$04\$.{53}$/);

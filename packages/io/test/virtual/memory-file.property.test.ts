@@ -94,7 +94,7 @@ test('a file keeps its content as it grows, even across a crash', () => {
   );
 });
 
-test('data removed by a synced truncation does not reappear when the file grows again', () => {
+test('truncated data does not reappear when the file grows again', () => {
   const cut = resize.map((step): readonly Step[] => [step, { do: 'sync' }]);
   const others = fc.oneof(write, read, sync, crash).map((step): readonly Step[] => [step]);
   const steps = fc.array(fc.oneof(cut, others), { maxLength: 20, size: 'max' });
