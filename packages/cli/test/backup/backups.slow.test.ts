@@ -152,7 +152,7 @@ test('no file is left behind when a backup download is corrupt, truncated or int
   await save(pieces);
 });
 
-test('the best surviving member is chosen by last log term, then by log length', () => {
+test('bestSurvivor() picks the member with the most up-to-date log', () => {
   const deposed = { name: 'deposed', lastTerm: 2, lastIndex: 50, appliedIndex: 10 };
   const lagging = { name: 'lagging', lastTerm: 3, lastIndex: 12, appliedIndex: 12 };
   const best = { name: 'best', lastTerm: 3, lastIndex: 16, appliedIndex: 9 };

@@ -380,7 +380,7 @@ it('backup restore --latest requires --timeline when --full names a backup from 
   assert.match((await site.run('verify --all')).err, /has no full backup, so it cannot be restored/);
 });
 
-it('a restore at startup causes no warning about lost writes if the old cluster stayed down', async (t) => {
+it('restoring at startup does not warn about lost writes if the old cluster was never restarted', async (t) => {
   const site = new Site(t);
   await site.fill();
   await site.member('new', ({ kv }) => kv.put('b', '1'), { restore: 'required' });
@@ -400,7 +400,7 @@ it('backup restore --latest warns if it cannot record the restore in the bucket'
   );
 });
 
-it('restoring a staging copy does not cause a false warning about lost writes in later restores', async (t) => {
+it('restoring a backup to a staging cluster does not make later restores warn about lost writes', async (t) => {
   const site = new Site(t);
   const { revision } = await site.member('old', async ({ kv, cluster }) => {
     // The leader logs the directory's generation before it saves it, so the next write is the last entry.

@@ -222,14 +222,14 @@ async function thereAndBack(t: TestContext, release: Release): Promise<void> {
 }
 
 describe('migrating from etcd with snapshots', { skip: skipWithoutEtcd() }, () => {
-  it('round-trips data from etcd 3.4 to Quorate and back', (t) => thereAndBack(t, OLD));
+  it('data survives a move from etcd 3.4 to Quorate and back', (t) => thereAndBack(t, OLD));
 
-  it('round-trips data from etcd 3.7 to Quorate and back', async (t) => {
+  it('data survives a move from etcd 3.7 to Quorate and back', async (t) => {
     const release = newRelease(t);
     if (release !== undefined) await thereAndBack(t, release);
   });
 
-  it('accepts an etcd data directory only if its database has caught up with its log', async (t) => {
+  it('an etcd data directory is accepted only if its database has caught up with its log', async (t) => {
     const servers = await start(t, ['etcd'], undefined, { 'backend-batch-interval': '1h' });
     const member = servers.member(0);
     const status = (): ReturnType<typeof quorate> => quorate(['snapshot', 'status', member.dataDirectory, '--json']);

@@ -113,7 +113,7 @@ function suite(mode: Mode): void {
     assert.ok(!existsSync(path.join(folder, 'none.db')));
   });
 
-  test('rejects truncated, corrupted and unrelated files with a specific error for each', async () => {
+  test('truncated, corrupted and unrelated files are each rejected with a specific error', async () => {
     const bytes = readFileSync(backup);
     const file = path.join(folder, 'bad.db');
     const status = async (content: Uint8Array): Promise<string> => {
@@ -139,7 +139,7 @@ function suite(mode: Mode): void {
     assert.equal(existsSync(path.join(folder, 'never')), false);
   });
 
-  test('accepts a snapshot saved by etcdctl', { skip: skipWithout('etcdctl') }, async () => {
+  test('a snapshot saved by etcdctl is accepted', { skip: skipWithout('etcdctl') }, async () => {
     const file = path.join(folder, 'etcdctl.db');
     const login =
       mode.login === 'none' ? [] : ['--cacert', mode.env['QUORATE_CACERT'] ?? '', '--user', `root:${PASSWORD}`];

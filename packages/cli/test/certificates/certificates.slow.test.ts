@@ -313,7 +313,7 @@ test('a user-supplied CA is accepted if it can sign certificates, and rejected w
   );
 });
 
-test('commands accept an intermediate CA, and their errors name any unusable TLS file', async (t) => {
+test('commands accept an intermediate CA and report unusable TLS files by name', async (t) => {
   const ca = new TestCa(t, 'issuing', new TestCa(t, 'root'));
   ca.issue('node1', 'server');
   const { certFile, keyFile, cert, key } = ca.issue('client', 'client');

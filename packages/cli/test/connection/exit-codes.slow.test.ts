@@ -15,7 +15,7 @@ async function codesOf(...flags: readonly string[]): Promise<readonly number[]> 
   return runs.map(({ code }) => code);
 }
 
-test('missing credentials are a usage error only for administrative commands', async (t) => {
+test('administrative commands report missing credentials as a usage error', async (t) => {
   const server = await runEtcd(t);
   await setUpAuth(server);
   assert.deepEqual(await codesOf('-e', server.address), [1, 1, 2, 1]);

@@ -21,12 +21,12 @@ async function limited(t: TestContext, waitMs = 1): Promise<string> {
   return address;
 }
 
-describe('under a rate limit', { concurrency: true }, () => {
+describe('rate limits', { concurrency: true }, () => {
   for (const [place, open] of [
     ['Node.js', connect],
     ['a browser', connectInBrowser],
   ] as const) {
-    test(`getMany() and a write succeed in ${place}`, async (t) => {
+    test(`getMany() and increment() succeed in ${place} despite a rate limit`, async (t) => {
       const store = await open({ endpoints: [await limited(t)], callTimeoutMs: 60_000 });
       t.after(() => store.close());
       assert.equal((await store.kv.getMany(KEYS)).filter(Boolean).length, KEYS.length);
@@ -34,13 +34,13 @@ describe('under a rate limit', { concurrency: true }, () => {
     });
   }
 
-  test('a snapshot stream starts successfully', async (t) => {
+  test('a snapshot download starts despite a rate limit', async (t) => {
     const store = await connect(await limited(t));
     t.after(() => store.close());
     assert.equal((await store.client.maintenance.snapshot().next()).done, false);
   });
 
-  test('a call fails immediately if the required wait would exceed its deadline', async (t) => {
+  test('a rate-limited call fails immediately if the retry delay would exceed its deadline', async (t) => {
     const endpoints = [await limited(t, 3_600_000)];
     await assert.rejects(connect({ endpoints, callTimeoutMs: 600_000 }), { code: 'busy', outcome: 'rejected' });
   });
@@ -50,7 +50,7 @@ describe('under a rate limit', { concurrency: true }, () => {
     ['ls shop/', /shop\/99/],
     ['member list', /ID/],
   ] as const) {
-    test(`quorate ${line} succeeds`, async (t) => {
+    test(`"quorate ${line}" succeeds despite a rate limit`, async (t) => {
       const { code, out, err } = await quorate([...line.split(' '), '-e', await limited(t)]);
       assert.equal(code, 0, err);
       assert.match(out, output);

@@ -32,7 +32,7 @@ socket-options:
 watch-progress-notify-interval: 5000000000
 `;
 
-describe('the etcd configuration file reader', () => {
+describe('etcd configuration files', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-config-file-'));
   const file = path.join(folder, 'config');
   after(() => rmSync(folder, { recursive: true }));
@@ -48,7 +48,7 @@ describe('the etcd configuration file reader', () => {
     return result;
   }
 
-  it('reads the same values regardless of encoding and line endings', () => {
+  it('the parser reads the same values regardless of encoding and line endings', () => {
     const { values, warnings } = taken(RKE2);
     const { 'watch-progress-notify-interval': interval = '', ...others } = Object.fromEntries(values);
     assert.deepEqual([parseDurationMs(interval), warnings], [5000, []]);
@@ -74,7 +74,7 @@ describe('the etcd configuration file reader', () => {
     }
   });
 
-  it('uses the defaults for options with empty values', () => {
+  it('the parser uses the defaults for options with empty values', () => {
     const { values, warnings } = taken(
       "wal-dir:\nproxy: off\ncipher-suites: []\ndiscovery: ''\nlisten-client-urls: http://0.0.0.0:2379\n" +
         'quota-backend-bytes: 8589934592\nauto-compaction-retention: "1"\nclient-transport-security:\n  allowed-cn:\n',
@@ -89,7 +89,7 @@ describe('the etcd configuration file reader', () => {
     assert.deepEqual([...warnings, ...plan.warnings], []);
   });
 
-  it('warns about keys and flags that etcd would also ignore', () => {
+  it('the parser warns about keys and flags that etcd would also ignore', () => {
     const { values, warnings } = taken('cert-file: a.crt\ndata-dri: x\nName: m\n', { 'config-file': file, name: 'n' });
     assert.deepEqual([values.get('name'), values.has('cert-file')], ['m', false]);
     assert.deepEqual(warnings, [
@@ -99,7 +99,7 @@ describe('the etcd configuration file reader', () => {
     ]);
   });
 
-  it('accepts the same YAML syntax as etcd', () => {
+  it('the parser accepts the same YAML syntax as etcd', () => {
     for (const [content, flag, value] of [
       ['# a comment\rname: a\r', 'name', 'a'],
       ['# a comment\u2028name: a', 'name', 'a'],
@@ -122,14 +122,14 @@ describe('the etcd configuration file reader', () => {
     assert.equal(plan.ok && plan.config.logLevel, 'warn');
   });
 
-  it('warns about duplicate keys and extra YAML documents', () => {
+  it('the parser warns about duplicate keys and extra YAML documents', () => {
     assert.deepEqual(taken('name: a\nname: b\n---\ndata-dir: c').warnings, [
       `${file} line 1 is ignored: line 2 has the same key`,
       `${file} line 3: the rest of the file is ignored: etcd reads only the first document`,
     ]);
   });
 
-  it('never includes configured values in errors or warnings', () => {
+  it('the parser never includes configured values in errors or warnings', () => {
     for (const { name } of etcdFlags) {
       for (const text of [
         'hush',
@@ -148,7 +148,7 @@ describe('the etcd configuration file reader', () => {
     }
   });
 
-  it('rejects an invalid file with a specific error', () => {
+  it('the parser rejects an invalid file with a specific error', () => {
     for (const [content, expected] of [
       ['name: [a\nsecret', /is not valid YAML: .* at line \d+, column \d+$/],
       ['ETCD_NAME=a', /must contain lines of the form `name: value`/],
@@ -172,7 +172,7 @@ describe('the etcd configuration file reader', () => {
     }
   });
 
-  it('reads the file given by --config-file or ETCD_CONFIG_FILE', async () => {
+  it('the file path is taken from --config-file or ETCD_CONFIG_FILE', async () => {
     writeFileSync(file, 'log-level: loud');
     for (const [argv, env, expected] of [
       [[`--config-file=${file}`], { ETCD_ELECTION_TIMEOUT: 'soon' }, /config line 1: log-level has an invalid value/],

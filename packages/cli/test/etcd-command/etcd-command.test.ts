@@ -53,7 +53,7 @@ describe('quorate-etcd argument parsing', () => {
     ['--quota-backend-bytes -1', { 'quota-backend-bytes': '-1' }],
     ['--', {}],
   ] as const) {
-    it(`parses "${line}"`, () => assert.deepEqual(values(line), expected));
+    it(`the parser parses "${line}"`, () => assert.deepEqual(values(line), expected));
   }
 
   for (const [line, expected] of [
@@ -68,10 +68,10 @@ describe('quorate-etcd argument parsing', () => {
     ['--force-new-cluster=maybe', 'invalid value "maybe" for flag -force-new-cluster: parse error'],
     ['--grpc-keepalive-timeout 20', 'invalid value "20" for flag -grpc-keepalive-timeout: parse error'],
   ] as const) {
-    it(`rejects "${line}"`, () => assert.equal(wrong(line), expected));
+    it(`the parser rejects "${line}"`, () => assert.equal(wrong(line), expected));
   }
 
-  it('prefers flags over environment variables and warns about unknown variables', () => {
+  it('the parser prefers flags over environment variables and warns about unknown variables', () => {
     const env = {
       ETCD_NAME: 'a',
       ETCD_DATA_DIR: 'd',
@@ -96,14 +96,14 @@ describe('quorate-etcd argument parsing', () => {
     );
   });
 
-  it('maps each flag to a unique environment variable', () => {
+  it('the parser maps each flag to a unique environment variable', () => {
     const variables = etcdFlags.map(({ name }) => variableOf(name));
     assert.equal(new Set(variables).size, variables.length);
   });
 });
 
-describe('the server configuration built from etcd flags', () => {
-  it('has etcd’s defaults', () => {
+describe('etcd flag translation', () => {
+  it('the default settings match those of etcd', () => {
     const { config, etcdOptions, warnings } = planned('');
     assert.deepEqual(warnings, []);
     assert.equal(config.serverAddress, 'localhost:2379');
@@ -132,7 +132,7 @@ describe('the server configuration built from etcd flags', () => {
     });
   });
 
-  it('reflects the flags of a typical systemd unit', () => {
+  it('the flags of a typical systemd unit are translated into server settings', () => {
     const line = `--name infra1 --data-dir /var/lib/etcd --listen-peer-urls http://10.0.1.10:2380,http://127.0.0.1:7001
       --listen-client-urls http://10.0.1.10:2379,http://127.0.0.1:2379 --advertise-client-urls http://10.0.1.10:2379
       --initial-advertise-peer-urls http://10.0.1.10:2380 --listen-metrics-urls http://0.0.0.0:2381
@@ -178,7 +178,7 @@ describe('the server configuration built from etcd flags', () => {
       { historyMode: 'revision', historyRetentionRevisions: 1000 },
     ],
   ] as const) {
-    it(`translates "${line}" into history retention options with no size limit`, () => {
+    it(`"${line}" configures history retention without a size limit`, () => {
       const { historyMode, historyRetentionMs, historyRetentionRevisions, historyBytesMax } =
         planned(line).etcdOptions.member;
       const made = { historyMode, historyRetentionMs, historyRetentionRevisions, historyBytesMax };
@@ -186,7 +186,7 @@ describe('the server configuration built from etcd flags', () => {
     });
   }
 
-  it('accepts several peer URLs for one member and sorts them alphabetically', () => {
+  it('quorate-etcd accepts several peer URLs for one member and sorts them alphabetically', () => {
     const urls = 'http://b:1,http://a:1/';
     const line = `--initial-advertise-peer-urls ${urls} --initial-cluster default=http://b:1,default=http://a:1`;
     const { config, etcdOptions } = planned(line);
@@ -226,25 +226,25 @@ describe('the server configuration built from etcd flags', () => {
     ['--auth-token jwt', /invalid --auth-token: expected simple, or jwt,sign-method=/],
     ['--discovery-srv example.com', /--discovery-srv=example.com is refused/],
   ] as const) {
-    it(`rejects "${line}"`, () => assert.match(refused(line), expected));
+    it(`the parser rejects "${line}"`, () => assert.match(refused(line), expected));
   }
 
-  it('applies --strict-reconfig-check and QUORATE_CLUSTER_VERSION_MAX', () => {
+  it('quorate-etcd applies --strict-reconfig-check and QUORATE_CLUSTER_VERSION_MAX', () => {
     const { config, etcdOptions } = planned('--strict-reconfig-check=false', { QUORATE_CLUSTER_VERSION_MAX: '5' });
     assert.deepEqual([etcdOptions.settings.isStrict, config.clusterVersionMax], [false, 5]);
     assert.equal(planned('').etcdOptions.settings.isStrict, true);
   });
 
-  it("accepts --max-txn-ops values up to the store's maximum", () => {
+  it("quorate-etcd accepts --max-txn-ops values up to the store's maximum", () => {
     assert.equal(TXN_OPERATIONS_CEILING, TXN_OPERATIONS_MAX);
     assert.equal(planned('--max-txn-ops 16384').etcdOptions.settings.txnOperationsMax, TXN_OPERATIONS_MAX);
   });
 
-  it('does not require the member to be listed in --initial-cluster if it already has data', () => {
+  it('a member that already has data does not need to be listed in --initial-cluster', () => {
     assert.equal(refused('--initial-cluster a=http://x:1', {}, true), 'not refused');
   });
 
-  it("warns about ignored flags unless they are set to etcd's default", () => {
+  it("quorate-etcd warns about ignored flags unless they are set to etcd's default", () => {
     const line = '--enable-v2 --max-wals 9 --pre-vote=true --unsafe-no-fsync=false --cert-file= --snapshot-count 10000';
     assert.deepEqual(planned(line).warnings, [
       '--max-wals=9 is ignored: the log is removed after a snapshot',
@@ -263,7 +263,7 @@ async function run(...argv: string[]): Promise<{ code: number; out: string; err:
 }
 
 describe('the quorate-etcd command', () => {
-  it('prints versions for --version and lists every flag for -h', async () => {
+  it('--version prints version information, and -h lists every flag', async () => {
     const version = await run('--version');
     assert.equal(version.code, 0);
     assert.match(version.out, /^etcd Version: \d+\.\d+\.\d+\nQuorate Version: /);
@@ -272,7 +272,7 @@ describe('the quorate-etcd command', () => {
     for (const { name } of etcdFlags) assert.ok(help.out.includes(`  --${name} '`), name);
   });
 
-  it('exits with 2 for an unknown flag and 1 for an unsupported flag', async () => {
+  it('the exit code is 2 for an unknown flag and 1 for an unsupported flag', async () => {
     assert.equal((await run('--nonsense')).code, 2);
     const { code, err } = await run('--unsafe-no-fsync');
     assert.equal(code, 1);
@@ -280,7 +280,7 @@ describe('the quorate-etcd command', () => {
   });
 });
 
-describe('peer URLs with different host names in --initial-cluster and --initial-advertise-peer-urls', () => {
+describe('peer URL validation', () => {
   const hosts: Readonly<Record<string, readonly string[]>> = {
     a: ['10.0.0.1', 'fd00::1'],
     b: ['10.0.0.2'],
@@ -290,7 +290,7 @@ describe('peer URLs with different host names in --initial-cluster and --initial
   };
   const resolve = (host: string): Promise<readonly string[]> => Promise.resolve(hosts[host] ?? []);
 
-  it('are accepted if they resolve to the same addresses', async () => {
+  it('two host names match if they resolve to the same addresses', async () => {
     for (const [listed, advertised, expected] of [
       ['http://a:1', 'http://10.0.0.1:1', true],
       ['http://a:1', 'http://[fd00::1]:1', true],
@@ -305,7 +305,7 @@ describe('peer URLs with different host names in --initial-cluster and --initial
     }
   });
 
-  it('trigger a DNS check before startup', async () => {
+  it('a DNS check is required if the advertised host name differs from the name in --initial-cluster', async () => {
     const line = '--initial-advertise-peer-urls http://127.0.0.1:1 --initial-cluster default=http://localhost:1';
     assert.deepEqual(planned(line).urlMismatch?.listed, ['http://localhost:1']);
     assert.equal(planned('--initial-cluster default=http://localhost:2380').urlMismatch, undefined);
@@ -340,21 +340,21 @@ it("quoted values from a Docker env file are rejected on a member's first start"
 });
 
 describe('QUORATE_USER_LEASES_MAX', () => {
-  it('is read from the environment, since etcd has no equivalent flag', () => {
+  it('quorate-etcd reads the setting from the environment', () => {
     assert.equal(planned('', { QUORATE_USER_LEASES_MAX: '7' }).config.userLeasesMax, 7);
     assert.match(refused('', { QUORATE_USER_LEASES_MAX: 'many' }), /QUORATE_USER_LEASES_MAX .* allowed: /);
   });
 });
 
-describe('security settings that only quorate serve supports', () => {
-  it('are rejected by quorate-etcd if ignoring them would leave the member unprotected', () => {
+describe('unsupported security settings', () => {
+  it('quorate-etcd rejects a setting if ignoring it would leave the member unprotected', () => {
     for (const name of ['QUORATE_ROOT_PASSWORD', 'QUORATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_CERTIFICATE']) {
       assert.match(refused('', { [name]: 'true' }), new RegExp(`^${name} is refused: .*auth enable`));
     }
     assert.ok(plan('', { QUORATE_ROOT_CERTIFICATE: 'false' }).ok);
   });
 
-  it('cause a warning in quorate-etcd if they apply only to the peer port', () => {
+  it('quorate-etcd only warns about settings for the peer port', () => {
     for (const name of ['QUORATE_JOIN_TOKEN', 'QUORATE_JOIN_TOKEN_FILE']) {
       assert.match(planned('', { [name]: 'sixteen-characters' }).warnings.join(), new RegExp(`${name} is ignored: `));
     }
@@ -362,7 +362,7 @@ describe('security settings that only quorate serve supports', () => {
 });
 
 describe('QUORATE_AWAIT_DISK', () => {
-  it('is read from the environment, since etcd has no equivalent flag', () => {
+  it('quorate-etcd reads the setting from the environment', () => {
     assert.equal(planned('').config.awaitDisk, 'brief');
     assert.equal(planned('', { QUORATE_AWAIT_DISK: 'never' }).config.awaitDisk, 'never');
     assert.match(refused('', { QUORATE_AWAIT_DISK: 'often' }), /QUORATE_AWAIT_DISK .* allowed: .*brief.*never/);

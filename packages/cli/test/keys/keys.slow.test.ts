@@ -265,7 +265,7 @@ testModes(
   },
 );
 
-test('put reports a definite failure when it is blocked by too many failed logins', async (t) => {
+test('put exits with code 1 after too many failed logins', async (t) => {
   const server = await runPlainEtcd(t);
   await setUpAuth(server);
   // The date moves only here, so that the wait grows beyond the command's timeout.
@@ -298,7 +298,7 @@ test('a write whose response is lost is retried and applied exactly once', async
   }
 });
 
-test('only reads are retried after a lost response if the server cannot deduplicate writes', async (t) => {
+test('a write is not retried after a lost response if the server cannot deduplicate writes', async (t) => {
   // A server of this mode stays at a cluster version that has no sessions.
   const mode = new Mode('none');
   const { quorate, runEtcd } = mode;

@@ -62,7 +62,7 @@ async function contents(client: Client): Promise<readonly string[]> {
 describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
   after(() => Promise.all((servers ?? []).map((one) => one.stop())));
 
-  test('produces an identical copy of keys and leases while the source is being written to', async () => {
+  test('migrate produces an identical copy of keys and leases while the source is being written to', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       for (let index = 0; index < 400; index += 1) await source.kv.put(`k${(index * 7) % 300}`, `v${index}`);
       const kept = await source.leases.grant(30);
@@ -99,7 +99,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('preserves the creation order of leased keys and gives each a distinct revision', async () => {
+  test('migrate preserves the creation order of leased keys and gives each a distinct revision', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       const lease = await source.leases.grant(60);
       for (const key of ['q/3', 'q/1', 'q/2', 'q/0', 'q/1']) await source.kv.put(key, key, { lease: lease.id });
@@ -114,7 +114,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('resumes an interrupted migration even if the source has compacted its history in the meantime', async () => {
+  test('migrate resumes an interrupted migration even if the source has compacted its history in the meantime', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       for (let index = 0; index < 500; index += 1) await source.kv.put(`k${index}`, 'x'.repeat(100));
       const interrupted = migrate({
@@ -132,7 +132,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('copies maximum-size values and binary keys', async () => {
+  test('migrate copies maximum-size values and binary keys', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       const { Put } = SERVICES['etcdserverpb.KV'];
       // This is the largest value that etcd accepts. It is a little below etcd's 1.5 MiB limit, which applies to the
@@ -152,7 +152,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('refuses to migrate into the source cluster, or into a non-empty cluster without --replace-target', async () => {
+  test('migrate refuses to migrate into the source cluster, or into a non-empty cluster without --replace-target', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       await source.kv.put('a', '1');
       await target.kv.put('b', '2');
@@ -163,7 +163,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     });
   });
 
-  test('copies and verifies the data, then prints a summary', async () => {
+  test('migrate copies and verifies the data, then prints a summary', async () => {
     await withBoth(async ({ source, target, endpoints }) => {
       await source.kv.put('a', '1');
       const { runCli } = await import('../../src/program.js');

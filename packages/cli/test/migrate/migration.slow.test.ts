@@ -91,8 +91,8 @@ async function assertNotLowered({ source, target }: Pair, keys: readonly string[
   }
 }
 
-describe('a migration', () => {
-  test('never gives a key a lower revision on the target than it has on the source', async (t) => {
+describe('live migration', () => {
+  test('a migration never gives a key a lower revision on the target than it has on the source', async (t) => {
     const both = await pair(t);
     const { source, member, origin, migrate } = both;
     for (let n = 0; n < 20; n += 1) await source.kv.put('copied', String(n));
@@ -111,7 +111,7 @@ describe('a migration', () => {
     await assertNotLowered(both, ['copied', 'followed']);
   });
 
-  test('rewrites keys that an interrupted run copied with a lower revision than on the source', async (t) => {
+  test('a resumed migration rewrites keys whose revision is lower on the target than on the source', async (t) => {
     const both = await pair(t);
     for (let n = 0; n < 20; n += 1) await both.source.kv.put('a', String(n));
     await assert.rejects(both.migrate({ onProgress: failAtVerify }), { code: 'ERR_ASSERTION' });
@@ -119,7 +119,7 @@ describe('a migration', () => {
     await assertNotLowered(both, ['a']);
   });
 
-  test("preserves a lock even if the cut-over takes longer than the lock's TTL", async (t) => {
+  test("a migration preserves a lock even if the cut-over takes longer than the lock's TTL", async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(5);
     await source.kv.put('lock/1', 'holder', { lease: lease.id });
@@ -131,7 +131,7 @@ describe('a migration', () => {
     assert.equal((await target.kv.get('lock/1'))?.lease, lease.id);
   });
 
-  test('mirrors a lease renewal that the source acknowledged just before the cut-over', async (t) => {
+  test('a lease that is renewed on the source just before the cut-over is also renewed on the target', async (t) => {
     const { source, target, migrate } = await pair(t);
     const { id } = await source.leases.grant(600, { keepAlive: false });
     const secondsAt = async ({ leases }: Client): Promise<number> => (await leases.timeToLive(id)).remainingSeconds;
@@ -144,7 +144,7 @@ describe('a migration', () => {
     assert.ok(here >= there, `${here} s are left at the target, ${there} s at the source`);
   });
 
-  test("copies a lock again if the lock's lease is revoked on the target after verification", async (t) => {
+  test("a migration copies a lock again if the lock's lease is revoked on the target after verification", async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(9);
     await source.kv.put('lock/1', 'holder', { lease: lease.id });
@@ -159,7 +159,7 @@ describe('a migration', () => {
     assert.equal((await target.kv.get('lock/1'))?.lease, lease.id);
   });
 
-  test('preserves the election leader even if the source omits leases from key listings', async (t) => {
+  test('a migration preserves the election leader even if the source omits leases from key listings', async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(60);
     const candidates = ['e/3', 'e/1', 'e/2'];
@@ -174,7 +174,7 @@ describe('a migration', () => {
     assert.deepEqual(new Set(copied.map((one) => one.lease)), new Set([lease.id]));
   });
 
-  test('picks up changes to the order of election candidates when it resumes after an interruption', async (t) => {
+  test('a resumed migration detects that the order of election candidates has changed', async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(60);
     for (const key of ['e/1', 'e/2', 'e/3']) await source.kv.put(key, key, { lease: lease.id });
@@ -190,7 +190,7 @@ describe('a migration', () => {
     assert.deepEqual(names(await queue(target, 'e/')), ['e/2', 'e/3', 'e/1']);
   });
 
-  test('deletes nothing from the target if the source is empty', async (t) => {
+  test('a migration deletes nothing from the target if the source is empty', async (t) => {
     const { source, target, migrate } = await pair(t);
     for (const key of ['a', 'b', 'c']) await target.kv.put(key, 'production');
     await assert.rejects(migrate({ replaceTarget: true }), /the source is empty, and the target has 3 keys/);
@@ -199,7 +199,7 @@ describe('a migration', () => {
     assert.equal((await source.kv.range({ countOnly: true })).count, 0);
   });
 
-  test('requires --replace-target=N to delete more keys from the target than the source contains', async (t) => {
+  test('a migration requires --replace-target=N to delete more keys from the target than the source contains', async (t) => {
     const { source, target, migrate } = await pair(t);
     await source.kv.put('b', 'of a trial');
     for (const key of ['a', 'b', 'c', 'd']) await target.kv.put(key, 'production');
@@ -236,8 +236,8 @@ const difference = (
   return [[...deleted], leased.map(({ name }) => name), others.map(({ name }) => name)];
 };
 
-describe('reconciling the target with the source', () => {
-  test('finds no differences if everything was copied', () => {
+describe('source and target reconciliation', () => {
+  test('reconciliation finds no differences if everything was copied', () => {
     const keys = [source('a', 5), source('b', 3), source('c', 9, 0n)];
     assert.deepEqual(
       difference(
@@ -253,7 +253,7 @@ describe('reconciling the target with the source', () => {
     );
   });
 
-  test('recreates leased keys as needed to restore their creation order', () => {
+  test('reconciliation recreates leased keys as needed to restore their creation order', () => {
     const keys = [source('a', 5), source('b', 3), source('c', 7), source('d', 4)];
     assert.deepEqual(
       difference(
@@ -282,7 +282,7 @@ describe('reconciling the target with the source', () => {
     );
   });
 
-  test('overwrites non-leased keys that changed and deletes keys that the source no longer has', () => {
+  test('reconciliation overwrites non-leased keys that changed and deletes keys that the source no longer has', () => {
     const keys = [source('a', 5, 0n, 12), source('b', 3, 0n), source('c', 4, 0n, 10)];
     assert.deepEqual(
       difference(

@@ -45,14 +45,14 @@ test('a stale read is reported as a violation with evidence, and checking contin
   assert.deepEqual(verdict(), { kind: 'linearizable', operations: 3, violations: 0 });
 });
 
-test('reads that disagree on the order of concurrent writes are a violation', () => {
+test('reads that disagree on the order of concurrent writes violate linearizability', () => {
   const { judge, read, verdict } = setUp();
   for (const value of ['1', '2']) judge.begin('node1', value);
   for (const found of [1, 2, 1]) read(found);
   assert.equal(verdict().evidence, 'A read from node2 returned 1, although 2 had been read 10 ms earlier.');
 });
 
-test("reading the value of a failed write is a violation unless the write's outcome was unknown", () => {
+test('reading the value of a write that definitely failed is a linearizability violation', () => {
   const { write, read, verdict } = setUp();
   write(1, 'unknown');
   write(2);

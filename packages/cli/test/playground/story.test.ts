@@ -30,7 +30,7 @@ function forked(): LogTerms {
   return terms;
 }
 
-test("the terms of a member's earlier log entries are inferred from the index and term of its last entry", () => {
+test("the playground infers the terms of earlier log entries from a member's last entry", () => {
   const terms = forked();
   const tailOf = (index: number, term: number): string =>
     terms
@@ -46,7 +46,7 @@ test("the terms of a member's earlier log entries are inferred from the index an
   assert.equal(terms.countReplaced({ index: 9, term: 2 }, { index: 20, term: 5 }), 0);
 });
 
-test('the narrator lists only the members that voted for the winner of an election', () => {
+test("the playground's description of an election lists only the members that voted for the winner", () => {
   const { narrator, role, told } = narrated();
   role('node1', 'leader', 2);
   role('node3', 'pre-candidate', 2);
@@ -70,13 +70,13 @@ test('the narrator lists only the members that voted for the winner of an electi
   ]);
 });
 
-test('the narrator reports when a follower loses its connections to the leader', () => {
+test('the playground reports when a follower loses contact with the leader', () => {
   const { narrator, told } = narrated();
   narrator.onLogLine('node2', { msg: 'leader-gone', leader: '1', term: 2 });
   assert.deepEqual(told, ['node2 has lost its connections to node1, and a new one is refused.']);
 });
 
-test('the narrator reports that an isolated leader steps down without changing its term', () => {
+test('the playground reports when an isolated leader steps down', () => {
   const { narrator, role, told } = narrated(0);
   role('node1', 'leader', 2);
   role('node1', 'follower', 2);
@@ -89,7 +89,7 @@ test('the narrator reports that an isolated leader steps down without changing i
   ]);
 });
 
-test('the narrator reports membership changes', () => {
+test('the playground reports membership changes', () => {
   const { narrator, told } = narrated();
   narrator.membersChanged([listed(1), listed(2), listed(9, 'node3', false)]);
   narrator.membersChanged([listed(1), listed(9, 'node3'), listed(4, 'node4', false)]);

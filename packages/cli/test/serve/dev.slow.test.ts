@@ -13,7 +13,7 @@ import { quorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
 
-test('commands default to a running "quorate dev" server only if no other server was seen on the default port', async (t) => {
+test('commands fall back to a "quorate dev" server unless another server has used the default port', async (t) => {
   const usual = createServer((_request, response) => response.writeHead(404).end());
   const listen = (): Promise<unknown> => once(usual.listen(8888, 'localhost'), 'listening');
   const close = (): Promise<unknown> => new Promise((resolve) => usual.close(resolve));

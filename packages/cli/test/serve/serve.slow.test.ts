@@ -126,7 +126,7 @@ test('storage and cluster version settings are passed on to the member', async (
 
 const refuseWithPlace: OpenMember = ({ place }) => Promise.reject(new Error(JSON.stringify(place)));
 
-test('options.place omits the settings that a custom openMember() is expected to set', async () => {
+test('startServer() passes the quota to openMember() in options.place, but not the heartbeat interval', async () => {
   const flags = { quotaBytes: '500000000', heartbeatIntervalMs: '50ms' };
   await assert.rejects(startServer(config(flags), { openMember: refuseWithPlace, openStandalone, log }), {
     message: '{"quotaBytes":500000000}',
@@ -233,7 +233,7 @@ test('a stuck request does not block shutdown', async (t) => {
   assert.equal(member.closeCount, 1);
 });
 
-test('joining tries each address in turn until one accepts the member', async (t) => {
+test('a joining member tries each address in turn until it is accepted', async (t) => {
   const leader = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(leader));
   const addresses = [await nobodyAt(), server.address];
@@ -242,7 +242,7 @@ test('joining tries each address in turn until one accepts the member', async (t
   assert.deepEqual(leader.joins, [request]);
 });
 
-test('joining retries until the cluster has a leader', async (t) => {
+test('a joining member retries until the cluster has a leader', async (t) => {
   const leader = new FakeMember();
   leader.failureMode = 'no-leader';
   const server = await start(t, {}, () => Promise.resolve(leader));
@@ -252,7 +252,7 @@ test('joining retries until the cluster has a leader', async (t) => {
   assert.equal(((await joining) as JoinResult).memberId, 2);
 });
 
-test('joining stops when it times out or is canceled', async () => {
+test('an attempt to join a cluster stops on timeout or cancellation', async () => {
   const nobody = await nobodyAt();
   await assert.rejects(joinCluster(request, { addresses: [nobody], found: false, timeoutMs: 30, log }), {
     name: 'JoinError',
@@ -265,7 +265,7 @@ test('joining stops when it times out or is canceled', async () => {
   await assert.rejects(joining, /stopped by SIGTERM/);
 });
 
-test('joining is not retried after a permanent rejection', async (t) => {
+test('a joining member does not retry after a permanent rejection', async (t) => {
   const server = await start(t, {}, () => Promise.resolve(new FakeMember()));
   const senseless = { ...request, peerAddress: 'nowhere' };
   await assert.rejects(
@@ -274,7 +274,7 @@ test('joining is not retried after a permanent rejection', async (t) => {
   );
 });
 
-test('joining retries while the leader still considers a member with the same name alive', async (t) => {
+test('a joining member retries while its name still belongs to an active member', async (t) => {
   const leader = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(leader));
   const known = leader.members[0] as (typeof leader.members)[number];
@@ -351,7 +351,7 @@ test('startup can be aborted while the member is being opened', async () => {
   await assert.rejects(starting, /stopped by SIGTERM/);
 });
 
-test('a member tries to join a cluster if it has join addresses or is not allowed to bootstrap', async () => {
+test('the join addresses and the bootstrap setting determine whether a member tries to join a cluster', async () => {
   const opened: OpenOptions['join'][] = [];
   const openMember = openWith((options) => {
     opened.push(options.join);

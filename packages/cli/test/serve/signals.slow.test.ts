@@ -92,7 +92,7 @@ test('reloading on SIGHUP keeps settings that were read from a pipe', { skip: PO
   assert.match(log, /settings read again: nothing has changed/);
 });
 
-test('a settings file that was just truncated is treated as still being written', (t) => {
+test('an empty settings file that was just modified is assumed to be incomplete', (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-settings-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const file = path.join(dir, 'settings.env');

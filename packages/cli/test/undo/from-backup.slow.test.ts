@@ -222,7 +222,7 @@ test("undo --at rejects a time at which a member's clock is known to have been w
   }
 });
 
-test('undo suggests --at instead of --revision when the old state predates a cluster restore', async (t) => {
+test('undo suggests --at when the requested revision predates a cluster restore', async (t) => {
   const old = await backedUp(t);
   // A transaction names this key twice, and is then too large.
   const body = JSON.stringify({ key: btoa(`a/${'k'.repeat(400_000)}`), value: btoa('v'.repeat(1_000_000)) });

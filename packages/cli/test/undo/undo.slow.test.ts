@@ -187,7 +187,7 @@ test('undo fails when the store is full and succeeds when rerun after space is f
 const denied = (): Promise<never> => Promise.reject(new StoreError('permission-denied', 'rejected', 'denied'));
 const down = (): Promise<never> => Promise.reject(new StoreError('no-leader', 'rejected', 'the member restarts'));
 
-test('undo waits for free space instead of failing if the old values have already been compacted', async (t) => {
+test('undo waits for space in a full store if compaction has made a later rerun impossible', async (t) => {
   const { store, undo, alarm } = await started(t);
   const revision = await fill(store, many(250));
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -405,7 +405,7 @@ test('undo restores a delayed job with its remaining delay', async (t) => {
   assert.ok(grantedSeconds > 3_000 && grantedSeconds <= 3_601, `${grantedSeconds} s`);
 });
 
-test("undo restores a group's jobs in their original order even while a worker is waiting for jobs", async (t) => {
+test('undo restores the jobs of a queue group in their original order', async (t) => {
   const { store, undo } = await started(t);
   const [queue, runs] = [store.queue('a'), [] as unknown[]];
   const values = Array.from({ length: 120 }, (_, value) => value);
