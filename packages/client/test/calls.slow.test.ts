@@ -55,7 +55,7 @@ test('each call times out at its own deadline, regardless of call order', async 
   assert.deepEqual(await Promise.all(ends), [300, 100, 200, 100]);
 });
 
-test('an expired lease cancels the requests that depend on it without closing the connection', async (t) => {
+test('requests that depend on an expired lease are canceled, and the connection stays open', async (t) => {
   const values: string[] = [];
   const server = await answeringServer((method, request) => {
     if (method === 'LeaseGrant') return { ID: 1n, TTL: 1 };

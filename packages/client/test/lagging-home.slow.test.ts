@@ -85,7 +85,7 @@ for (const [name, read] of Object.entries(LOCAL_READS)) {
   });
 }
 
-test("status() reports the revision of the client's latest write unless a specific endpoint is queried", async (t) => {
+test("status() reports the revision of the client's latest write by default", async (t) => {
   const members = new Members();
   const store = await members.start(t);
   const { maintenance } = store.client;

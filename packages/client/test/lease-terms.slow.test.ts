@@ -107,7 +107,7 @@ describe('lease expiry', () => {
     await once(holder, 'exit');
   });
 
-  test('a lease that is not kept alive expires on time and aborts its signal', async (t) => {
+  test('a lease expires on time if it is not renewed', async (t) => {
     const clock = new TestClock(t);
     const grantedMs = clock.nowMs;
     const leases = {
@@ -129,7 +129,7 @@ describe('lease expiry', () => {
     assert.ok(leases.renewed.signal.reason instanceof ClientError);
   });
 
-  test('a lease that could not be revoked expires and aborts its signal', async (t) => {
+  test("a lease's AbortSignal fires on expiry if revoking the lease failed", async (t) => {
     const clock = new TestClock(t);
     const lease = await client.leases.grant(1);
     const revoked = failure(lease.revoke({ deadlineMs: 100 }));
@@ -141,7 +141,7 @@ describe('lease expiry', () => {
     assert.equal(lease.signal.aborted, true);
   });
 
-  test('a new lease is kept alive even if it is granted just as the client stops renewing another lease', async (t) => {
+  test('stopping the renewal of one lease does not affect a lease granted at the same time', async (t) => {
     const clock = new TestClock(t);
     const codec = SERVICES['etcdserverpb.Lease'].LeaseGrant.response;
     const decode = codec.decode.bind(codec);

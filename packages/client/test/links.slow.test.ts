@@ -42,7 +42,7 @@ describe('connections', () => {
     await server.stop();
   });
 
-  test('a canceled write reports the outcome "rejected" only if it never reached a server', async () => {
+  test('a canceled write is reported as "rejected" only if it never reached a server', async () => {
     const server = await answeringServer(() => ({}));
     const link = await Link.to(server.endpoint);
     link.kept = [];
@@ -188,7 +188,7 @@ describe('connections', () => {
     assert.equal((await failure(alone.watch({ key: 'a' }).batches().next())).kind, 'invalid');
   });
 
-  test('a read fails as "unavailable" while the only configured member is rejoining the cluster as a learner', async (t) => {
+  test('a read fails with "unavailable" while the client\'s only endpoint is a learner', async (t) => {
     let isLearner = false;
     const server = await fakeServer((stream) => {
       if (isLearner) return refuse(stream, 9, 'etcdserver: rpc not supported for learner');
@@ -206,7 +206,7 @@ describe('connections', () => {
     assert.deepEqual([await kindAfter(true), await kindAfter(false)], ['invalid', 'unavailable']);
   });
 
-  test('holding on to one value does not keep the whole response in memory', async () => {
+  test('a reference to a returned value does not keep the whole response in memory', async () => {
     const kvs = [
       { key: Buffer.from('small'), value: Buffer.from('four') },
       { key: Buffer.from('large'), value: Buffer.alloc(1_000_000) },

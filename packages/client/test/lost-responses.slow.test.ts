@@ -51,7 +51,7 @@ function putLargest({ kv }: ClientStore, bytes: number): Promise<unknown> {
     .commit();
 }
 
-describe('a write whose response is lost', () => {
+describe('retries after a lost response', () => {
   let servers: Servers;
   let root: ClientStore;
   const versionOf = async (key: string): Promise<number | undefined> => (await root.kv.get(key))?.version;
@@ -73,7 +73,7 @@ describe('a write whose response is lost', () => {
   });
   after(() => root.close().then(() => servers.stop()));
 
-  test("is retried on another member, even if it is the client's first write", async (t) => {
+  test("a client's very first write can be retried on another member", async (t) => {
     const link = await Link.to(servers.endpoints[0] as string);
     const client = new Client({
       endpoints: [link.endpoint, ...servers.endpoints],
@@ -87,21 +87,21 @@ describe('a write whose response is lost', () => {
     assert.equal(await versionOf('app/first'), 1);
   });
 
-  test('needs no extra request to find out whether it created the key', async (t) => {
+  test('a retried write needs no extra request to find out whether it created the key', async (t) => {
     const { relay, store, kv } = await relayed(t, servers, { auth: APP });
     const call = t.mock.method(wireOf(store.client).calls, 'call');
     relay.loseNext();
     assert.deepEqual([(await kv.put('app/fresh', '1')).created, call.mock.callCount()], [true, 1]);
   });
 
-  test('increments a counter only once and returns the original result', async (t) => {
+  test('a retried increment is applied only once and returns the original result', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     relay.loseNext(() => root.kv.increment('app/sum', { by: 10 }));
     assert.deepEqual([await kv.increment('app/sum'), relay.writes], [1, 2]);
     assert.equal(String((await kv.get('app/sum'))?.value), '11');
   });
 
-  test('returns the transaction results of the first attempt', async (t) => {
+  test('a retried transaction returns the results of the first attempt', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     const { revision: earlier } = await kv.put('app/read/a', 'first');
     relay.loseNext(() => root.kv.put('app/read/a', 'later'));
@@ -117,7 +117,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([relay.writes, await versionOf('app/read/b')], [2, 1]);
   });
 
-  test('returns the originally deleted value and does not delete the key a second time', async (t) => {
+  test('a retried delete is applied only once and returns the deleted value', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     await kv.put('app/deleted', 'first');
     relay.loseNext(() => root.kv.put('app/deleted', 'later'));
@@ -126,7 +126,7 @@ describe('a write whose response is lost', () => {
     assert.equal(await versionOf('app/deleted'), 1);
   });
 
-  test('still reports that it created the key', async (t) => {
+  test('a retried write still reports that it created the key', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     relay.loseNext();
     const { created, revision } = await kv.put('app/created', 'value');
@@ -134,7 +134,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([created, relay.writes, version, modRevision], [true, 2, 1, revision]);
   });
 
-  test('grants or revokes a lease exactly once', async (t) => {
+  test('a retried lease grant or revocation is applied exactly once', async (t) => {
     const { relay, store } = await relayed(t, servers, { auth: APP });
     relay.loseNext();
     const { id } = await store.leases.grant({ ttlMs: 600_000, keepAlive: false });
@@ -144,7 +144,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([await root.leases.list(), relay.writes], [[], 2]);
   });
 
-  test('fails with the error of its first attempt, even if a new attempt would succeed', async (t) => {
+  test('a retried write returns the same error as its first attempt', async (t) => {
     const { relay, store, kv } = await relayed(t, servers, { auth: ROOT });
     relay.loseNext(() => root.leases.grant({ id: 7n, ttlMs: 600_000, keepAlive: false }));
     await assert.rejects(kv.put('leased', 'value', { lease: 7n }), { code: 'lease-not-found', outcome: 'rejected' });
@@ -152,7 +152,7 @@ describe('a write whose response is lost', () => {
     await store.leases.revoke(7n);
   });
 
-  test('reports an unknown outcome if its result was too large for the server to cache', async (t) => {
+  test('a retried write has an unknown outcome if its result was too large for the server to cache', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     await kv.put('app/large', Buffer.alloc(100_000));
     relay.loseNext();
@@ -160,7 +160,7 @@ describe('a write whose response is lost', () => {
     assert.deepEqual([relay.writes, await versionOf('app/large')], [2, 2]);
   });
 
-  test('reports whether it created the key, even if another client has since deleted the key', async (t) => {
+  test('a retried write reports whether it created the key, even after the key has been deleted', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     // The server has a fast path for the first two.
     for (const options of [{}, { ttlMs: 60_000 }, { keepLease: true }]) {
@@ -173,7 +173,7 @@ describe('a write whose response is lost', () => {
     assert.equal((await kv.put('app/cart', '[]')).created, true);
   });
 
-  test('is not applied a second time by withFallback()', async (t) => {
+  test('withFallback() does not apply a write twice', async (t) => {
     const { relay, store, kv } = await relayed(t, servers, { auth: APP });
     await kv.put('app/log', Buffer.alloc(100_000));
     relay.loseNext();
@@ -184,7 +184,7 @@ describe('a write whose response is lost', () => {
     assert.equal(await versionOf('app/log'), 2);
   });
 
-  test('has an unknown outcome if the retry fails with "permission denied"', async (t) => {
+  test('a write has an unknown outcome if its retry fails with "permission denied"', async (t) => {
     await root.client.auth.grantPermission('app', 'readwrite', { prefix: 'lent/' });
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     relay.loseNext(() => root.client.auth.revokePermission('app', { prefix: 'lent/' }));
@@ -193,7 +193,7 @@ describe('a write whose response is lost', () => {
   });
 
   for (const days of [-1, 1]) {
-    test(`is applied exactly once when the client's clock is off by ${days} day`, async (t) => {
+    test(`a write is applied exactly once when the client's clock is off by ${days} day`, async (t) => {
       const { relay, store, kv } = await relayed(t, servers, { auth: APP });
       const clock = { nowMs: () => systemClock.nowMs(), dateMs: () => Date.now() + days * DAY_MS };
       Object.assign(wireOf(store.client).calls, { requestIds: new RequestIdIssuer(clock) });
@@ -204,7 +204,7 @@ describe('a write whose response is lost', () => {
     });
   }
 
-  test('is retried successfully even if it is as large as the request size limit allows', async (t) => {
+  test('a write of the maximum request size can be retried', async (t) => {
     const plain = await connect({ endpoints: servers.endpoints, auth: APP });
     t.after(() => plain.close());
     withoutTickets(t, plain.client);
@@ -261,7 +261,7 @@ test('a retried write is not applied if the cluster was restored from a backup a
   assert.deepEqual([relay.writes, await kv.increment('sum')], [2, 2]);
 });
 
-test('merge() fails as invalid when the JSON document is too large', async (t) => {
+test('merge() rejects a JSON document that is too large', async (t) => {
   const [, root] = await sole(t);
   await root.kv.put(
     'wide',

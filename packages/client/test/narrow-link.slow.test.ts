@@ -91,7 +91,7 @@ for (const direction of ['uploads', 'downloads']) {
 }
 
 for (const members of [1, 3]) {
-  test(`a cache reloads when its ${members}-member cluster is wiped, but not when the members merely restart`, async (t) => {
+  test(`a cache reloads after its ${members}-member cluster is wiped, but not after a restart`, async (t) => {
     const { servers, near, links } = await behindLinks(t, members);
     const put = (key: string, value: string) => waitUntil(() => near.kv.put(key, value));
     await put('a/large', LARGE);

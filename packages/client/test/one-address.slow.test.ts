@@ -59,7 +59,7 @@ describe('members behind a single address', { concurrency: true, timeout: 30_000
     assert.equal(signal.aborted, false);
   });
 
-  test('a client keeps its current connection if a new connection reaches a member that rejects requests', async (t) => {
+  test('a client does not switch to a member that rejects requests', async (t) => {
     const [own, other] = [await member(t, 1), await member(t, 2)];
     const { client } = await behindBalancer(t, own, other);
     other.refuses = () => true;

@@ -21,7 +21,7 @@ async function methodsAt(isQuorate: boolean): Promise<readonly string[]> {
   return methods;
 }
 
-test('put() uses a transaction for large or leased values only if the server is not Quorate', async () => {
+test('put() writes large or leased values without a transaction when the server is Quorate', async () => {
   assert.deepEqual(await methodsAt(true), ['Put', 'Put', 'Put', 'Put']);
   assert.deepEqual(await methodsAt(false), ['Put', 'Txn', 'Txn', 'Txn']);
 });
@@ -36,7 +36,7 @@ test('put() with a TTL still succeeds after the Quorate server is replaced by et
   assert.equal((await kv.put('a', 'small', { ttlMs: 1_000 })).revision, 5);
 });
 
-test('a retried put() does not report the key as created just because the response has no previous value', async () => {
+test('a retried put() of an existing key does not report the key as created', async () => {
   const key = Buffer.from('a');
   const call = (
     method: { name: string },

@@ -31,7 +31,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await failure(client.kv.put('a', '2'))).kind, 'outcome-unknown');
   });
 
-  test('a write to an overloaded 0.7.0 member is retried after RESOURCE_EXHAUSTED, but not after UNAVAILABLE', async (t) => {
+  test('a write is retried if a release 0.7.0 server returns RESOURCE_EXHAUSTED, but not UNAVAILABLE', async (t) => {
     const statuses = [8, 8, 0, 14];
     const server = await fakeServer((stream, path) => {
       const status = path.endsWith('Put') ? (statuses.shift() ?? 0) : 0;
@@ -55,7 +55,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     await assert.rejects(kv.put('a', '1'), { kind: 'outcome-unknown' });
   });
 
-  test('a watch canceled by an overloaded 0.7.0 member resumes on the next member', async (t) => {
+  test('a watch moves to the next member when an overloaded member running release 0.7.0 cancels it', async (t) => {
     const full = await answeringServer(() => ({ created: true, canceled: true, cancelReason: FULL }));
     t.after(() => full.stop());
     const free = await answeringServer(() => ({ created: true, header: { revision: 7 } }));
@@ -117,7 +117,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     assert.deepEqual(keys, ['a', 'b', 'c']);
   });
 
-  test('a call is rejected immediately if watches occupy all callsMax slots', async (t) => {
+  test('a call is rejected immediately if open watches have used up the callsMax limit', async (t) => {
     const client = clientOf(t, await answeringServer(() => ({ created: true })), { callsMax: 1 });
     await client.watch().batches().next();
     await assert.rejects(client.kv.get('a', { deadlineMs: 600_000 }), { code: 'busy' });

@@ -50,7 +50,7 @@ class Scene {
   }
 }
 
-test('a silent member is reported as unresponsive after 350 ms and then once per second', () => {
+test('an unresponsive member is first reported after 350 ms, and then once per second', () => {
   const scene = new Scene();
   assert.equal(scene.untilSilent(), 350);
   scene.pass(2_000);
@@ -69,7 +69,7 @@ test('a member that stops answering pings during a slow request is reported as u
   assert.deepEqual([scene.probes, scene.untilSilent()], [3, 1_300]);
 });
 
-test('a member that answers pings is pinged only twice while a request is pending', () => {
+test('the client sends only two pings during a slow request if the member answers them', () => {
   const scene = new Scene();
   scene.pass(20_000, scene.answerPing);
   assert.deepEqual([scene.pings, scene.reports], [2, []]);
@@ -110,7 +110,7 @@ test('the ping timeout is longer for a member with high latency or a recent slow
   assert.equal(slow.untilSilent(), 400);
 });
 
-test('a network outage extends the next ping timeout by at most two seconds', () => {
+test('a network outage increases the ping timeout by at most two seconds', () => {
   const scene = new Scene();
   scene.untilSilent();
   scene.pass(6_000);

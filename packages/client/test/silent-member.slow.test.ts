@@ -39,8 +39,8 @@ const resumed: Answer = (method, request) =>
 const leases: Answer = (method) => ({ ID: 1n, TTL: method === 'LeaseGrant' ? 9 : 60 });
 const grantsOnly: Answer = (method, request) => (method === 'LeaseGrant' ? leases(method, request) : undefined);
 
-describe('when a member stops responding', { concurrency: true, timeout: 30_000 }, () => {
-  test('reads and new writes fail over, but a write that was already sent keeps waiting for its response', async (t) => {
+describe('failover from an unresponsive member', { concurrency: true, timeout: 30_000 }, () => {
+  test('reads and new writes fail over while an in-flight write keeps waiting', async (t) => {
     const { client, link, seen } = await pair(t, () => ({}));
     withoutTickets(t, client);
     link.isSilent = true;
@@ -59,7 +59,7 @@ describe('when a member stops responding', { concurrency: true, timeout: 30_000 
     assert.equal((await new ClientStore(client).queue('q').add(1, { deadlineMs: 600_000 })).added, true);
   });
 
-  test('calls keep waiting for that member if no other endpoint responds', async (t) => {
+  test('calls keep waiting for the original member if no other endpoint responds', async (t) => {
     const { client, link, seen, other } = await pair(t, () => ({}));
     await other.stop();
     const gone = await Link.to(other.endpoint);
@@ -78,7 +78,7 @@ describe('when a member stops responding', { concurrency: true, timeout: 30_000 
     assert.deepEqual(seen[0], ['DeleteRange', 'Range', 'Range']);
   });
 
-  test('a connecting client skips that member', async (t) => {
+  test('a client skips an unresponsive member when it connects', async (t) => {
     const { link, other } = await pair(t, () => ({}));
     link.isSilent = true;
     const client = new Client({ endpoints: [link.endpoint, other.endpoint], connectTimeoutMs: 600_000 });

@@ -97,7 +97,7 @@ test('a connection reset right after the TLS handshake is reported as a client c
   await assert.rejects(dial(endpoint, { caFile: ca.caFile }), /the client certificate may be missing/);
 });
 
-test('a connection error suggests checking the load balancer or proxy if the endpoint already uses https://', async (t) => {
+test('a connection error for an https:// endpoint suggests checking the load balancer or proxy', async (t) => {
   const ca = new TestCa(t);
   const balancer = createPlainServer((socket) => socket.resume().end());
   const proxy = createServer(ca.issue('server', 'server'), (socket) => {
