@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { sectionWithRows } from '../etcd/report.js';
 import { steadyRate } from '../jobs/rows.js';
 
-test('steadyRate() stops warming up when the rate levels off or after eight runs', async () => {
+test('steadyRate() ends the warm-up once throughput is stable, or after at most eight runs', async () => {
   assert.equal(await steadyRate((turn) => Promise.resolve([10, 20, 30, 31, 29, 99][turn] ?? 0)), 29);
   assert.equal(await steadyRate((turn) => Promise.resolve(2 ** turn)), 256);
 });
