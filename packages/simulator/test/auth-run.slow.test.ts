@@ -24,4 +24,5 @@ test('[P1] a request is executed if and only if it is authorized when its log en
 
 // This test does not check how many commands were permitted or refused, because a random scenario may complete very few
 // commands.
-test(`a run with a new seed (${FRESH_SEED}) finds no authorization violation`, () => void countsOf(FRESH_SEED));
+test(`the authorization simulation finds no violation with a new seed (${FRESH_SEED})`, () =>
+  void countsOf(FRESH_SEED));

@@ -25,7 +25,7 @@ test('every revision restored from the backup bucket matches the reference model
   assert.deepEqual([other.hash, other.events], [one.hash, one.events]);
 });
 
-test('the simulator reports no violation when the bucket refuses to overwrite a timeline record', async () => {
+test('a rejected attempt to overwrite backup timeline metadata is not reported as a violation', async () => {
   let rewrites = 0;
   const plant = (archive: Archive): void => {
     const ensureTimeline = archive.ensureTimeline.bind(archive);

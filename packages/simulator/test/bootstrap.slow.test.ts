@@ -48,7 +48,7 @@ test('an initial member that lost its disk is re-added instead of bootstrapping 
   for (const result of results) assert.equal(linesWith(result, 'bootstraps itself').length, 3);
 });
 
-test('a wiped member that bootstraps a second cluster halts when it contacts its old cluster', () => {
+test('a wiped member that bootstrapped a second cluster halts on contact with the original cluster', () => {
   const change = {
     members: 3,
     founding: 'listed',

@@ -125,7 +125,7 @@ test('--check-history exits with 0 for a linearizable history, 1 for a violation
   }
 });
 
-test('--set accepts every generated scenario', async () => {
+test('every randomly generated scenario is a valid value for --set', async () => {
   for (let seed = 1; seed <= 2_000; seed += 1) {
     const scenario = scenarioOf(seed);
     validateOverrides(scenario);

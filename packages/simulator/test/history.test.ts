@@ -19,7 +19,7 @@ test('a sequential history is linearizable if every operation sees the effects o
   );
 });
 
-test('a stale read is reported as the violating operation', () => {
+test('the checker identifies the stale read that makes a history non-linearizable', () => {
   const stale = get('a');
   const history = [put('a'), put('b'), { ...stale, invokedMs: stale.invokedMs + 10, endedMs: stale.endedMs + 10 }];
   const found = checkKey(history);
@@ -31,7 +31,7 @@ function during(found: string | null, ms: number): Operation {
   return get(found, { invokedMs: ms, endedMs: ms + 1 });
 }
 
-test('during a write, reads may return the old value only until some read returns the new value', () => {
+test('once a read returns the value of an in-flight write, later reads must not return the old value', () => {
   const write = put('a', { invokedMs: 1000, endedMs: 1100 });
   assert.equal(verdict(write, during(null, 1010), during('a', 1020)), 'linearizable');
   assert.equal(verdict(write, during('a', 1010), during(null, 1020)), 'violation');
@@ -103,7 +103,7 @@ test('the checker stays within its search limit when many writes have unknown ou
   assert.equal(checkKey(history).kind, 'linearizable');
 });
 
-test('a response is stale if an earlier response had a higher revision', () => {
+test('the checker detects a response whose revision is lower than that of an earlier response', () => {
   const newer = put('a', { revision: 5 });
   const older = operation({
     key: 'other',

@@ -6,7 +6,7 @@ import { type HostDependencies, MachineHost, type ProposalResult } from '../src/
 
 function nothing(): void {}
 
-test('a proposal stays pending when a proposal from a later term overwrites its log entry', () => {
+test('a proposal stays pending when its log entry is overwritten in a later term', () => {
   const owner = {
     scenario: { tickMs: 1, clockSkew: 0 },
     underTest: { machine: nothing },

@@ -91,7 +91,7 @@ function checkCounter(calls: readonly Call[], { count }: Counter): void {
   }
 }
 
-test('clients learn the outcome of their commands', () => {
+test('a simulation counts operations with successful, rejected and unknown outcomes', () => {
   const { runs, operations, crashes, failed } = simulate({ ...COUNTER, check: checkCounter, runs: 25 });
   assert.equal(failed?.report, undefined);
   assert.equal(runs, 25);
@@ -118,7 +118,7 @@ test('members recover from their own snapshots and receive snapshots from peers'
   assert.ok(restoresWith({ partition: 1 }) > 10);
 });
 
-test('diverging state is detected even if no response reveals it', () => {
+test('the simulator detects diverging replicas even if all client responses are correct', () => {
   let made = 0;
   class Different extends Counter {
     readonly #number = ++made;
@@ -130,7 +130,7 @@ test('diverging state is detected even if no response reveals it', () => {
   assert.equal(failed?.rule, 'equal state');
 });
 
-test('a failing run is shrunk, and the report shows how to replay it', () => {
+test('a failing run is minimized and reported with instructions for replaying it', () => {
   class Forgetful extends Counter {
     override restore(): void {}
   }

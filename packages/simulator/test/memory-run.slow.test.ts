@@ -12,7 +12,7 @@ function passed(seed: number, hasBursts = false): MemoryRunResult {
   return result;
 }
 
-test('[K6] readers never cause a NOSPACE alarm or unbounded memory use while the data set is small', () => {
+test('[K6] reading a small data set never causes a NOSPACE alarm or unbounded memory use', () => {
   const results = SEEDS.map((seed) => passed(seed));
   // The runs must write the quota many times over and end readers, or the test would prove nothing.
   const isTelling = results.some(

@@ -17,7 +17,7 @@ const PARSE_ALL = `
   console.log(texts.length + ' parsed');
 `;
 
-test('each search string of a mutant occurs exactly once in the compiled code', () => {
+test('the code that each mutant replaces occurs exactly once in the compiled file', () => {
   const problems: string[] = [];
   for (const mutant of mutants) {
     try {
@@ -40,7 +40,7 @@ test('every mutated file can be parsed', () => {
   assert.equal(stdout, `${texts.length} parsed\n`, stderr);
 });
 
-test('every mutant has a unique name and is assigned to the simulator or to an existing test', () => {
+test('every mutant has a unique name and is covered by the simulator or by an existing test file', () => {
   assert.equal(new Set(mutants.map(({ name }) => name)).size, mutants.length);
   for (const { name, test: file, outOfReach } of mutants) {
     assert.ok(outOfReach === undefined || file !== undefined, `${name}: nobody could see it`);

@@ -34,7 +34,7 @@ test('the same seed reproduces the same run', async () => {
 });
 
 // Most restores of these runs are rightly refused, so they do not count for the totals above.
-test('backups stay correct when only some files are encrypted or the volume is unmounted', async () => {
+test('backups remain correct in scenarios with partial encryption or an unmounted backup volume', async () => {
   for (const seed of [51, 425, 1104, 1123, 1810]) {
     assert.equal((await runOperator(seed, 0)).failure?.message, undefined);
   }

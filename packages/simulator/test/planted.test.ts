@@ -24,7 +24,7 @@ function detect(
 
 const STORMY: Partial<Scenario> = { members: 3, faults: { crash: 2, partition: 1 }, powerLoss: 1, clients: 4, keys: 2 };
 
-test('the simulator detects a disk that acknowledges syncs without syncing', () => {
+test('the simulator detects a disk that reports a successful sync without persisting the data', () => {
   const { failure } = detect(
     {
       disk: (disk) => ({

@@ -5,7 +5,7 @@ import { ValueGenerator } from '../src/checks/values.js';
 
 const encoder = new TextEncoder();
 
-test('a value written by a client can be abbreviated and expanded again without loss', () => {
+test('ValueGenerator converts a generated value to its short text form and back without loss', () => {
   const values = new ValueGenerator();
   const texts = [values.make(1, 1, 0), values.make(1, 2, 40), values.make(12, 345, 200)];
   const written = ['1.1.', `1.2.${'x'.repeat(36)}`, `12.345.${'x'.repeat(193)}`];
@@ -16,7 +16,7 @@ test('a value written by a client can be abbreviated and expanded again without 
   }
 });
 
-test('a value that no client wrote is not abbreviated', () => {
+test('ValueGenerator does not abbreviate values that it did not generate', () => {
   const values = new ValueGenerator();
   const written = new TextDecoder().decode(values.bytesOf(values.make(3, 7, 30)));
   for (const other of [
