@@ -92,7 +92,7 @@ test('the standalone alert rules work for targets without a namespace', { skip }
   evaluate(t, RULES, 'job="quorate"', 'job="etcd"'),
 );
 
-test('the standalone alert rules work for two namespaces at once', { skip }, (t) => {
+test('the standalone alert rules work when clusters run in two namespaces', { skip }, (t) => {
   const scenarios = SCENARIOS.filter(({ needsOwnRules }) => !needsOwnRules);
   return evaluate(t, RULES, 'job="quorate",namespace="shop"', 'job="quorate",namespace="bank"', scenarios);
 });

@@ -17,7 +17,7 @@ const [FIRST, SECOND, THIRD] = ['01', '02', '03'].map((day) => `quorate-2026-01-
 ];
 const NEW = 'a new backup';
 
-describe('a job that writes a 400 KiB backup to a 1 MiB volume', {
+describe('backup job on a small volume', {
   skip: !mayMount && 'needs a mount namespace',
 }, () => {
   let cluster: ProcessCluster;
@@ -51,25 +51,25 @@ describe('a job that writes a 400 KiB backup to a 1 MiB volume', {
     return [code, ...files.map((file) => (file in sizes ? file : NEW))];
   }
 
-  it('deletes the oldest backup when the volume is full', async () => {
+  it('the oldest backup is deleted when the volume is full', async () => {
     assert.deepEqual(await job({ [FIRST]: 410, [SECOND]: 410 }), ['0', SECOND, NEW]);
   });
 
-  it('deletes leftover partial files and old backups until the new backup fits', async () => {
+  it('partial files and old backups are deleted until the new backup fits', async () => {
     const sizes = { [FIRST]: 300, [SECOND]: 300, [THIRD]: 100, [`.${THIRD}.7.part`]: 100 };
     assert.deepEqual(await job(sizes), ['0', SECOND, THIRD, NEW]);
   });
 
-  it('does nothing when --first is given and the volume already has a backup', async () => {
+  it('--first skips the backup if the volume already contains a backup', async () => {
     assert.deepEqual(await job({}, undefined, '--first'), ['0', NEW]);
     assert.deepEqual(await job({ [FIRST]: 100 }, undefined, '--first'), ['0', FIRST]);
   });
 
-  it('fails rather than deleting the most recent backup to make room', async () => {
+  it('the job fails rather than deleting the most recent backup to make room', async () => {
     assert.deepEqual(await job({ [FIRST]: 100, [SECOND]: 800 }), ['1', SECOND]);
   });
 
-  it('removes nothing when it fails for a reason other than disk space', async () => {
+  it('no files are deleted when the job fails for a reason other than a full volume', async () => {
     assert.deepEqual(await job({ [FIRST]: 100, [SECOND]: 100 }, 'localhost:none'), ['1', FIRST, SECOND]);
   });
 });

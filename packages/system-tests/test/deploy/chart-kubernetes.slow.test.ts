@@ -38,18 +38,18 @@ async function nodesOf(space: Namespace): Promise<readonly number[]> {
 
 function placement(): void {
   for (const zone of ['', 'a']) {
-    it(`puts each member on its own node despite uneven node capacity (${zone ? 'in one zone' : 'without zones'})`, async (t) => {
+    it(`each member is scheduled on a separate node even if node capacities differ (${zone ? 'in one zone' : 'without zones'})`, async (t) => {
       assert.deepEqual(await nodesOf(await installed(t, '', [zone, zone, zone])), [0, 1, 2]);
     });
   }
 
-  it('spreads members across all zones', async (t) => {
+  it('members are spread across all availability zones', async (t) => {
     const zones = ['a', 'a', 'a', 'b', 'c'];
     const used = (await nodesOf(await installed(t, '', zones))).map((node) => zones[node]);
     assert.deepEqual(used, ['a', 'b', 'c']);
   });
 
-  it('leaves a pod pending if hard anti-affinity finds no free node', async (t) => {
+  it('with hard anti-affinity, a pod stays pending if every node already runs a member', async (t) => {
     const space = await open(t, ['', '']);
     await space.install('podAntiAffinityPreset=hard');
     await space.settle(2);
@@ -60,7 +60,7 @@ function placement(): void {
 }
 
 function scaling(): void {
-  it('does not restart the pods that stay in the cluster', async (t) => {
+  it('changing the replica count does not restart the remaining pods', async (t) => {
     const space = await installed(t);
     const [first] = await space.podIds();
     for (const replicas of [7, 1, 3]) {
@@ -71,7 +71,7 @@ function scaling(): void {
     }
   });
 
-  it('is rejected if the cluster would lose its quorum', async (t) => {
+  it('scaling down is rejected if the cluster would lose its quorum', async (t) => {
     const space = await installed(t, 'replicaCount=5');
     await assert.rejects(space.upgrade(`replicaCount=3,${RESTARTING}`), /would restart while others leave/);
     space.broken.add('quorate-0');
@@ -84,7 +84,7 @@ function scaling(): void {
     await space.upgrade('replicaCount=3');
   });
 
-  it("recreates the chart's RBAC role if the role was deleted", async (t) => {
+  it('"helm upgrade" recreates a deleted RBAC role', async (t) => {
     const space = await installed(t);
     await space.shell('kubectl delete role,rolebinding quorate');
     await space.upgrade('replicaCount=1');
@@ -92,7 +92,7 @@ function scaling(): void {
     await plane.until(() => space.shell(asPod), 'the pods may read their StatefulSet');
   });
 
-  it('cannot reduce the replica count while no pod is ready', async (t) => {
+  it('scaling down to one replica is rejected while no pod is ready', async (t) => {
     const space = await installed(t);
     space.broken.add('quorate-0').add('quorate-1').add('quorate-2');
     await space.settle(0);
@@ -100,7 +100,7 @@ function scaling(): void {
     await space.upgrade('replicaCount=0');
   });
 
-  it('still works through Helm after "kubectl scale" was used', async (t) => {
+  it('Helm can still change the replica count after a manual "kubectl scale"', async (t) => {
     const space = await installed(t);
     await space.shell('kubectl scale statefulset quorate --replicas 5');
     await space.settle();
@@ -110,7 +110,7 @@ function scaling(): void {
 }
 
 function upgrades(): void {
-  it('can enable backups when run with --wait', async (t) => {
+  it('backups can be enabled with "helm upgrade --wait"', async (t) => {
     const space = await installed(t);
     await space.follow('Backups', 1);
     assert.equal(await space.field('pvc/quorate-backup', '.status.phase'), 'Bound');
@@ -119,7 +119,7 @@ function upgrades(): void {
     assert.doesNotMatch(await space.shell('kubectl get jobs --output name'), /first-backup/);
   });
 
-  it('does not restart healthy pods while another pod is down', async (t) => {
+  it('an upgrade does not restart healthy pods while another pod is down', async (t) => {
     const space = await installed(t);
     const [, ...healthy] = await space.podIds();
     space.broken.add('quorate-0');
@@ -135,7 +135,7 @@ function upgrades(): void {
     assert.equal(await space.field('pod/quorate-1', '.spec.containers[0].resources.limits.memory'), '8Gi');
   });
 
-  it('can revert a bad change after the first updated pod fails', async (t) => {
+  it('an upgrade that leaves a pod unschedulable can be reverted', async (t) => {
     const space = await installed(t);
     await space.upgrade('resources.requests.cpu=1000');
     await space.settle(2);
@@ -143,7 +143,7 @@ function upgrades(): void {
     await space.settle();
   });
 
-  it('is rejected if it changes the volume size or storage class', async (t) => {
+  it('an upgrade that changes the volume size or storage class is rejected', async (t) => {
     const space = await installed(t, 'persistence.size=8192Mi');
     const ids = await space.podIds();
     await space.upgrade('');
@@ -157,7 +157,7 @@ function upgrades(): void {
   });
 
   for (const version of frozenVersions('chart')) {
-    it(`keeps the values, volumes and secrets of a release installed with chart ${version}`, async (t) => {
+    it(`upgrading from chart ${version} preserves Helm values, volumes and secrets`, async (t) => {
       const space = await open(t);
       unpack('chart', version, path.join(folder, version));
       await space.install('tls.generate=true,auth.enabled=true,backup.enabled=true', path.join(folder, version));
@@ -250,7 +250,7 @@ async function uninstallsQuietly(t: TestContext): Promise<void> {
 }
 
 // The tests mostly wait for controllers, so a few run at once.
-describe('the chart in Kubernetes', { skip, concurrency: 2 }, () => {
+describe('Helm chart on Kubernetes', { skip, concurrency: 2 }, () => {
   before(async () => {
     folder = mkdtempSync(path.join(tmpdir(), 'quorate-kubernetes-'));
     plane = new ControlPlane(folder);
@@ -262,12 +262,12 @@ describe('the chart in Kubernetes', { skip, concurrency: 2 }, () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  describe('the scheduler', placement);
+  describe('pod scheduling', placement);
   describe('scaling', scaling);
-  describe('an upgrade', upgrades);
-  it('blocks a node drain only if the drain would break quorum', drains);
-  it('restores a backup into a volume of the configured size', restores);
-  it('works as a dependency of another chart', servesAsDependency);
-  it('accepts the conventional Helm chart values', takesUsualValues);
-  it('uninstalls without a failed hook', uninstallsQuietly);
+  describe('upgrades', upgrades);
+  it('a node drain is blocked only if it would break quorum', drains);
+  it('a backup is restored into a volume of the configured size', restores);
+  it('the chart works as a dependency of another chart', servesAsDependency);
+  it('the chart supports the values that Helm charts commonly provide', takesUsualValues);
+  it('no hook fails when the chart is uninstalled', uninstallsQuietly);
 });

@@ -182,8 +182,12 @@ for (const mode of MODES) {
   );
 }
 
-test('a Helm release can reload settings, verify its backup and recover from losing all volumes', ON_LINUX, (t) => {
-  const keys = Buffer.from(randomBytes(32).toString('hex')).toString('base64');
-  const secret = JSON.stringify({ kind: 'Secret', metadata: { name: 'keys' }, data: { keys } });
-  return withRelease(t, ['--set', 'replicaCount=1', ...CONTINUOUS], survivesEverything, secret);
-});
+test(
+  'a cluster installed with Helm supports settings reloads, backup verification and disaster recovery',
+  ON_LINUX,
+  (t) => {
+    const keys = Buffer.from(randomBytes(32).toString('hex')).toString('base64');
+    const secret = JSON.stringify({ kind: 'Secret', metadata: { name: 'keys' }, data: { keys } });
+    return withRelease(t, ['--set', 'replicaCount=1', ...CONTINUOUS], survivesEverything, secret);
+  },
+);

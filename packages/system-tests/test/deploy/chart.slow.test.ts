@@ -228,7 +228,7 @@ helmTest('the members and the backup verification job get the same continuous ba
   assert.deepEqual(release.get('NetworkPolicy', 'quorate-egress').spec.egress?.at(-1), { ports: [{ port: 443 }] });
 });
 
-test('a release that is scaled to zero has no alert rules', async (t) => {
+test('the chart renders no alert rules when the replica count is zero', async (t) => {
   const values = '--set=metrics.prometheusRule.enabled=true,replicaCount=0';
   const rendered = await toolFor(t, 'helm')?.run('template', CHART, values);
   if (rendered !== undefined) assert.doesNotMatch(rendered, /kind: PrometheusRule/);

@@ -84,7 +84,7 @@ test('the Dockerfile passes hadolint', async (t) => {
   await toolFor(t, 'hadolint')?.run(path.join(DEPLOY, 'Dockerfile'));
 });
 
-describe('the container images', { skip: process.platform !== 'linux' && 'they are made on Linux' }, () => {
+describe('container images', { skip: process.platform !== 'linux' && 'they are made on Linux' }, () => {
   /** The stages of the Dockerfile that are images. */
   const stages = ['quorate', 'etcd'] as const;
   type Stage = (typeof stages)[number];
@@ -130,7 +130,7 @@ describe('the container images', { skip: process.platform !== 'linux' && 'they a
   }
 
   for (const stage of stages) {
-    it(`have the fully qualified name that containerd looks up: ${stage}`, () => {
+    it(`the ${stage} image has the fully qualified name that containerd expects`, () => {
       const [forDocker, index] = ['manifest.json', 'index.json'].map((name): unknown =>
         JSON.parse(readFileSync(inLayout(stage, name), 'utf8')),
       );
@@ -139,7 +139,7 @@ describe('the container images', { skip: process.platform !== 'linux' && 'they a
       assert.equal(manifests[0].annotations['io.containerd.image.name'], `docker.io/library/${RepoTags[0]}`);
     });
 
-    it(`match the Dockerfile's configuration: ${stage}`, () => {
+    it(`the configuration of the ${stage} image matches the Dockerfile`, () => {
       const made = config(stage);
       const text = DOCKERFILE.split(/^FROM /m).find((one) => one.startsWith(`programs AS ${stage}\n`)) ?? '';
       const said = (instruction: string): string | undefined =>
@@ -164,11 +164,11 @@ describe('the container images', { skip: process.platform !== 'linux' && 'they a
     });
   }
 
-  it('contain the locked dependency versions when built with "make image"', async () => {
+  it('"make image" installs the dependency versions from the lockfile', async () => {
     await assertLocked(path.join(await unpack('quorate'), 'opt', 'quorate'));
   });
 
-  it('contain the locked dependency versions when built with the Dockerfile', async () => {
+  it('the Dockerfile installs the dependency versions from the lockfile', async () => {
     const source = mkdtempSync(path.join(folder, 'source-'));
     symlinkSync(path.join(ROOT, 'tools'), path.join(source, 'tools'));
     symlinkSync(path.dirname(await packedArchive()), path.join(source, 'archives'));
@@ -182,20 +182,20 @@ describe('the container images', { skip: process.platform !== 'linux' && 'they a
     }
   });
 
-  it('cannot be built with an end-of-life Node.js version', async () => {
+  it('the image build rejects an end-of-life Node.js version', async () => {
     const old = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'20.19.0'})";
     const made = new Tool(process.execPath).run('--import', old, IMAGE_TOOL);
     await assert.rejects(made, /Node\.js 20\.19\.0, which reached its end of life on 2026-04-30\.\n.*make image NODE=/);
   });
 
-  it('can be read by skopeo as OCI and Docker archives', async (t) => {
+  it('skopeo can read the images as both OCI and Docker archives', async (t) => {
     const skopeo = toolFor(t, 'skopeo');
     for (const archive of Object.values(archives)) {
       for (const kind of ['oci-archive', 'docker-archive']) await skopeo?.run('inspect', `${kind}:${archive}`);
     }
   });
 
-  it('run quorate as a non-root user', async (t) => {
+  it('quorate runs as a non-root user', async (t) => {
     if (process.getuid?.() !== 0) return t.skip('chroot is for root');
     const chroot = toolFor(t, 'chroot');
     if (chroot === undefined) return;
@@ -208,7 +208,7 @@ describe('the container images', { skip: process.platform !== 'linux' && 'they a
     assert.equal(await chroot.run(inLayout('quorate', 'root'), '/usr/local/bin/node', '-e', load), 'function\n');
   });
 
-  it("run the etcd command from kubeadm's manifest and pass the manifest's probes", async (t) => {
+  it("the command and health probes from kubeadm's etcd manifest work with the image", async (t) => {
     if (process.getuid?.() !== 0) return t.skip('chroot is for root');
     const chroot = toolFor(t, 'chroot');
     if (chroot === undefined) return;

@@ -51,7 +51,7 @@ test('the workflows pass actionlint', async (t) => {
   await toolFor(t, 'actionlint')?.run('-shellcheck', shellcheck.file, ...workflows);
 });
 
-test('the release workflow runs the tests first and waits for npm approval before publishing elsewhere', () => {
+test('the release workflow runs the tests first and publishes other artifacts only after npm approval', () => {
   assert.ok(jobsBefore('npm-stage').includes('test'));
   assert.ok(jobsBefore('npm-approval').includes('npm-stage'));
   const writers = Object.keys(JOBS).filter((name) => Object.values(JOBS[name]?.permissions ?? {}).includes('write'));
@@ -61,7 +61,7 @@ test('the release workflow runs the tests first and waits for npm approval befor
   );
 });
 
-test('the approval step succeeds only after npm serves the archive that the workflow built', (t) => {
+test('the npm-approval job succeeds only when the published tarball matches the tarball that was built', (t) => {
   if (process.platform !== 'linux') return t.skip('the job runs on Linux');
   const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-release-'));
   t.after(() => rmSync(cwd, { recursive: true }));

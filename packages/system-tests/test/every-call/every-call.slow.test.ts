@@ -17,7 +17,7 @@ const OPTIONS = {
 };
 const SEED = Number(process.env['QUORATE_CALLS_SEED'] ?? Date.now() % 1_000_000_000);
 
-test(`random API calls either are rejected or behave like the reference model (seed ${SEED})`, async (t) => {
+test(`every random API call that is accepted matches the reference model (seed ${SEED})`, async (t) => {
   const result = await callEverything({ seed: SEED, ...OPTIONS });
   t.diagnostic(JSON.stringify(summaryOf(result)));
 });

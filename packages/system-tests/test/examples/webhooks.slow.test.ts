@@ -244,7 +244,7 @@ test('HTTP endpoints receive every webhook in order even if the cluster leader i
   assert.deepEqual([delivered, seenIds], [sent, ids]);
 });
 
-test('an empty event id is rejected, and an invalid URL fails immediately without leaking its password', async (t) => {
+test('empty event ids and invalid URLs fail immediately, and errors do not reveal URL passwords', async (t) => {
   const { store, webhooks, posted, errors } = serviceWith(t, () => ({ status: 200 }));
   for (const id of ['', null, {}]) {
     await assert.rejects(webhooks.send('acme', HOOK, 1, id as string), /event id must be text/);

@@ -50,7 +50,7 @@ async function writableClusters(machines: Machines, members: readonly Started[])
 }
 
 describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
-  it('starts a single member using the commands from the help text and the manual', async (t) => {
+  it('the commands in the help text and the manual start a single member', async (t) => {
     const machines = await Machines.create(t, NAMES);
     for (const [at, command = ''] of [(await helpsCommands())[0], deploying.commands('A single member')].entries()) {
       const member = machines.start(at, command);
@@ -59,7 +59,7 @@ describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
     }
   });
 
-  it('forms a cluster using the commands from the help text', async (t) => {
+  it('the commands in the help text create a cluster', async (t) => {
     const names = ['a', 'b', 'c'];
     const machines = await Machines.create(t, names);
     const [, command = ''] = await helpsCommands();
@@ -67,7 +67,7 @@ describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
     await expectOneCluster(machines, members, 8888);
   });
 
-  it('forms a cluster using the commands from the manual', async (t) => {
+  it('the commands in the manual create a cluster', async (t) => {
     const machines = await Machines.create(t, NAMES);
     const members = NUMBERS.map((n) => machines.start(n - 1, manualsCommand(n)));
     await expectOneCluster(machines, members);
@@ -78,7 +78,7 @@ describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
     );
   });
 
-  it('suggests the correct flags when members accidentally listen on a loopback address', async (t) => {
+  it('the correct flags are suggested when members accidentally listen on a loopback address', async (t) => {
     const machines = await Machines.create(t, NAMES);
     const wrong = NAMES.map((_, at) => machines.start(at, listeningOnName(at)));
     const repeats = /"bound":\["127\.0\.1\.1:2379"\](?:[^]*?"warn".*waiting for 3 members){2}/;
@@ -92,7 +92,7 @@ describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
   });
 
   for (const [name, { typed, before, says, at = NUMBERS }] of Object.entries(MISTAKES)) {
-    it(`${says === undefined ? 'forms one cluster' : 'diagnoses the mistake'}: ${name}`, async (t) => {
+    it(`${says === undefined ? 'the members form one cluster' : 'a configuration mistake is reported'}: ${name}`, async (t) => {
       const machines = await Machines.create(t, NAMES);
       for (const n of NUMBERS) await machines.run(n - 1, before?.(n) ?? '');
       const members = NUMBERS.map((n) => machines.start(n - 1, typed(manualsCommand(n), n)));

@@ -37,7 +37,7 @@ test('the systemd unit allows writing to the documented audit log path', () => {
   assert.equal(path.posix.dirname(file), `/var/log/${setting('quorate.service', 'LogsDirectory')}`);
 });
 
-test('both services run as the user defined in sysusers.conf', () => {
+test('both systemd services run as the user defined in sysusers.conf', () => {
   const user = find('deploy/systemd/sysusers.conf', /^u (\S+)/m);
   for (const unit of ['quorate.service', 'quorate-verify.service']) assert.equal(setting(unit, 'User'), user);
 });

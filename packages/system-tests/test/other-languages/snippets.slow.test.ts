@@ -23,7 +23,9 @@ function snippet(language: Language, heading: string): string {
   return code;
 }
 
-describe('other languages', { skip: skipWithout('python3') || skipWithout('curl') || skipWithout('sh') }, () => {
+describe('clients in other languages', {
+  skip: skipWithout('python3') || skipWithout('curl') || skipWithout('sh'),
+}, () => {
   let cluster: ProcessCluster;
   let address: string;
   let store: ClientStore;
@@ -53,20 +55,20 @@ describe('other languages', { skip: skipWithout('python3') || skipWithout('curl'
   const contenders = async (): Promise<number> => (await store.kv.range({ prefix: 'report/' })).keyValues.length;
 
   for (const language of ['sh', 'python'] as const) {
-    it(`${language} writes and reads a key`, async () => {
+    it(`the ${language} example writes and reads a key`, async () => {
       await store.kv.delete('colour');
       assert.match(await run(language, 'Keys'), language === 'sh' ? /"value":"Ymx1ZQ=="/ : /^blue$/m);
       assert.equal(await valueOf('colour'), 'blue');
     });
 
-    it(`${language} uses a transaction to create a key only if it does not exist`, async () => {
+    it(`the ${language} example uses a transaction to create a key only if it does not exist`, async () => {
       await store.kv.delete('owner');
       assert.match(await run(language, 'Compare and set'), /true/i);
       assert.doesNotMatch(await run(language, 'Compare and set'), /true/i);
       assert.equal(await valueOf('owner'), 'billing');
     });
 
-    it(`${language} watches a prefix`, async (t) => {
+    it(`the ${language} example watches a prefix`, async (t) => {
       // The shell and its curl get a process group, so that both can be ended.
       const child = spawn(INTERPRETERS[language], argumentsOf(language, 'Follow changes'), { env, detached: true });
       t.after(() => process.kill(-Number(child.pid), 'SIGKILL'));
@@ -81,7 +83,7 @@ describe('other languages', { skip: skipWithout('python3') || skipWithout('curl'
       await waitUntil(() => output.includes('DELETE'));
     });
 
-    it(`${language} acquires a lock after a Node.js client releases it`, async () => {
+    it(`the ${language} example acquires a lock after a Node.js client releases it`, async () => {
       await store.kv.delete('report-state');
       const { ended } = await store.lock('report', async () => {
         const running = run(language, 'Mutual exclusion');
@@ -94,7 +96,7 @@ describe('other languages', { skip: skipWithout('python3') || skipWithout('curl'
       assert.deepEqual([await valueOf('report-state'), await contenders()], ['done', 0]);
     });
 
-    it(`${language} enqueues a job that a worker then completes`, async () => {
+    it(`the ${language} example enqueues a job that a worker then completes`, async () => {
       const mails = store.queue('mails');
       await mails.destroy();
       assert.deepEqual(await store.queues(), []);
@@ -111,7 +113,7 @@ describe('other languages', { skip: skipWithout('python3') || skipWithout('curl'
       assert.equal(await run('python', 'Add a job'), 'False\n');
     });
 
-    it(`${language} publishes messages without leaving keys behind`, async (t) => {
+    it(`the ${language} example publishes messages without leaving keys behind`, async (t) => {
       const messages: string[] = [];
       const subscription = await store
         .channel('orders')
@@ -145,7 +147,7 @@ print(call("kv/txn", {"compare": [fence]}).get("succeeded", False))`,
   });
 
   for (const name of Object.keys(CLIENTS)) {
-    it(`${name} can read, write and watch keys, but its locks are independent of the Node.js client's locks`, async () => {
+    it(`${name} can read, write and watch keys, but does not share locks with the Node.js client`, async () => {
       await store.kv.delete('/locks/report');
       const own = name === 'etcd3' ? { ...env, PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION: 'python' } : env;
       const output = await store.lock('report', () =>

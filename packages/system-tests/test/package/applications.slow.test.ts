@@ -62,14 +62,14 @@ test('testStore() works under the fake timers of Vitest, Sinon and node:test', a
   for (const file of ['sinon.js', 'node-test.js']) assert.equal(await application.node([file]), 'passed\n', file);
 });
 
-test("Keyv 5's official suite passes with the adapter", async (t) => {
+test('the Keyv adapter passes the official Keyv 5 test suite', async (t) => {
   const application = await installApplication(t, 'keyv');
   if (application === undefined) return;
   const patient = ['--testTimeout=60000', '--hookTimeout=60000'];
   assert.match(await application.node(['node_modules/vitest/vitest.mjs', 'run', ...patient]), /Tests +\d\d passed/);
 });
 
-test('the adapter works with Keyv 6, even alongside Keyv 5', async (t) => {
+test('the Keyv adapter works with Keyv 6, even if Keyv 5 is also installed', async (t) => {
   const application = await installApplication(t, 'keyv-6');
   if (application === undefined) return;
   assert.match(await application.node(['--test-reporter=tap', 'suite.js']), /^# pass 13$/m);
@@ -85,12 +85,12 @@ const BUILDS = [
   ['webpack', 'cjs'],
 ] as const;
 
-test('a program that uses every kind of store', async (t) => {
+test('an application that uses the package works with bundlers and alternative runtimes', async (t) => {
   const application = await installApplication(t, 'bundlers');
   if (application === undefined) return;
   for (const [bundler, format, ...mode] of BUILDS) {
     await t.test(
-      `runs without node_modules when bundled with ${[bundler, format, ...mode].join(' ')}`,
+      `the application runs without node_modules when bundled with ${[bundler, format, ...mode].join(' ')}`,
       async (build) => {
         const folder = mkdtempSync(path.join(tmpdir(), 'quorate-bundle-'));
         build.after(() => rmSync(folder, { recursive: true, force: true }));
@@ -103,7 +103,7 @@ test('a program that uses every kind of store', async (t) => {
     );
   }
   for (const [runtime, ...args] of [['deno', 'run', '--allow-all'], ['bun']] as const) {
-    await t.test(`runs on ${runtime}`, { skip: skipWithout(runtime) }, async () => {
+    await t.test(`the application runs on ${runtime}`, { skip: skipWithout(runtime) }, async () => {
       const env = { ...withServer, DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' };
       assert.equal(await run(runtime, [...args, 'tour.mjs'], application.folder, env), TOUR);
     });

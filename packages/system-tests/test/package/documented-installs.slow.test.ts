@@ -32,7 +32,7 @@ function documented(page: string, part: string, replacement = part): string {
 for (const { version, oldestNode, builds } of NPMS) {
   const skip = Number.parseInt(process.versions.node, 10) < oldestNode && `it needs Node.js ${oldestNode}`;
 
-  describe(`npm ${version}`, { skip }, () => {
+  describe(`installation with npm ${version}`, { skip }, () => {
     let folder = '';
     let archive = '';
     const at = (...names: readonly string[]): string => path.join(folder, ...names);
@@ -67,17 +67,17 @@ for (const { version, oldestNode, builds } of NPMS) {
     });
     after(() => rmSync(folder, { recursive: true, force: true }));
 
-    it('installs the package tarball from a clone of the repository', async () => {
+    it('the package tarball can be installed from a clone of the repository', async () => {
       await shell('clone', documented('README.md', '../my-app'));
       await assertWorks('my-app');
     });
 
-    it('installs the package tarball in a new project', async () => {
+    it('the package tarball can be installed in a new project', async () => {
       await shell('new', `npm init -y && ${documented('docs/start.md', 'PATH-OF-THE-ARCHIVE', `"${archive}"`)}`);
       await assertWorks('new');
     });
 
-    it('installs the package tarball and the AWS SDK globally for use with systemd', async () => {
+    it('the package tarball and the AWS SDK can be installed globally for use with systemd', async () => {
       for (const page of ['deploying', 'continuous-backup']) {
         await shell('clone/archives', documented(`docs/operating/${page}.md`, '/usr/local', `"${at('global')}"`));
       }
@@ -89,7 +89,7 @@ for (const { version, oldestNode, builds } of NPMS) {
       assert.equal(await shell('global', 'node sdk.cjs'), 'function\n');
     });
 
-    it('installs from a git URL', async (t) => {
+    it('the package can be installed from a git URL', async (t) => {
       assert.equal(documented('docs/start.md', GIT_URL), documented('README.md', GIT_URL));
       if (!existsSync(path.join(ROOT, '.git'))) return t.skip('this is not a git repository');
       const { href } = pathToFileURL(builds ? ROOT : await commitArchive());

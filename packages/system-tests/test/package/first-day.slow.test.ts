@@ -219,12 +219,12 @@ async function operate(day: TestContext, client: { readonly connect: typeof conn
   });
 }
 
-test('the installed package', async (t) => {
+test('the installed package works as a library, a command-line tool and a server', async (t) => {
   project = process.env['FIRST_DAY_PROJECT'] ?? (await installApplication(t, 'first-day'))?.folder ?? '';
   if (project === '') return;
   const library = (await import(pathToFileURL(installed('index')).href)) as { open: typeof open };
   const client = (await import(pathToFileURL(installed('client')).href)) as { connect: typeof connect };
-  await t.test('works as an embedded library', (day) => embed(day, library));
-  await t.test('works as a command-line tool', (day) => useCommands(day, client));
-  await t.test('works as a server', (day) => operate(day, client));
+  await t.test('the package works as an embedded library', (day) => embed(day, library));
+  await t.test('the package works as a command-line tool', (day) => useCommands(day, client));
+  await t.test('the package works as a server', (day) => operate(day, client));
 });

@@ -219,7 +219,7 @@ test('importing the package does not load dependencies, the CLI or the etcd serv
   assert.deepEqual(['MemberStore', 'EtcdEndpoint', 'programOf'].map(defines), [true, false, false]);
 });
 
-test('the installed client works against a three-member cluster of installed servers', async () => {
+test('the client and a three-member cluster work together when run from the installed package', async () => {
   const cluster = await ProcessCluster.start({
     size: 3,
     command: () => [process.execPath, program('user', 'quorate'), 'serve'],
@@ -317,7 +317,7 @@ test('the type declarations accept correct uses of each recipe and reject incorr
   assert.equal(errorsOfFormerCompiler(file, [...options, '--module', 'commonjs', '--moduleResolution', 'node10']), '');
 });
 
-test('code that exports the result of any public API call compiles with the "tsc --init" defaults', async (t) => {
+test('a TypeScript project with default settings can export the result of any public API call', async (t) => {
   // The adapters' types need their libraries, which the other tests must not find.
   symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'));
   t.after(() => rmSync(path.join(folder, 'node_modules'), { recursive: true }));

@@ -19,7 +19,7 @@ function changed(script: string): string {
   return plain;
 }
 
-test('rewriting private class members preserves behaviour and leaves strings unchanged', () => {
+test('transpiling private class members preserves behaviour and leaves string literals unchanged', () => {
   const plain = changed(`class A {
     static #count = 1;
     #given;
@@ -33,7 +33,7 @@ test('rewriting private class members preserves behaviour and leaves strings unc
   assert.deepEqual(plain.match(/#\w+/g), ['#given']);
 });
 
-test('a rewritten private member does not collide with public, superclass or subclass members', () => {
+test('transpiled private class members do not collide with public, superclass or subclass members', () => {
   const plain = changed(`class A { #x = 1; x = 2; a() { return this.#x; } }
   class B extends A { #x = 3; b() { return this.#x; } }
   class C extends B { #x = 4; c() { return this.#x; } }
@@ -42,6 +42,6 @@ test('a rewritten private member does not collide with public, superclass or sub
   assert.doesNotMatch(plain, /#/);
 });
 
-test('a rewritten "#field in object" check is true only for instances of the class', () => {
+test('a transpiled "#field in object" check is true only for instances of the class', () => {
   changed('class A { #x; static has(a) { return #x in a; } } [A.has(new A()), A.has({ $x: 1 })].join()');
 });

@@ -11,7 +11,7 @@ import { pathToFileURL } from 'node:url';
 import { ProcessCluster, STEADY_ENV } from '@quorate/testkit';
 import { expectStatus, shortLivedCommand } from './support.js';
 
-it('three members recover a backed-up write after losing every disk', async (t) => {
+it('a three-member cluster recovers its data from a backup after losing every disk', async (t) => {
   const bucket = mkdtempSync(path.join(tmpdir(), 'quorate-bucket-'));
   const env = {
     ...STEADY_ENV,

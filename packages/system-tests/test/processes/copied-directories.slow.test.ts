@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test';
 import { freePorts, type ProcessCluster, ProcessMember, STEADY_ENV } from '@quorate/testkit';
 import { expectStatus, forSeconds, serveCommand, startCluster } from './support.js';
 
-describe('a copy of a data directory', () => {
+describe('copied data directories', () => {
   let cluster: ProcessCluster;
   let member: ProcessMember;
   let copy: string;
@@ -33,7 +33,7 @@ describe('a copy of a data directory', () => {
     expectStatus(answer, 201);
   }
 
-  it('is rejected at startup if it lacks writes that the member has acknowledged', async () => {
+  it('a member refuses to start from an outdated copy of its data directory', async () => {
     for (const key of ['a', 'b', 'c']) await put(key);
     await cluster.waitConverged();
     await member.kill('SIGTERM');
@@ -54,7 +54,7 @@ describe('a copy of a data directory', () => {
     expectStatus(await member.call({ method: 'GET', path: '/key/c' }), 200);
   });
 
-  it('is rejected at startup even if the original member is briefly unresponsive', async () => {
+  it('a duplicate of a running member refuses to start, even if the original is briefly unresponsive', async () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);
     const [address, peerAddress] = [`127.0.0.1:${httpPort}`, `127.0.0.1:${peerPort}`];

@@ -11,7 +11,7 @@ const CONTAINER = ['unshare', '-r', '--kill-child=KILL', '-pf', '--mount-proc'];
 const containerSkip =
   spawnSync(CONTAINER[0] as string, [...CONTAINER.slice(1), 'true']).status === 0 ? false : 'no namespaces here';
 
-describe('a data directory', () => {
+describe('data directory locking', () => {
   let cluster: ProcessCluster;
   const others: ProcessMember[] = [];
   before(async () => {
@@ -52,7 +52,7 @@ describe('a data directory', () => {
     return member;
   }
 
-  it('cannot be opened by a second process while it is in use', async () => {
+  it('a second process cannot open a data directory that is in use', async () => {
     const second = await intruder('node1');
     second.start();
     const exit = await second.waitExit();
@@ -63,7 +63,7 @@ describe('a data directory', () => {
     expectStatus(await owner.call({ method: 'PUT', path: '/key/a', body: { value: 'b' } }), 201);
   });
 
-  it('cannot be opened from another container while it is in use', { skip: containerSkip }, async () => {
+  it('another container cannot open a data directory that is in use', { skip: containerSkip }, async () => {
     const second = await intruder('node1', CONTAINER);
     second.start();
     const exit = await second.waitExit();
@@ -71,7 +71,7 @@ describe('a data directory', () => {
     assert.match(second.logText(10), /in use|locked/);
   });
 
-  it('can be reopened after kill -9, but only under the same member name', async () => {
+  it('after kill -9, a data directory can be reopened only under the same member name', async () => {
     const owner = cluster.member('node1');
     await owner.kill('SIGKILL');
     const stranger = await intruder('stranger');

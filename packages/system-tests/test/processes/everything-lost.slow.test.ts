@@ -47,7 +47,7 @@ for (let uploaded = 0; ; await new Promise((resolve) => setTimeout(resolve, 20))
   if (count > uploaded) console.log('uploaded', (uploaded = count));
 }`;
 
-describe('after the loss of every disk', { skip: SKIP_WITHOUT_S3 }, () => {
+describe('recovery after losing every disk', { skip: SKIP_WITHOUT_S3 }, () => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-everything-lost-'));
   const keyFile = path.join(root, 'backup.key');
   let server: S3Server;
@@ -68,7 +68,7 @@ describe('after the loss of every disk', { skip: SKIP_WITHOUT_S3 }, () => {
     QUORATE_RESTORE: 'if-empty',
   });
 
-  it('three members with TLS and authentication recover writes, leases and queues, and resume backups', async (t) => {
+  it('a cluster with TLS and authentication restores its data and resumes backups', async (t) => {
     const tlsDir = path.join(root, 'tls');
     await quorate(['certificates', 'node1', 'node2', 'node3', '--client', 'anna', '--dir', tlsDir]);
     const security = { QUORATE_TLS_DIR: tlsDir, QUORATE_ROOT_CERTIFICATE: 'true' };
@@ -154,7 +154,7 @@ describe('after the loss of every disk', { skip: SKIP_WITHOUT_S3 }, () => {
     assert.ok((JSON.parse(verified.out) as { to: { revision: number } }).to.revision >= revision, verified.err);
   });
 
-  it('an embedded member recovers writes, users, leases and queues, and resumes backups', async (t) => {
+  it('an embedded member restores its data and resumes backups', async (t) => {
     const backup = { url: server.url('embedded'), keyFile, intervalMs: 200, s3: server.s3 };
     const options = { dir: path.join(root, 'embedded'), backup, restore: 'if-empty' } as const;
     const library = import.meta.resolve('@quorate/replica');

@@ -7,7 +7,7 @@ import { expectStatus, shortLivedCommand } from './support.js';
 
 const SETTINGS = { ...STEADY_ENV, QUORATE_EXPECT: '3', SERVICE_RAFT_LEADER: 'false' };
 
-describe('members started with QUORATE_EXPECT=3', () => {
+describe('bootstrap with QUORATE_EXPECT=3', () => {
   let cluster: ProcessCluster;
   before(async () => {
     cluster = await Cluster.create({ size: 3, command: shortLivedCommand, env: SETTINGS });
@@ -16,7 +16,7 @@ describe('members started with QUORATE_EXPECT=3', () => {
     await cluster?.stop();
   });
 
-  it('wait for each other and bootstrap a cluster together', async () => {
+  it('the members wait for each other and then form one cluster', async () => {
     const [first, second, third] = cluster.members;
     first?.start();
     second?.start();
@@ -29,7 +29,7 @@ describe('members started with QUORATE_EXPECT=3', () => {
     expectStatus(write, 201);
   });
 
-  it('do not form a new cluster when a wiped member restarts before its peers', async () => {
+  it('a wiped member that restarts before its peers does not form a new cluster', async () => {
     const clusterId = (await cluster.member('node1').status())?.clusterId;
     const member = cluster.member('node1');
     await Promise.all(cluster.members.map((each) => each.kill('SIGKILL')));
@@ -43,7 +43,7 @@ describe('members started with QUORATE_EXPECT=3', () => {
     assert.equal(read.kind === 'answer' && read.body, '{ "a" : "kept" }');
   });
 
-  it('bootstrap a new cluster when all three initial members are wiped', async () => {
+  it('a new cluster is formed after all three initial members are wiped', async () => {
     const founders = [...cluster.members];
     const former = await cluster.addMember({ env: SETTINGS });
     former.start();

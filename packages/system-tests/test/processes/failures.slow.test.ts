@@ -21,7 +21,7 @@ const BULK_KEYS = 32;
 /** A request counts as hung after this time. A graceful shutdown never takes this long. */
 const HANGS_MS = 15_000;
 
-describe('three members', () => {
+describe('failures in a three-member cluster', () => {
   let cluster: ProcessCluster;
   before(async () => {
     cluster = await startCluster({
@@ -37,7 +37,7 @@ describe('three members', () => {
   after(() => cluster?.stop());
   beforeEach(() => bringAllBack(cluster));
 
-  it('accept writes again soon after the leader is killed', async (t) => {
+  it('writes succeed again soon after the leader is killed', async (t) => {
     await underLoad(cluster, async (workload) => {
       const leader = await cluster.leader();
       const killedAtMs = performance.now();
@@ -54,7 +54,7 @@ describe('three members', () => {
     });
   });
 
-  it('answer every request while the leader shuts down gracefully', async () => {
+  it('every request is answered during a graceful shutdown of the leader', async () => {
     const workload = await underLoad(
       cluster,
       async (load) => {
@@ -68,7 +68,7 @@ describe('three members', () => {
     expectNoneLost(workload);
   });
 
-  it('serve no stale reads when a paused leader resumes', async () => {
+  it('a paused leader serves no stale reads after it resumes', async () => {
     await underLoad(cluster, async (workload) => {
       const paused = await cluster.leader();
       const put = { method: 'PUT', path: '/key/paused' } as const;
@@ -99,7 +99,7 @@ describe('three members', () => {
     });
   });
 
-  it('apply each write exactly once when the follower that received it is paused for several seconds', async () => {
+  it('a write sent to a follower is applied exactly once even if the follower pauses for several seconds', async () => {
     const follower = await cluster.follower();
     const create = async (key: string): Promise<number> => {
       const call = { method: 'POST', path: '/key', timeoutMs: 60_000 } as const;
@@ -119,7 +119,7 @@ describe('three members', () => {
     for (const key of keys) assert.equal(await create(key), 409);
   });
 
-  it('keep every acknowledged write when the whole cluster is killed and restarted', async () => {
+  it('no acknowledged write is lost when all members are killed and restarted', async () => {
     await underLoad(cluster, async () => {
       const [founder, second] = cluster.members as [ProcessMember, ProcessMember];
       const { clusterId } = await statusOf(founder);
@@ -135,7 +135,7 @@ describe('three members', () => {
     });
   });
 
-  it('use a snapshot to catch up a follower that is far behind or has been wiped', async () => {
+  it('a lagging or wiped follower catches up from a snapshot', async () => {
     await underLoad(cluster, async () => {
       const away = await cluster.follower();
       const { lastIndex } = await statusOf(away);

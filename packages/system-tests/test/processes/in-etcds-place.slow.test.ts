@@ -37,7 +37,7 @@ function get(address: string, target: string): ReturnType<typeof httpCall> {
 }
 
 describe('quorate-etcd', () => {
-  it('bootstraps with two of three members and lets the third member join later', () =>
+  it('forms a cluster when two of three members are up, and the third member can join later', () =>
     withMembers(3, async ({ members }) => {
       const [first, second, third] = members as [ProcessMember, ProcessMember, ProcessMember];
       first.start();

@@ -22,7 +22,7 @@ function skipUnless(isPossible: boolean, [program = '', ...words]: readonly stri
 const OWN_NETWORK = within('-rn', 'ip link set lo up');
 const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'));
 
-describe('a member listens', () => {
+describe('listen addresses', () => {
   let folder: string;
   let ports: readonly number[];
   let member: ProcessMember | undefined;
@@ -50,7 +50,7 @@ describe('a member listens', () => {
   }
 
   const twoAddresses = within('-rm', 'mount --bind "$HOSTS" /etc/hosts');
-  it('on both the IPv4 and IPv6 addresses of localhost', {
+  it('a member bound to localhost listens on both IPv4 and IPv6', {
     skip: skipUnless(hasIpv6, within('-rm', 'true')),
   }, async () => {
     const [clientPort = 0, peerPort = 0] = ports;
@@ -73,7 +73,9 @@ describe('a member listens', () => {
     await both.kill('SIGTERM');
   });
 
-  it('on all interfaces if the address has no host', { skip: skipUnless(true, OWN_NETWORK) }, async () => {
+  it('a member listens on all interfaces if its address does not specify a host', {
+    skip: skipUnless(true, OWN_NETWORK),
+  }, async () => {
     const [, , httpPort = 0, peerPort = 0] = ports;
     const every = start('node1', httpPort, [...OWN_NETWORK, ...serveCommand()], {
       SERVER_ADDRESS: `:${httpPort}`,

@@ -41,7 +41,7 @@ const ANONYMOUS_CALLS: readonly RouteCall[] = [
 ];
 const ANONYMOUS_ROWS = ['Range, serializable', 'Put', 'Watch', 'Snapshot', 'Hash', 'UserList'].map(rowOf);
 
-describe('a restarted member', () => {
+describe('authentication on a restarted member', () => {
   let cluster: ProcessCluster;
   let others: readonly [ProcessMember, ProcessMember];
   let laggard: ProcessMember;
@@ -68,7 +68,7 @@ describe('a restarted member', () => {
     await Promise.all(cluster.members.map((member) => member.waitReady()));
   }
 
-  it('rejects anonymous requests if authentication was enabled while it was down', async (t) => {
+  it('anonymous requests are rejected if authentication was enabled while the member was down', async (t) => {
     const { auth, kv } = clientOf(t, laggard);
     for (const user of ['root', 'anna']) {
       await auth.addUser(user, PASSWORD);
@@ -91,7 +91,7 @@ describe('a restarted member', () => {
     for (const answer of await ask()) assert.match(String(answer), /^401$|user name is empty$/u);
   });
 
-  it('serves only status and backup requests from root while it has no quorum', async (t) => {
+  it('without a quorum, root can get the status and take a backup but cannot read keys', async (t) => {
     await laggard.kill('SIGTERM');
     await restartAlone();
     const root = new ProtocolClients(t, { address: laggard.address, token: await tokenOf(t, laggard, 'root') });
@@ -106,7 +106,7 @@ describe('a restarted member', () => {
     await reunite();
   });
 
-  it('does not let a deleted administrator remove a member', async (t) => {
+  it('an administrator who was deleted during the downtime cannot change the cluster membership', async (t) => {
     const anna = new ProtocolClients(t, { address: laggard.address, token: await tokenOf(t, laggard, 'anna') });
     await laggard.kill('SIGTERM');
     const root = clientOf(t, others[0], 'root');

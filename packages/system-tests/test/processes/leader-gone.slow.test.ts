@@ -10,7 +10,7 @@ import { ProcessCluster, type ProcessMember, TestCa } from '@quorate/testkit';
 import { Link } from '@quorate/testkit/servers/link';
 import { shortLivedCommand, statusOf } from './support.js';
 
-it('followers detect a killed leader before the election timeout, but tolerate connection resets', async (t) => {
+it('a killed leader triggers an early election, but a connection reset does not', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('member', 'server');
   const env = {

@@ -41,7 +41,7 @@ it('a wiped member that bootstrapped a new cluster stops reporting ready when it
   }
 });
 
-it('a wiped member without join addresses rejects requests while its old peers try to connect to it', async () => {
+it('a wiped member that formed a new cluster rejects requests while its old peers are contacting it', async () => {
   const cluster = await startCluster({ size: 3 });
   try {
     const founder = cluster.member('node1');

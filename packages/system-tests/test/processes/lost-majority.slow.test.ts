@@ -13,7 +13,7 @@ import { expectStatus, serveCommand, startCluster } from './support.js';
 
 const run = promisify(execFile);
 
-describe('the last survivor of three members', () => {
+describe('recovery after losing two of three members', () => {
   let cluster: ProcessCluster;
   let survivor: ProcessMember;
   let successor: ProcessMember | undefined;
@@ -65,7 +65,7 @@ describe('the last survivor of three members', () => {
     expectStatus(await joining.call({ method: 'GET', path: '/key/b' }), 200);
   }
 
-  it('provides a backup that can be restored as a new cluster', async () => {
+  it('a backup taken from the surviving member can be restored as a new cluster', async () => {
     await survivor.waitLog(/no leader: .*docs\/operating\/emergencies\/lost-majority\.md/);
     const put = await quorate(['put', 'c', 'x', '--timeout', '3s', '-e', survivor.address]);
     assert.equal(put.code, 4, put.err);
@@ -85,7 +85,7 @@ describe('the last survivor of three members', () => {
     await goesOn(startAgain(folder, '--service-raft-store-dir', folder));
   });
 
-  it('can be forced to continue as a single-member cluster', async () => {
+  it('the surviving member can be forced to continue as a single-member cluster', async () => {
     const before = new Date().toISOString();
     await goesOn(startAgain(survivor.dataDirectory, '--force-new-cluster'));
     // The lost members may have committed writes that the survivor has never seen.

@@ -14,7 +14,7 @@ import {
   writesGoOn,
 } from './support.js';
 
-describe('a cluster of three', () => {
+describe('membership changes', () => {
   let cluster: ProcessCluster;
   before(async () => {
     cluster = await startCluster({ size: 3, env: STEADY_ENV });
@@ -22,7 +22,7 @@ describe('a cluster of three', () => {
   after(() => cluster?.stop());
   beforeEach(() => bringAllBack(cluster));
 
-  it("rejects a membership change that would break quorum, using etcd's error message", async () => {
+  it('a change that would break quorum is rejected with the same error as in etcd', async () => {
     const leader = await cluster.leader();
     const [lost, left] = cluster.members.filter((member) => member !== leader) as [ProcessMember, ProcessMember];
     await lost.kill('SIGKILL');
@@ -34,19 +34,19 @@ describe('a cluster of three', () => {
     assert.equal(await refusal(leader, 'remove', { ID: '4711' }), 'etcdserver: member not found');
   });
 
-  it('replaces a follower that is wiped and restarted immediately', async () => {
+  it('a follower that is wiped and immediately restarted rejoins the cluster', async () => {
     await underLoad(cluster, async () => {
       await wipeAndReturn(cluster, await cluster.follower(), () => Promise.resolve());
     });
   });
 
-  it('lets the original bootstrap member rejoin after its disk is wiped', async () => {
+  it('the member that bootstrapped the cluster can rejoin after its disk is wiped', async () => {
     await underLoad(cluster, async (workload) => {
       await wipeAndReturn(cluster, cluster.member('node1'), () => writesGoOn(cluster, workload));
     });
   });
 
-  it('adds a new member as a learner when /register-follower is called on a follower', async () => {
+  it('a /register-follower request sent to a follower adds the new member as a learner', async () => {
     await underLoad(cluster, async (workload) => {
       const follower = await cluster.follower();
       const fourth = await cluster.addMember({ env: { SERVICE_RAFT_JOIN_ADDR: follower.address } });
@@ -73,7 +73,7 @@ describe('a cluster of three', () => {
     });
   });
 
-  it('keeps working after a dead member is removed', async () => {
+  it('the cluster keeps working after a dead member is removed', async () => {
     await underLoad(cluster, async (workload) => {
       const dead = await cluster.follower();
       await dead.kill('SIGKILL');
@@ -89,7 +89,7 @@ describe('a cluster of three', () => {
     });
   });
 
-  it('returns success when the leader is asked to remove itself', async () => {
+  it('the leader can remove itself from the cluster', async () => {
     const leader = await cluster.leader();
     expectStatus(await removeMember(leader, leader.name), 200);
     await leader.waitExit();
@@ -98,7 +98,7 @@ describe('a cluster of three', () => {
   });
 });
 
-it('a single-member cluster refuses to remove its only member, and stays writable when a voter is added', async () => {
+it('a single-member cluster stays writable after requests to remove its member or add an unreachable voter', async () => {
   const cluster = await startCluster({ size: 1 });
   try {
     const only = await cluster.leader();

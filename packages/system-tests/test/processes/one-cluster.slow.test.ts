@@ -15,7 +15,7 @@ function configure(member: ProcessMember, lines: string): void {
   appendFileSync(`${member.dataDirectory}.env`, lines);
 }
 
-it('[M9] initial members that were removed with rejoin=true do not bootstrap a second cluster on restart', async (t) => {
+it('[M9] members removed with "?rejoin=true" do not bootstrap a second cluster when they restart', async (t) => {
   const env = { ...STEADY_ENV, QUORATE_EXPECT: '2', SERVICE_RAFT_LEADER: 'false', QUORATE_REJOIN: 'true' };
   const cluster = await startCluster({ size: 2, env });
   t.after(() => cluster.stop());

@@ -30,7 +30,7 @@ fs.fsync = function held(...call) {
 };
 require('node:module').syncBuiltinESMExports();`;
 
-describe('a cluster with monitoring and auditing', () => {
+describe('monitoring and administration', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-operators-'));
   const inFolder = (name: string): string => path.join(folder, name);
   let cluster: ProcessCluster;
@@ -92,7 +92,7 @@ describe('a cluster with monitoring and auditing', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('logs slow requests on every protocol without revealing stored values', async () => {
+  it('slow requests are logged for every protocol without revealing stored values', async () => {
     await change('QUORATE_SLOW_REQUEST=200ms');
     const position = leader.logPosition;
     follower.pause();
@@ -135,7 +135,7 @@ describe('a cluster with monitoring and auditing', () => {
     assert.doesNotMatch(leader.logLines().join(), new RegExp(`${VALUE}|method=Lock`));
   });
 
-  it('can restrict a role to taking backups or to monitoring', async () => {
+  it('the "backup" and "monitor" permissions can be granted separately', async () => {
     const file = inFolder('backup');
     assert.match((await run('anna', 'top')).err, /permission denied: top requires .* monitor/);
     await run('root', 'role', 'grant-permission', 'backup', 'monitor');
@@ -161,7 +161,7 @@ describe('a cluster with monitoring and auditing', () => {
     assert.ok(statSync(`${file}.db`).size > 0);
   });
 
-  it('shows the load of every member in "quorate top"', async () => {
+  it('"quorate top" shows the load on every member', async () => {
     const during = async (...argv: readonly string[]): Promise<string> => {
       const state = { isOver: false };
       const ran = run('root', 'top', '--interval', '300ms', ...argv).finally(() => (state.isOver = true));
@@ -181,7 +181,7 @@ describe('a cluster with monitoring and auditing', () => {
     assert.match(await http(leader, 'GET', '/cluster/top?seconds=60'), /^400 .*from 0.1 to 10/s);
   });
 
-  it('reloads its quota, limits and audit log settings without a restart', async () => {
+  it('the quota, limits and audit log settings can be reloaded without a restart', async () => {
     const large = 'x'.repeat(95_000);
     await change('QUORATE_QUOTA=50000');
     await assert.rejects(put('large', large), /database space exceeded/);
@@ -214,7 +214,7 @@ describe('a cluster with monitoring and auditing', () => {
     assert.doesNotMatch(lines(), /unaudited/);
   });
 
-  it("reports an idle follower as not ready while the follower's disk hangs", async () => {
+  it('an idle follower stops reporting ready while its disk is unresponsive', async () => {
     const hang = inFolder(String(follower.pid));
     const position = follower.logPosition;
     writeFileSync(hang, '');

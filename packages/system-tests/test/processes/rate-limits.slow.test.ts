@@ -57,10 +57,10 @@ async function requestsAt(address: string): Promise<number> {
   );
 }
 
-test('a server running the current release', async (t) => {
+test('rate limits work on a server running the current release', async (t) => {
   const { old, ours, address } = await serve(t, 'present');
 
-  await t.test('receives exactly one request per rate limit check', async () => {
+  await t.test('each rate limit check sends exactly one request', async () => {
     await allowedOf([ours], 1, 'first', 1);
     for (const count of [1, 10, 300]) {
       const before = await requestsAt(address);
@@ -69,7 +69,7 @@ test('a server running the current release', async (t) => {
     }
   });
 
-  await t.test('enforces one shared rate limit across old and new clients', async () => {
+  await t.test('old and new clients share one rate limit', async () => {
     for (const [name, first, second] of [
       ['old', old, ours],
       ['ours', ours, old],

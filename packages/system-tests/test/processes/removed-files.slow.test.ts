@@ -46,7 +46,7 @@ async function runAdvice(message: string): Promise<void> {
 }
 
 for (const first of ['lock-', 'wal', 'identity']) {
-  test(`a single member prints a working restore command if its files are deleted, starting with ${first}*`, async (t) => {
+  test(`a member prints a working restore command when its files are deleted (${first}* deleted first)`, async (t) => {
     const cluster = await startCluster({ size: 1 });
     t.after(() => cluster.stop());
     await underLoad(cluster, async () => {

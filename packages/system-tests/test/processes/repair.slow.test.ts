@@ -17,7 +17,7 @@ const VALUE = 'a value that is easy to find';
 const WRITE_PAUSE_MS = 250;
 const FLIPPING = [...SHORT_LIVED_NODE, fileURLToPath(new URL('flipping-quorate.js', import.meta.url)), 'serve'];
 
-describe('a member with a flipped bit', () => {
+describe('repair of corrupted data', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-flipped-'));
   const dir = path.join(folder, 'certificates');
   const clients = new Map<string, Client>();
@@ -91,7 +91,7 @@ describe('a member with a flipped bit', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('replaces the damaged file with a snapshot if the corruption occurs while it is running', async () => {
+  it('a running member replaces a corrupted log file with a snapshot', async () => {
     const member = cluster.member('node3');
     const ids = await voters();
     // A follower serves a value before its own disk has it.
@@ -104,7 +104,7 @@ describe('a member with a flipped bit', () => {
     assert.deepEqual(await voters(), ids);
   });
 
-  it('rejoins as a learner if the corruption occurs while it is stopped', async () => {
+  it('a member that finds its log corrupted at startup rejoins the cluster as a new member', async () => {
     const member = cluster.member('node2');
     const formerId = (await voters()).get('node2');
     await member.kill('SIGKILL');
@@ -115,7 +115,7 @@ describe('a member with a flipped bit', () => {
     await hasEverything(member);
   });
 
-  it('is repaired without a process restart if the corruption is in memory', async () => {
+  it('corruption in memory is repaired without restarting the process', async () => {
     const member = cluster.member('node1');
     const pid = member.pid ?? assert.fail('node1 has stopped');
     const formerId = (await voters()).get('node1');

@@ -32,7 +32,7 @@ const FORBIDDEN = [
 const hasReloaded = (member: ProcessMember): boolean =>
   member.logLines().filter((line) => line.includes('certificates-changed')).length >= 2;
 
-describe('a cluster that has security enabled from its first start', () => {
+describe('cluster lifecycle with security enabled', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-secure-life-'));
   const dir = path.join(folder, 'certificates');
   const file = (name: string): Buffer => readFileSync(path.join(dir, name));
@@ -140,7 +140,7 @@ describe('a cluster that has security enabled from its first start', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('accepts requests from root immediately after becoming ready', async () => {
+  it('the root user can send requests as soon as the cluster is ready', async () => {
     await start(...cluster.members);
     const { auth, kv } = clientOf(cluster.members);
     await kv.put('secret', 'only for root');
@@ -152,7 +152,7 @@ describe('a cluster that has security enabled from its first start', () => {
     await isSound('node1', 'node2', 'node3');
   });
 
-  it('readmits a member whose disk was wiped', async () => {
+  it('a member can rejoin after its disk is wiped', async () => {
     const member = cluster.member('node2');
     await member.kill();
     member.wipe();
@@ -160,12 +160,12 @@ describe('a cluster that has security enabled from its first start', () => {
     await isSound('node1', 'node2', 'node3');
   });
 
-  it('grows to five members', async () => {
+  it('the cluster can be scaled up to five members', async () => {
     await start(await cluster.addMember(), await cluster.addMember());
     await isSound('node1', 'node2', 'node3', 'node4', 'node5');
   });
 
-  it('disconnects a member with a revoked certificate and accepts a replacement', async () => {
+  it('a member whose certificate is revoked is disconnected and can be replaced', async () => {
     const revoked = cluster.member('node5');
     const atRevoked = clientOf([revoked]);
     await atRevoked.kv.get('secret');
@@ -184,7 +184,7 @@ describe('a cluster that has security enabled from its first start', () => {
     await isSound('node1', 'node2', 'node3', 'node4', 'node6');
   });
 
-  it('shrinks to one member', async () => {
+  it('the cluster can be scaled down to one member', async () => {
     for (const name of ['node6', 'node4', 'node3', 'node2']) {
       await command('member', 'remove', name);
       await cluster.member(name).waitExit();
@@ -193,7 +193,7 @@ describe('a cluster that has security enabled from its first start', () => {
     await isSound('node1');
   });
 
-  it('keeps its keys and users when restored from a backup', async () => {
+  it('restoring from a backup preserves keys and users', async () => {
     const [first, second, third] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     const backup = path.join(folder, 'backup.db');
     await writer.stop();

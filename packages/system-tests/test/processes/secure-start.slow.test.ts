@@ -21,7 +21,7 @@ async function lone(t: TestContext, env: Record<string, string>): Promise<Proces
   return member;
 }
 
-it('two commands set up a member with TLS and certificate-only login for root', async (t) => {
+it('TLS and certificate authentication for root can be set up with two commands', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));
   t.after(() => rmSync(dir, { recursive: true }));
   await quorate(['certificates', 'node1', '--client', 'anna', '--dir', dir]);
@@ -81,7 +81,7 @@ const warned = async (address: string, { isEnabled = false, requireCertificates 
   return warnings.flat();
 };
 
-it('a member warns about a port only if other machines can reach it without credentials', async () => {
+it('a member warns about an unauthenticated port only if the port is reachable from other machines', async () => {
   for (const open of [':2379', '0.0.0.0:2379', '[::]:2379', '127.example.org:2379']) {
     assert.deepEqual(await warned(open), [open]);
   }
@@ -90,12 +90,12 @@ it('a member warns about a port only if other machines can reach it without cred
   assert.deepEqual(await warned(':2379', { requireCertificates: true }), []);
 });
 
-for (const [whose, commonName, outcome] of [
-  ['a new CA is authenticated as root', undefined, /^root\n$/],
+for (const [whose, identity, commonName, outcome] of [
+  ['a new CA', 'root', undefined, /^root\n$/],
   // Several programs may share a client.crt from release 0.3.0, so it must not grant root.
-  ['a CA from release 0.3.0 is anonymous', 'Quorate CA', /user name is empty/],
+  ['a CA from release 0.3.0', 'anonymous', 'Quorate CA', /user name is empty/],
 ] as const) {
-  it(`a client that presents only a client.crt issued by ${whose}`, async (t) => {
+  it(`a client is treated as ${identity} if its client.crt was issued by ${whose}`, async (t) => {
     const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));
     t.after(() => rmSync(dir, { recursive: true }));
     if (commonName !== undefined) {

@@ -14,7 +14,7 @@ const SYNC_MS = 1_100;
 const SLOW_MS = process.env['NIGHTLY'] === 'true' ? 60_000 : 16_000;
 const ELECTION_MS_MAX = 180_000;
 
-describe('when every disk sync takes 1.1 s', { skip: withoutSlowSyncs(), concurrency: true }, () => {
+describe('slow disks (1.1 s per sync)', { skip: withoutSlowSyncs(), concurrency: true }, () => {
   for (const size of [1, 3]) {
     it(`a ${size}-member cluster serves every request without losing its leader or any lock`, async (t) => {
       const syncs = new SlowSyncs();

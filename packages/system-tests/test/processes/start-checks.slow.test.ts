@@ -76,7 +76,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     assert.match((await start('data')).text, READY);
   });
 
-  test(`${program} starts empty with a warning if its data directory was deleted during shutdown`, async (t) => {
+  test(`${program} warns and starts with an empty store if its data directory was deleted during shutdown`, async (t) => {
     const { cwd, start } = await machine(t, program);
     const { child, ended } = await start('data');
     // The server is frozen, so that it cannot exit before its directory is gone.
@@ -102,7 +102,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
   });
 }
 
-test('a member refuses to take part in bootstrap while a backup of its deleted data directory exists', async (t) => {
+test('a member refuses to bootstrap a cluster if a backup of its deleted data directory exists', async (t) => {
   const { cwd, start } = await machine(t, 'quorate-etcd');
   writeFileSync(path.join(cwd, 'data.rescued-1-1.db'), '');
   const [a, b, c] = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
@@ -124,7 +124,7 @@ test('open(), "snapshot restore" and --tls-auto reject a data directory with an 
   assert.match((await run([...shortLived('quorate'), 'snapshot', 'restore', 'a.db', '--data-dir=~/data'])).text, TILDE);
 });
 
-test('a restore from the bucket proceeds with a warning if a local emergency backup has no newer data', async (t) => {
+test('restoring from a bucket succeeds with a warning if the local emergency backup is not newer', async (t) => {
   const { cwd, address, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, 'bucket'));
   const url = `file://${cwd}/bucket`;
@@ -140,7 +140,7 @@ test('a restore from the bucket proceeds with a warning if a local emergency bac
   assert.equal((await quorate(['get', 'order', '-e', address])).out.trim(), 'paid');
 });
 
-test('a restore from the bucket is refused while a local emergency backup has newer data', async (t) => {
+test('restoring from a bucket is refused if the local emergency backup contains newer data', async (t) => {
   const { cwd, address, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, 'bucket'));
   const flags = [`--backup-url=file://${cwd}/bucket`, '--restore=if-empty'];

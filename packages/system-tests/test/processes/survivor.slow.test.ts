@@ -14,9 +14,9 @@ const KEYS = 10;
 
 const keysOf = ({ out }: CliResult): number => (JSON.parse(out) as { readonly keys: number }).keys;
 
-describe('the surviving member after quorum loss', { concurrency: true }, () => {
+describe('backups after quorum loss', { concurrency: true }, () => {
   for (const mode of PROCESS_MODES) {
-    test(`can be backed up with "snapshot save --stale" (${mode.name})`, async (t) => {
+    test(`"snapshot save --stale" backs up the surviving member (${mode.name})`, async (t) => {
       const servers = await mode.startServers({ members: 3 });
       t.after(() => servers.stop());
       const endpoint = servers.endpoints[2] ?? '';

@@ -14,7 +14,7 @@ const create = (at: ProcessMember, key: string) =>
 const read = (at: ProcessMember, key: string) => respond(at, { method: 'GET', path: `/key/${key}` });
 const remove = (at: ProcessMember, key: string) => respond(at, { method: 'DELETE', path: `/key/${key}` });
 
-test('three members create, read and delete keys, and keep working when the leader is killed', async (t) => {
+test('a three-member cluster serves writes, reads and deletes, and survives the loss of its leader', async (t) => {
   const cluster = await startCluster({ size: 3, env: STEADY_ENV });
   t.after(() => cluster.stop());
   const leader = await cluster.leader();

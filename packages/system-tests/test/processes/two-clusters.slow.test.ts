@@ -15,7 +15,7 @@ async function expectYielding(member: ProcessMember, reason: RegExp): Promise<vo
   assert.match(probe.kind === 'answer' ? probe.body : '', reason);
 }
 
-describe('three members with TLS and authentication', () => {
+describe('split-brain protection', () => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-two-clusters-'));
   const tls = { QUORATE_TLS_DIR: path.join(root, 'certificates') };
   const backup = path.join(root, 'backup.db');
@@ -66,7 +66,7 @@ describe('three members with TLS and authentication', () => {
     for (const other of others) await other.waitReady();
   });
 
-  it('[M9] a wiped member does not become ready when it is configured to join only itself', async () => {
+  it('[M9] a wiped member does not become ready if its only join address is its own', async () => {
     first.wipe();
     appendFileSync(`${first.dataDirectory}.env`, `SERVICE_RAFT_JOIN_ADDR=${first.address}\n`);
     first.start();

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { it } from 'node:test';
 import { expectStatus, startCluster } from './support.js';
 
-it('an unexpanded $(command) is rejected as the initial root password', async (t) => {
+it('an initial root password that is an unexpanded shell substitution is rejected', async (t) => {
   const cluster = await startCluster({ size: 1 });
   t.after(() => cluster.stop());
   const member = cluster.member('node1');

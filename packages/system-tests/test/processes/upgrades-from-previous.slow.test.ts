@@ -30,7 +30,7 @@ const COUNTER_PAUSE_MS = 50;
 
 const urlOf = ({ address }: ProcessMember): string => `https://${address}`;
 
-describe(`a cluster on the previous release (${PREVIOUS}) with TLS, authentication and backups`, () => {
+describe(`rolling upgrade from the previous release (${PREVIOUS})`, () => {
   const programs = new Programs();
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-upgrade-'));
   const file = (name: string): Buffer => readFileSync(path.join(dir, name));
@@ -191,29 +191,29 @@ describe(`a cluster on the previous release (${PREVIOUS}) with TLS, authenticati
     rmSync(dir, { recursive: true });
   });
 
-  it('serves both old and new clients', async () => {
+  it('old and new clients both work before the upgrade', async () => {
     await isSound(OLD_VERSION);
     await clientsWorkTogether('before');
   });
 
-  it('can be upgraded under write load while its cluster version is pinned', async () => {
+  it('members can be upgraded under write load while the cluster version is pinned', async () => {
     await roll('present', OLD_VERSION);
     await clientsWorkTogether('held');
     await isSound(OLD_VERSION);
   });
 
-  it('can be rolled back under write load', async () => {
+  it('the upgrade can be rolled back under write load', async () => {
     await roll(PREVIOUS);
     await isSound(OLD_VERSION);
   });
 
-  it('still serves old and new clients after the upgrade is finalized', async () => {
+  it('old and new clients both work after the upgrade is finalized', async () => {
     await roll('present');
     await isSound(VERSIONS.highest);
     await clientsWorkTogether('after');
   });
 
-  it('readmits a downgraded member only if the cluster version has not increased', async () => {
+  it('a downgraded member can rejoin only if the cluster version has not increased', async () => {
     const member = cluster.member('node3');
     await restart(member, PREVIOUS, '');
     if (VERSIONS.highest === OLD_VERSION) {
@@ -229,7 +229,7 @@ describe(`a cluster on the previous release (${PREVIOUS}) with TLS, authenticati
     await isSound(VERSIONS.highest);
   });
 
-  it('keeps its backup running throughout the upgrade and rollback', async () => {
+  it('continuous backup keeps running throughout the upgrade and the rollback', async () => {
     await Promise.all([...writers, ...counters, ...queues].map((writer) => writer.stop()));
     const { revision } = await (stores[0] as ClientStore).kv.put('app/last', '');
     const restore = ['backup', 'restore', '--revision', String(revision), '--dry-run'];

@@ -6,7 +6,7 @@ import { VERSIONS } from '@quorate/transport/wire';
 import { Programs, type Release } from './programs.js';
 import { statusOf, underLoad, writesGoOn } from './support.js';
 
-describe('a mixed-version cluster', () => {
+describe('rolling upgrades', () => {
   let programs: Programs;
   let cluster: ProcessCluster;
 
@@ -35,7 +35,7 @@ describe('a mixed-version cluster', () => {
     await writesGoOn(cluster, workload);
   }
 
-  it('keeps serving requests during the rollback of one member and a subsequent full upgrade', async () => {
+  it('the cluster keeps serving requests while members are upgraded or rolled back', async () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['0.1.0', 'present'] as const) {
@@ -54,7 +54,7 @@ describe('a mixed-version cluster', () => {
     });
   });
 
-  it('rejects a member that is downgraded after the upgrade is complete', async () => {
+  it('a member that is downgraded after a completed upgrade is rejected', async () => {
     const member = await cluster.follower();
     await member.kill('SIGTERM');
     programs.use(member, '0.1.0');

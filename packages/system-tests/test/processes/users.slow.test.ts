@@ -47,7 +47,7 @@ describe('authentication in a cluster', () => {
     await cluster?.stop();
   });
 
-  it('issues tokens that every member accepts, even after a restart', async () => {
+  it('every member accepts an issued token, even after a restart', async () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     const { auth } = clientOf(one);
     await auth.addUser('root', ROOT_PASSWORD);
@@ -72,7 +72,7 @@ describe('authentication in a cluster', () => {
     await assert.rejects(clientOf(two, WRONG_PASSWORD).kv.put('other', VALUE), /authentication failed/u);
   });
 
-  it('keeps plaintext passwords and tokens out of data files and logs', async () => {
+  it('data files and logs contain no plaintext passwords or tokens', async () => {
     const auditText = (): string =>
       filesIn(cluster.folder)
         .filter(isAudit)

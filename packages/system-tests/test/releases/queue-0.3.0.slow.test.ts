@@ -18,7 +18,7 @@ async function stores(t: TestContext): Promise<{ readonly old: ClientStore; read
   return { old, ours };
 }
 
-test('old and new workers share jobs added by either release, and each job runs once', async (t) => {
+test('each job runs exactly once when old and new releases share a queue', async (t) => {
   const { old, ours } = await stores(t);
   const add = async (from: number): Promise<void> => {
     for (let job = from; job < from + 30; job += 2) {

@@ -83,7 +83,7 @@ for (const [release, server] of [
   ['0.11.0', '0.11.0'],
   ['0.11.0', 'present'],
 ] as const) {
-  test(`job groups stay in order with ${release} producers and workers (server: ${server})`, async (t) => {
+  test(`jobs in a group run in order when producers and workers use release ${release} (server: ${server})`, async (t) => {
     const programs = new Programs();
     const cluster = await programs.cluster([server]);
     const member = cluster.member('node1');

@@ -37,7 +37,7 @@ async function runsOf({ begun }: Part, count: number): Promise<number> {
   return begun[0] as number;
 }
 
-describe('a schedule shared by an old and a new release', { concurrency: true }, () => {
+describe('schedule compatibility between releases', { concurrency: true }, () => {
   const programs = new Programs();
   let servers: EtcdServers;
   let old: ClientStore;
@@ -58,7 +58,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
       'the old process waits for the lock',
     );
 
-  test('continues through an upgrade and a rollback without duplicate runs', async () => {
+  test('no scheduled run is duplicated during an upgrade or a rollback', async () => {
     const first = takePart(old, 'a');
     await waitUntil(async () => (await ours.schedules({ prefix: 'a' })).length === 1, 'the old process records a run');
     const second = takePart(ours, 'a');
@@ -74,7 +74,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
     assert.deepEqual(all, [...new Set(all)]);
   });
 
-  test('skips runs on the old release while the new release is still executing a run', async () => {
+  test('the old release does not start a run while the new release has a run in progress', async () => {
     const long = takePart(ours, 'b', false);
     await runsOf(long, 1);
     const waiting = takePart(old, 'b');
@@ -86,7 +86,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
     await waiting.stop();
   });
 
-  test('skips runs on the new release while the old release is still executing a run', async () => {
+  test('the new release does not start a run while the old release has a run in progress', async () => {
     const long = takePart(old, 'c', false);
     const plannedMs = await runsOf(long, 1);
     const waiting = takePart(ours, 'c');
@@ -99,7 +99,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
     await waiting.stop();
   });
 
-  test('continues on the new release when the old release is stopped in the middle of a run', async () => {
+  test('the new release takes over a schedule when the old release is stopped during a run', async () => {
     const stopped = takePart(old, 'd', false);
     await runsOf(stopped, 1);
     const later = takePart(ours, 'd');
@@ -110,7 +110,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
     await later.stop();
   });
 
-  test('retries an interrupted run even if the old release has since completed a later run', async () => {
+  test('an interrupted run is retried even if the old release has since completed a later run', async () => {
     const stopped = takePart(ours, 'e', false);
     const plannedMs = await runsOf(stopped, 1);
     const waiting = takePart(old, 'e', false);
@@ -124,7 +124,7 @@ describe('a schedule shared by an old and a new release', { concurrency: true },
     await later.stop();
   });
 
-  test('does not retry an interrupted run that the old release has already completed', async () => {
+  test('an interrupted run is not retried if the old release has since completed that run', async () => {
     const stopped = takePart(ours, 'f', false);
     const plannedMs = await runsOf(stopped, 1);
     await stopped.stop();
