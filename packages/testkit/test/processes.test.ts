@@ -40,13 +40,13 @@ async function standIn(script: string): Promise<ProcessMember> {
   return member;
 }
 
-describe('a member process', () => {
+describe('ProcessMember', () => {
   after(async () => {
     await Promise.all(members.map((member) => member.kill('SIGKILL')));
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it('can be started, killed and restarted, and keeps its log', async () => {
+  it("a member's log output is preserved when the member is killed and restarted", async () => {
     const member = await standIn(STAND_IN);
     member.start();
     await member.waitReady();
@@ -60,7 +60,7 @@ describe('a member process', () => {
     assert.deepEqual(await member.kill('SIGTERM'), { code: null, signal: 'SIGTERM' });
   });
 
-  it('does not respond while paused, and answers pending requests once resumed', async () => {
+  it('a paused member answers pending requests only after it is resumed', async () => {
     const member = await standIn(STAND_IN);
     member.start();
     await member.waitReady();
@@ -74,12 +74,12 @@ describe('a member process', () => {
     assert.deepEqual(await patient, { kind: 'answer', status: 200, body: 'here' });
   });
 
-  it('reports a call as "refused" when the process is not running', async () => {
+  it('call() returns "refused" when the process is not running', async () => {
     const member = await standIn(STAND_IN);
     assert.equal((await member.call({ method: 'GET', path: '/' })).kind, 'refused');
   });
 
-  it('fails fast and reports its last log lines if it exits during startup', async () => {
+  it('an exit during startup is reported immediately, together with the last log lines', async () => {
     const member = await standIn(`console.error('no luck today'); process.exit(3);`);
     member.start();
     await assert.rejects(member.waitReady(), /ended before it was ready[^]*no luck today[^]*exit code 3/);
@@ -88,7 +88,7 @@ describe('a member process', () => {
 });
 
 describe('waiting for a condition', () => {
-  it('reports the condition, diagnostics and the last failure when it times out', async () => {
+  it('the timeout error includes the condition, diagnostics and the last failure', async () => {
     const vain = waitUntil(() => Promise.reject(new Error('not there')), 'the impossible', {
       timeoutMs: 20,
       evidence: () => 'what the members said',
@@ -102,8 +102,8 @@ describe('waiting for a condition', () => {
   });
 });
 
-describe('a cluster of processes', () => {
-  it('leaves no files or processes behind if its members fail to start', async () => {
+describe('test clusters', () => {
+  it('a failed start leaves no files or processes behind', async () => {
     const cluster = await ProcessCluster.create({ size: 2, command: () => [process.execPath, '-e', ''] });
     assert.equal(existsSync(path.join(cluster.folder, 'node1.env')), true);
     for (const member of cluster.members) member.start();
@@ -112,7 +112,7 @@ describe('a cluster of processes', () => {
     assert.equal(existsSync(cluster.folder), false);
   });
 
-  it('gives each member ports that no other process is using', async () => {
+  it('each member is assigned unused ports', async () => {
     const ports = [...(await freePorts(20)), ...(await freePorts(20))];
     assert.equal(new Set(ports).size, 40);
     // Simulate another test process that looks for free ports at the same time, starting from the same port.

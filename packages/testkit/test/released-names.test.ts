@@ -11,7 +11,7 @@ function freeze(text: string, version: ReleaseVersion, ...flags: readonly string
   return formatNames(list).replaceAll(/^#.*\n/gm, '');
 }
 
-test('each public name is recorded with the release that introduced it', () => {
+test('each public API name is recorded with the release that introduced it', () => {
   assert.equal(
     freeze(LIST, '0.10.0', 'put', 'get --json'),
     '0.9.0 0.10.0\n\n[flags.txt]\n0.9.0 get --json\n0.10.0 put\n',
@@ -19,10 +19,10 @@ test('each public name is recorded with the release that introduced it', () => {
   assert.equal(freeze(LIST, '0.8.0', 'get --json'), '0.8.0 0.9.0\n\n[flags.txt]\n0.8.0 get --json\n');
 });
 
-test('a public name stays on record even if a later release removes it', () => {
+test('a public API name remains recorded even if a later release removes it', () => {
   assert.equal(freeze(LIST, '0.10.0'), '0.9.0 0.10.0\n\n[flags.txt]\n0.9.0 get --json\n');
 });
 
-test('recording a release a second time replaces the names previously recorded for that release', () => {
+test('recording the same release again replaces its list of public API names', () => {
   assert.equal(freeze(freeze(LIST, '0.10.0', 'draft'), '0.10.0', 'put'), freeze(LIST, '0.10.0', 'put'));
 });

@@ -61,7 +61,7 @@ describe('external test tools', { skip: process.platform !== 'linux' && 'the ins
     ]);
   });
 
-  test('a test is skipped when its tool is missing, except in CI when the tool is installable', (t) => {
+  test('a test with a missing tool is skipped, unless it runs in CI and the tool could have been installed', (t) => {
     const { run, checkout } = machine(t, { 'apt-get': '' });
     mkdirSync(path.join(checkout, '.tools/bin'), { recursive: true });
     writeFileSync(path.join(checkout, '.tools/bin/hadolint'), '', { mode: 0o755 });
