@@ -8,18 +8,18 @@ import { ROOT } from '../files.js';
 import { LIBRARIES } from '../libraries.js';
 import { usesBundle } from '../tests/bundles.js';
 
-test('a unit test needs no bundle', () => {
+test('usesBundle() returns false for unit tests', () => {
   assert.equal(usesBundle('packages/wal/test/identity.test.ts'), false);
   assert.equal(usesBundle('packages/store/test/store.test.ts'), false);
 });
 
-test('a test needs the bundles if it runs one directly, through testkit or through a helper', () => {
+test('usesBundle() returns true for tests that run a bundled program directly or indirectly', () => {
   assert.ok(usesBundle('packages/cli/test/serve/signals.slow.test.ts'));
   assert.ok(usesBundle('packages/cli/test/keys/output-file.slow.test.ts'));
   assert.ok(usesBundle('packages/api/test/contract.test.ts'));
 });
 
-test('a run without bundles keeps a current bundle and removes a stale one', (t) => {
+test('--remove-stale deletes a bundle only if it is older than the compiled code', (t) => {
   const checkout = mkdtempSync(path.join(tmpdir(), 'quorate-bundles-'));
   t.after(() => rmSync(checkout, { recursive: true }));
   const write = (name: string, minutesAhead: number): void => {

@@ -11,7 +11,7 @@ function printed(details: string): string {
   return lines.join('\n');
 }
 
-test('a failure names the TypeScript file and line', () => {
+test('a stack trace points to the TypeScript source file and line', () => {
   const { stack = '' } = new Error('thrown here');
 
   const [, file = '', line] = /\((tools.test.source-lines\.test\.ts):(\d+):\d+\)/.exec(printed(stack)) ?? [];

@@ -42,7 +42,7 @@ test('passing tests are summarized in one line per package, without their output
   assert.match(output, /^one +\d+ s of CPU {2}3 passed, 0 failed$/);
 });
 
-test('a failure shows its file, its full name, its error and the command that repeats it', async (t) => {
+test('a failure report includes the file, the test name, the error and a command to rerun the test', async (t) => {
   const bad = `describe('outer', () => test('inner', () => { throw new Error('wrong', { cause: 'deeper' }); }));`;
   const { count, output } = await run(t, [GOOD, bad, GOOD]);
   assert.equal(count, '2 passed, 1 failed');
@@ -50,7 +50,7 @@ test('a failure shows its file, its full name, its error and the command that re
   assert.match(output, /Error: wrong.*1\.mjs:2.*deeper.*Repeat: run packages\/one\/test\/1.test.ts$/s);
 });
 
-test('skipped tests are counted by their reason', async (t) => {
+test('the summary groups skipped tests by skip reason', async (t) => {
   const { count, output } = await run(t, [
     `test('a', { skip: 'no etcd' }); test('b', (t) => t.skip('no etcd')); test.todo('c'); ${GOOD}`,
   ]);
@@ -58,23 +58,23 @@ test('skipped tests are counted by their reason', async (t) => {
   assert.match(output, / 2 {2}no etcd$/m);
 });
 
-test('--name runs only the tests and suites whose title contains the text', async (t) => {
+test('--name runs only the tests and suites whose title contains the given text', async (t) => {
   const other = `test('put x', () => { throw new Error('ran'); });`;
   const sources = [`test('a put() [x] x', () => {}); ${other}`, other, `describe('put() [x]', () => { ${GOOD} });`];
   assert.equal((await run(t, sources, PATIENT, 'put() [x]')).count, '2 passed, 0 failed');
 });
 
-test('--name does not hide a file that fails to load', async (t) => {
+test('a test file that fails to load is reported even when tests are filtered with --name', async (t) => {
   assert.equal((await run(t, [`throw new Error('at load');`, GOOD], PATIENT, 'good')).count, '1 passed, 1 failed');
 });
 
-test("a file's `after` hook runs after the tests of all files in the process", async (t) => {
+test('a top-level after() hook runs only when all test files in the process have finished', async (t) => {
   const first = `${GOOD} after(() => { globalThis.isOver = true; });`;
   const slow = `await new Promise((resolve) => setImmediate(resolve)); test('b', () => { if (globalThis.isOver) throw 'early'; });`;
   assert.equal((await run(t, [first, slow])).count, '2 passed, 0 failed');
 });
 
-test('CPU time is charged to the file that uses it', async (t) => {
+test('CPU time is measured separately for each test file', async (t) => {
   const busy = `test('busy', () => { const from = process.cpuUsage(); while (process.cpuUsage(from).user < 300_000); });`;
   const { report } = await run(t, [GOOD, busy]);
   const [idle = 1, used = 0] = [...report.costs.values()].map(({ cpuSeconds }) => cpuSeconds);
@@ -83,7 +83,7 @@ test('CPU time is charged to the file that uses it', async (t) => {
 
 const FAULTS: readonly (readonly [name: string, source: string, shown: RegExp])[] = [
   [
-    'hides a late error by its exit code',
+    'throws after its tests but resets the exit code to 0',
     `test('a', () => { setTimeout(() => { throw new Error('late'); }, 50); }); process.on('exit', () => { process.exitCode = 0; });`,
     /late/,
   ],
@@ -95,24 +95,32 @@ const FAULTS: readonly (readonly [name: string, source: string, shown: RegExp])[
     `after(() => { throw new Error('last hook'); }); ${GOOD}`,
     /last hook.*Repeat: run \S+0.test.ts \S+1.test.ts/s,
   ],
-  ['exits with code 0', `test('a', () => process.exit(0));`, /ended with code 0 before.*1.test.ts.*did not run/s],
+  [
+    'calls process.exit(0) during a test',
+    `test('a', () => process.exit(0));`,
+    /ended with code 0 before.*1.test.ts.*did not run/s,
+  ],
   [
     'is killed',
     `test('a', () => { console.error('dying'); process.kill(process.pid, 'SIGKILL'); });`,
     /SIGKILL.*dying/s,
   ],
-  ['throws after its test', `test('a', () => { setTimeout(() => { throw new Error('late'); }, 50); });`, /late/],
+  [
+    'throws after its tests have finished',
+    `test('a', () => { setTimeout(() => { throw new Error('late'); }, 50); });`,
+    /late/,
+  ],
 ];
 
 for (const [name, source, shown] of FAULTS) {
-  test(`a file that ${name} fails`, async (t) => {
+  test(`the runner reports a failure when a test file ${name}`, async (t) => {
     const { report, output } = await run(t, [source, GOOD]);
     assert.ok(report.count.failed > 0, output);
     assert.match(output, shown);
   });
 }
 
-test('a process that hangs in a test, or after the last one, is killed and fails', async (t) => {
+test('a test process that hangs is killed and reported as failed', async (t) => {
   const hangs = await run(t, [`test('a', () => { for (;;); });`], { ...PATIENT, fileMs: 300 });
   assert.match(hangs.output, /hung for 0.3 s before its last test/);
   const waits = await run(t, [`test('a', () => new Promise(() => {}));`], { ...PATIENT, fileMs: 1000 });
