@@ -78,7 +78,8 @@ export class FaultyBucket {
             if (!name.startsWith('timelines/')) this.#onOverwrite(name);
           }
           if (isLocked) respond = () => reject(new BucketError('denied', `${name} is locked`));
-          if (isFull) respond = () => reject(new BucketError(this.#noSpaceErrorKind, `no space for ${name}`));
+          if (isFull)
+            respond = () => reject(new BucketError(this.#noSpaceErrorKind, `cannot write ${name}: the bucket is full`));
 
           const isSilent = outcome !== 'ok' && this.#random.chance(0.3);
           if (!isSilent) this.#world.schedule.after(this.#drawDelayMs(), () => user.runInProcess(respond));
