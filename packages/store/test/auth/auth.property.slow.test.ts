@@ -187,13 +187,13 @@ test('a command with an author can be encoded, timestamped and decoded', () => {
   );
 });
 
-describe('users and roles', () => {
+describe('access control', () => {
   const rooted: readonly AuthChange[] = [
     { change: 'add-user', user: 'root', passwordHash: HASH },
     { change: 'grant-role', user: 'root', role: 'root' },
   ];
 
-  it('have the same error codes and auth revision numbers as in etcd', () => {
+  it('user and role operations return the same error codes and auth revisions as in etcd', () => {
     const store = new Store(platform);
     const enable: AuthChange = { change: 'enable', tokenKey: TOKEN_KEY };
     assert.equal(refusalOf(store, enable), 'root-user-missing');
@@ -231,7 +231,7 @@ describe('users and roles', () => {
     assert.equal(store.auth.revision, 7);
   });
 
-  it('are checked at the time a command is applied', () => {
+  it('permissions are checked at the time a command is applied', () => {
     const store = guarded([{ type: 'write', key: 'a', rangeEnd: undefined }]);
     const put: Command = { operation: putOf('a', Uint8Array.of(2)), limits: undefined };
     const codeOf = (author: Author | undefined): string | undefined => {
@@ -250,7 +250,7 @@ describe('users and roles', () => {
     assert.equal(codeOf(SYSTEM), undefined);
   });
 
-  it('are included in snapshots starting with cluster version 3', () => {
+  it('users and roles are included in snapshots starting with cluster version 3', () => {
     const store = new Store(platform);
     store.raiseClusterVersion(2);
     assert.equal(serialise(store.freeze())[4], 3);

@@ -105,7 +105,7 @@ test('the author log evicts its oldest entries when full', () => {
   assert.deepEqual(copy.blocks(), authors.blocks());
 });
 
-test('the author log reloads correctly when its oldest remaining entry has no user', () => {
+test('the log of who made each change can be reloaded when it starts with a system change', () => {
   const authors = new Authors(platform);
   // The store records who made each change, in blocks. This user name is long enough to fill a block. The test
   // alternates between this user and no user, so every block after the first begins with a "no user" record.

@@ -38,7 +38,7 @@ function setUp() {
   return { attach, check, deleteLazily };
 }
 
-test('the permission check for a lease with many keys runs at apply time, and its result is cached', () => {
+test('the result of a permission check on a lease with many keys is cached', () => {
   const { attach, check } = setUp();
   assert.equal(check(RENEW, 'denied'), 'permission-denied after few');
   assert.equal(check(RENEW), 'allowed after all');

@@ -48,7 +48,7 @@ function judgeAt(
   return (demand) => judge.refusalOf({ user: 'anna', revision: STATE.revision }, demand) === undefined;
 }
 
-test("from cluster version 4, a recipe's internal key inherits the permissions of the keys it refers to", () => {
+test('internal keys inherit the permissions of the user keys they refer to (cluster version 4 and later)', () => {
   const rows: readonly (readonly [key: string, permitted: string])[] = [
     ['quorate/limits/app/calls/0', 'read write'],
     ['quorate/schedules/news/digest/last', 'read'],
@@ -97,7 +97,7 @@ test("a rate limit check requires read and write permission on all of the rate l
   );
 });
 
-test("an idempotency marker cannot be attached to a lease that holds another user's ordinary keys", () => {
+test("an idempotency key cannot share a lease with another user's regular keys", () => {
   const markers = ['quorate/once/app/x#r', 'quorate/once/pay/y#r'];
   const put = putOf('quorate/once/app/z#r', VALUE, { lease: 7n });
   const visits = { count: 0 };
@@ -118,7 +118,7 @@ test('a key can be attached to a lease whose previous keys were all deleted', ()
   }
 });
 
-test('an idempotency marker does not exempt other keys in its transaction from lease permission checks', () => {
+test('lease permissions are still checked in a transaction that also writes an idempotency key', () => {
   const success = ['quorate/once/app/a#r', 'app/a'].map((key) => putOf(key, VALUE, { lease: 7n }));
   const may = judgeAt(4, ['quorate/once/pay/a#r']);
   assert.equal(may({ kind: 'txn', compares: [], success: success.slice(0, 1), failure: [] }), true);

@@ -83,7 +83,7 @@ test('a scan completes despite concurrent writes and compaction of earlier revis
   assert.equal(scan.isCompacted, false);
 });
 
-test('a scan reports a compaction if its unread revisions have been compacted', () => {
+test('a history scan stops if the revisions it has yet to read are compacted', () => {
   const store = filled(50);
   const scan = historyScan(store, ALL, 2, store.revision);
   assert.equal(scan.next(10)?.length, 10);

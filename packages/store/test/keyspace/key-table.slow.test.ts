@@ -140,7 +140,7 @@ for (const length of [12, PACKED_BYTES_MAX + 1]) {
   });
 }
 
-test('a key deleted and recreated at the compacted revision appears in the history only as a put', () => {
+test('the history at the compacted revision shows only the put for a key that was deleted and recreated', () => {
   const store = new Store(platform, { markedKeysMin: 1 });
   for (let index = 0; index < 300; index++) apply(store, put(numbered(index), ''));
   const again = Array.from({ length: 100 }, (_, index) => put(numbered(100 + index), 'again'));
@@ -159,7 +159,7 @@ test('a key deleted and recreated at the compacted revision appears in the histo
   );
 });
 
-test('the history at the compacted revision stays correct when a freed row is reused for a tombstone', () => {
+test('reusing freed memory for a tombstone does not corrupt the history', () => {
   const store = new Store(platform);
   for (let index = 0; index < 10_000; index++) apply(store, put(`k${numbered(index)}`, ''));
   apply(store, put('a', ''));

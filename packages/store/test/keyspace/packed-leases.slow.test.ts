@@ -241,7 +241,7 @@ test('the hash seed spreads out lease ids that were chosen to collide', () => {
   assert.equal(readsWith(12_345), 2);
 });
 
-test('leases() omits leases created for key TTLs when the full list would use too much memory', () => {
+test('leases() omits the leases created for key TTLs if the list would be too large', () => {
   const store = new Store({ ...platform, heapBytes: 100_000 });
   store.raiseClusterVersion(7);
   apply(store, grant(-1n));

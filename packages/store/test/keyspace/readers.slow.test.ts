@@ -146,7 +146,7 @@ test('readers are aborted when their copies of the tree exceed the heap limit', 
   assert.ok(store.viewCount >= 2 && store.viewCount <= 5, `${store.viewCount} readers`);
 });
 
-test('a snapshot reader that exceeds the memory limit is flagged instead of aborted', () => {
+test('a snapshot remains readable after its reader exceeds the memory limit', () => {
   const store = new Store(platform, { slowReadersBytesMax: ROUND_BYTES / 2 });
   writeRound(store, 0);
   const [snapshot, hash] = [store.freeze(), store.stateHash()];

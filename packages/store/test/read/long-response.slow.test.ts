@@ -82,7 +82,7 @@ test('a deferred read in a transaction sees the writes before it, but not those 
   assert.ok(postponed > 500, `only ${postponed} reads were postponed`);
 });
 
-test('a transaction defers only its large reads', () => {
+test('large reads in a transaction are deferred, while small reads run immediately', () => {
   const store = filled(3000);
   const walksOf = (...operations: Parameters<typeof txn>[1] & object): number | undefined =>
     store.apply({ operation: txn([], operations), limits: undefined }, 10, true).walks?.size;
@@ -102,7 +102,7 @@ test("a member skips a transaction's range reads if no client is waiting for the
   assert.notEqual(store.get('a'), undefined);
 });
 
-test('a transaction does not defer its reads if it has too many operations', () => {
+test('a transaction with very many operations runs its reads immediately instead of deferring them', () => {
   const store = filled(3000);
   const walksOf = (gets: number): number | undefined => {
     const nested = txn(
@@ -154,7 +154,7 @@ test('history retained for a snapshot does not cause a range read to be aborted'
   snapshot.release();
 });
 
-test('compacted history is freed even if some slow range read is always in progress', () => {
+test('a continuous series of slow range reads does not prevent compacted history from being freed', () => {
   const store = filled(3000);
   const lists: RangeWalk[] = [];
   for (let step = 0; step < 50; step++) {

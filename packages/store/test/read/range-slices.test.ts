@@ -19,7 +19,7 @@ function plain({ key, value, ...rest }: KeyValue): object {
   return { key, value: Buffer.from(value).toString(), ...rest };
 }
 
-describe('an incremental range read', () => {
+describe('incremental range reads', () => {
   const operations: readonly (readonly [name: string, operation: RangeOperation])[] = [
     ['every key', ALL],
     ['a subrange', range('key-1', 'key-3')],
@@ -33,7 +33,7 @@ describe('an incremental range read', () => {
     ['a custom sort order', range('key-', 'key.', { sortTarget: 'mod', sortOrder: 'descending', limit: 7 })],
   ];
   for (const [name, operation] of operations) {
-    test(`returns the same result as a single read at the same revision: ${name}`, () => {
+    test(`an incremental read returns the same result as a single read at the same revision: ${name}`, () => {
       const store = filled();
       const whole = store.range(operation);
       assert.equal(whole.kind, 'range');
@@ -59,7 +59,7 @@ describe('an incremental range read', () => {
     });
   }
 
-  test('throws if it is continued after release()', () => {
+  test('an incremental read throws if it is continued after release()', () => {
     const slices = filled().rangeInSlices(ALL);
     assert.ok(!('kind' in slices));
     slices.next();
@@ -68,7 +68,7 @@ describe('an incremental range read', () => {
     assert.throws(() => slices.next(), /released/);
   });
 
-  test('fails with the same errors as an ordinary range read', () => {
+  test('an incremental read fails with the same errors as an ordinary range read', () => {
     const store = filled();
     apply(store, { kind: 'compact', revision: 100 });
     for (const operation of [range(''), range('a', 'b', { revision: 99 }), range('a', 'b', { revision: 1e6 })]) {

@@ -20,8 +20,8 @@ function begun(store: Store, revision?: number): StateHasher {
   return hashing;
 }
 
-describe('an incremental hash', () => {
-  test('reflects the state at the time it started', () => {
+describe('incremental hashing', () => {
+  test('the hash reflects the state at the time hashing started', () => {
     const store = filled();
     const expected = store.hash();
     const hashing = begun(store);
@@ -38,7 +38,7 @@ describe('an incremental hash', () => {
     store.checkInvariants();
   });
 
-  test('is unaffected by a compaction up to the revision being hashed', () => {
+  test('a hash is unaffected by a compaction up to the revision being hashed', () => {
     const store = new Store(platform);
     // Keys are overwritten, deleted and created again, so that a compaction drops something at each revision.
     for (let i = 0; i < 300; i++) apply(store, i % 7 === 3 ? del(`key-${i % 11}`) : put(`key-${i % 11}`, `${i}`));
@@ -56,7 +56,7 @@ describe('an incremental hash', () => {
     }
   });
 
-  test('can be computed for a past revision', () => {
+  test('a hash can be computed for a past revision', () => {
     const store = filled();
     const hashing = begun(store, KEYS / 2);
     while (hashing.step());
@@ -65,7 +65,7 @@ describe('an incremental hash', () => {
     assert.equal(result.revision, KEYS / 2);
   });
 
-  test('takes several steps to skip a large number of compacted keys', () => {
+  test('hashing skips a large number of compacted keys in several small steps', () => {
     const store = new Store(platform);
     for (let i = 0; i < 30_000; i++) apply(store, put(`key-${i}`, 'v'));
     apply(store, del('key-', 'key.'));
@@ -85,7 +85,7 @@ describe('an incremental hash', () => {
     assert.deepEqual(store.hash(), hashing.finish());
   });
 
-  test('releases its memory once it is finished or abandoned', () => {
+  test('memory is released once hashing finishes or is abandoned', () => {
     for (const end of ['finish', 'release'] as const) {
       const store = filled();
       const hashing = begun(store);
@@ -104,7 +104,7 @@ describe('an incremental hash', () => {
     }
   });
 
-  test('fails for a compacted or future revision', () => {
+  test('hashing fails for a compacted or future revision', () => {
     const store = filled();
     apply(store, { kind: 'compact', revision: 100 });
     assert.deepEqual(store.hashInSlices(99), { kind: 'error', code: 'compacted' });

@@ -60,7 +60,7 @@ test('a snapshot can be hashed or copied correctly without being loaded into a s
   );
 });
 
-test('copying a snapshot does not split the output into extra chunks for keys with history', () => {
+test('a small snapshot is copied in one chunk even if its keys have several versions', () => {
   const store = new Store(platform);
   for (let n = 0; n < 200; n++) apply(store, txn([], [put(`a${n % 100}`, 'value'), put(`b${n}`, 'value')]));
   let pieces = 0;
@@ -92,7 +92,7 @@ test('a store loaded from a snapshot uses leftover preallocated memory for later
   assert.equal(slabs, 14);
 });
 
-test('allocating a separate buffer for a large value releases an equal amount of preallocated memory', () => {
+test('preallocated memory is released when a large value needs a buffer of its own', () => {
   const slabs = new Slabs(platform, 4096);
   slabs.preallocate(3 * 4096);
   const allocate = mock.method(platform, 'allocate');

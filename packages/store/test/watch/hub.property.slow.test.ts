@@ -452,7 +452,7 @@ test('every watcher receives exactly its matching events, unless they have been 
   );
 });
 
-test('only the last change to each key is reported at the compacted revision', () => {
+test('a watch at the compacted revision reports only the last change to each key', () => {
   const world = new World({});
   const written = put('a', 'v');
   const options = { key: 'a', rangeEnd: undefined, startRevision: 0, previous: false, noPut: false, noDelete: false };

@@ -267,7 +267,7 @@ test('watchers with the same range and filter share one event array, so it can b
   assert.equal(past[2]?.sink.lines.length, 2);
 });
 
-test("a watcher does not report progress to a revision before receiving that revision's events [B72]", () => {
+test("a watcher's revision advances only after the events of that revision are delivered [B72]", () => {
   const bench = new Bench();
   const seen: string[] = [];
   const watchers = ['a', 'b', 'c'].map((name) => {
@@ -397,7 +397,7 @@ test('the store collects events only while there are watchers', () => {
   assert.deepEqual(second.sink.lines, ['put a=3 @5 (was 2 @4)']);
 });
 
-test('the hub throws on misuse, such as a revision gap, a stale snapshot or too many watchers', () => {
+test('the watch hub throws when it is misused, for example when a revision is skipped', () => {
   const bench = new Bench({ watchersMax: 1 });
   const { watcher } = bench.watch(watchOf('a'));
   assert.equal(bench.hub.isFull, true);
@@ -572,7 +572,7 @@ test('revoking a lease with many scattered keys notifies both up-to-date and lag
   assert.deepEqual(late.take(), expected);
 });
 
-test('a watcher opened just before a large deletion is published receives the delete events', () => {
+test('a watcher receives the events of a large deletion that was applied but not yet published', () => {
   const bench = new Bench();
   bench.watch(watchOf('a'));
   for (let number = 1000; number < 3000; number++) bench.apply(put(`k${number}`, '1'));
@@ -606,7 +606,7 @@ test('events from one event loop turn are delivered together, up to the batch li
   assert.equal(sink.arrays.length, 5);
 });
 
-test('a watcher opened after a large deletion in the same event loop turn misses no events', () => {
+test('a watcher misses no events when it is opened immediately after a large deletion', () => {
   const bench = new Bench();
   bench.watch(watchOf('a'));
   for (let number = 1000; number < 3000; number++) bench.apply(put(`k${number}`, '1'));
@@ -626,7 +626,7 @@ test('a watcher opened after a large deletion in the same event loop turn misses
   }
 });
 
-test('a watcher resumed after a large deletion in the same event loop turn misses no events', () => {
+test('a watcher misses no events when it resumes immediately after a large deletion', () => {
   const bench = new Bench();
   for (let number = 1000; number < 3000; number++) bench.apply(put(`k${number}`, '1'));
   const { sink, watcher } = bench.watch(watchOf('k1500'), new Recorder(1));

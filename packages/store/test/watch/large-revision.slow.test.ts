@@ -39,7 +39,7 @@ for (const [name, lease, operation] of [
   ['a range', 0n, del('k', 'l')],
   ['a lease', 1n, { kind: 'lease-revoke', lease: 1n }],
 ] as const) {
-  test(`the events for deleting ${name} with many keys are built incrementally and delivered in one batch`, () => {
+  test(`deleting ${name} with many keys delivers all events in one batch`, () => {
     const bench = filled(lease);
     const sink = new Preparing();
     bench.watch(watchOf('k', 'l', { previous: true }), sink);
@@ -143,7 +143,7 @@ test('a watcher receives two consecutive large deletions despite ongoing compact
   assert.deepEqual([sink.compactedAt, sink.lines.length, bench.store.viewCount], [undefined, 2 * KEYS, 0]);
 });
 
-test('a large deletion is delivered on retry if the consumer was full on the first attempt', () => {
+test('a watcher paused by backpressure receives the events of a large deletion after resuming', () => {
   const bench = filled();
   const asked: boolean[] = [];
   const sink = Object.assign(new Recorder(), { isFull: (isRetry = false) => asked.push(isRetry) > 0 && !isRetry });
@@ -186,7 +186,7 @@ test('the revisions after a large deletion are delivered in small batches, one p
   assert.deepEqual(calls, [[KEYS], [10], [10], [10], [5]]);
 });
 
-test('a watcher delayed by a large deletion is cancelled if it retains too much compacted history', () => {
+test('a lagging watcher is cancelled if it keeps too much compacted history in memory', () => {
   const bench = filled();
   bench.store.readers.limits = () => ({ bytes: 1_000, heapBytes: 1_000 });
   const { sink } = bench.watch(watchOf('k', 'l'));
@@ -216,7 +216,7 @@ test('a watcher that has just received a large deletion is not cancelled by a co
   assert.equal(bench.store.viewCount, 0);
 });
 
-test('a watcher receives its pending events before a revision bump cancels it', () => {
+test("pending events are delivered before a jump in the store's revision cancels the watcher", () => {
   const bench = filled();
   const { sink } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -278,7 +278,7 @@ test("advancing a test store's clock delivers all pending events of a large dele
   assert.equal(await Promise.race([deletions, Promise.resolve('not yet')]), 3000);
 });
 
-test('a large batch of events is converted incrementally, without converting any event twice', () => {
+test('ConvertedEvents processes a large batch in steps and converts each event only once', () => {
   let conversions = 0;
   const converted = new ConvertedEvents(() => conversions++);
   const events = Array.from({ length: 2500 }, () => ({}) as WatchEvent);
@@ -291,7 +291,7 @@ for (const [eventsPerRevisionMax, served] of [
   [1_000, 60],
   [100, 2],
 ] as const) {
-  test(`the event limit lets ${served} of 60 overlapping watchers receive a large transaction`, () => {
+  test(`${served} of 60 watchers receive a large transaction when the event limit is ${eventsPerRevisionMax}`, () => {
     const bench = new Bench({ pairsAtOnceMax: 100, eventsPerRevisionMax });
     const sinks = Array.from({ length: 60 }, () => new Recorder());
     for (const [at, sink] of sinks.entries()) bench.watch(watchOf('k', `l${at}`), sink);

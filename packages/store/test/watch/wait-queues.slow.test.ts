@@ -103,7 +103,7 @@ test("unrelated keys under a lock's prefix do not block a waiter", () => {
   assert.equal(isWoken(sink), true);
 });
 
-test('a waiter is notified that its lock key was deleted, even if the deletion preceded its watch', () => {
+test('a waiter is notified if its lock key was deleted before it started watching', () => {
   const queue = new Queue();
   const [, second, third] = [queue.join(), queue.join(), queue.join()] as const;
   const { sink } = queue.wait(second.revision);
@@ -129,7 +129,7 @@ test('a lock waiter can start watching from a compacted or future revision', () 
   assert.equal(isWoken(early.sink), true);
 });
 
-test('a lock waiter falls back to an ordinary watch if other waiters use a different `holdersMax`', () => {
+test('a lock waiter uses an ordinary watch if its limit on lock holders differs from that of other waiters', () => {
   const queue = new Queue();
   const [, second, third] = [queue.join(), queue.join(), queue.join()] as const;
   const { watcher } = queue.wait(second.revision);

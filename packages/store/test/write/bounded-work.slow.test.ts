@@ -115,7 +115,7 @@ test('indexing the keys of a rate limit allocates no key strings', (t) => {
   assert.deepEqual([size, oldest, lowestFree, mock.callCount()], [KEYS, 0, KEYS, 0]);
 });
 
-test('precheckRateLimits() gives up on a command that would scan too many keys', () => {
+test('precheckRateLimits() returns no result if the check would scan too many keys', () => {
   const store = filled((at) => `a/${at % 250}x/${100 + Math.floor(at / 250)}`);
   const checks = times(250, (at) => check(`a/${at}x/`, at + 2));
   const early = (count: number) =>
@@ -130,7 +130,7 @@ test('precheckRateLimits() gives up on a command that would scan too many keys',
   assert.ok((sparse as number) > (single as number));
 });
 
-test('a transaction with over 128 rate limit checks is rejected if they cover too many keys in total', () => {
+test('a transaction is rejected if it contains too many expensive rate limit checks', () => {
   const store = filled((at) => `quorate/limits/${at % 128}x/${at}`);
   for (const round of [1, 2]) {
     apply(

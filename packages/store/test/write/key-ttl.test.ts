@@ -26,7 +26,7 @@ test('keys written with a TTL in the same transaction share one lease', () => {
   assert.deepEqual(leasesAfter(8, ['a'], ['a']), [1n]);
 });
 
-test('at cluster version 7, rewriting the only key on a lease reuses that lease, as in release 0.8.0', () => {
+test("at cluster version 7, overwriting a lease's only key reuses the lease", () => {
   assert.deepEqual(leasesAfter(7, ['a', 'b'], ['a', 'b']), [1n, 2n]);
   assert.deepEqual(leasesAfter(7, ['a'], ['b'], ['a', 'b']), [1n, 2n]);
 });

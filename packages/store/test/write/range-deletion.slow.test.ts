@@ -230,7 +230,7 @@ test('[K1] [K2] a large deletion is indistinguishable from deleting each key ind
   );
 });
 
-test('[K1] a put with a TTL gets the same lease whether earlier keys were deleted lazily or eagerly', () => {
+test('[K1] lazy deletion does not affect which lease is chosen for a put with a TTL', () => {
   const stores = [1, Number.POSITIVE_INFINITY].map((markedKeysMin) => {
     const store = filled(markedKeysMin);
     const update = { computation: undefined, ttlMs: 5_000 };
@@ -243,7 +243,7 @@ test('[K1] a put with a TTL gets the same lease whether earlier keys were delete
   assert.equal(stores[0]?.stateHash(), stores[1]?.stateHash());
 });
 
-test('a large deletion updates only a few tree nodes and leaves the rest to garbage collection', () => {
+test('a large range deletion defers most of its work to garbage collection', () => {
   const store = filled(1000);
   const { historyBytes: before } = store;
   assert.deepEqual(apply(store, del('\0', '\0')), {

@@ -103,7 +103,7 @@ test('everyOwningRange() stops at the first key range that the callback rejects'
   assert.deepEqual(owners, ['a,%2 b%', ' undefined', 'c undefined']);
 });
 
-test('an expensive lease permission check is cached until the keys or the cluster version change', () => {
+test("a cached lease permission check is invalidated when the lease's keys change", () => {
   const [verdicts, keys, ranges] = [new LeaseCheckCache(() => 0), new SortedKeys(), [new KeyRanges()]];
   verdicts.set(keys, 4, ranges, false, 100);
   assert.equal(verdicts.get(keys, 4, ranges), undefined);
