@@ -127,10 +127,11 @@ export class Authors {
    */
   static load(platform: Platform, blocks: readonly Uint8Array[], revision: number): Authors {
     const authors = new Authors(platform);
-    if (blocks.length > BLOCKS_MAX) throw new StoreCodecError(`too many author blocks: ${blocks.length}`);
+    if (blocks.length > BLOCKS_MAX)
+      throw new StoreCodecError(`the snapshot has too many blocks of revision authors: ${blocks.length}`);
     for (const [index, block] of blocks.entries()) {
       if (index > 0 && (blocks[index - 1] as Uint8Array).length < BLOCK_BYTES) {
-        throw new StoreCodecError('author block is too short');
+        throw new StoreCodecError('a block of revision authors in the snapshot is too short');
       }
       if (index > 0) authors.#startBlock();
       // The oldest entry must have a user name, because recording starts with a change by a named user. This rule does
@@ -143,7 +144,7 @@ export class Authors {
   #loadBlock(block: Uint8Array, revisionMax: number, mayBeginWithNobody: boolean): void {
     const { starts, numbers, users } = decodeEntries(this.#platform, block);
     const [first] = starts;
-    if (first === undefined) throw new StoreCodecError('author block is empty');
+    if (first === undefined) throw new StoreCodecError('a block of revision authors in the snapshot is empty');
 
     for (const [index, revision] of starts.entries()) {
       const number = numbers[index] as number;
@@ -151,7 +152,7 @@ export class Authors {
       const isNew = user !== this.#user || (this.#revision === 0 && mayBeginWithNobody);
       const isOrdered = revision > 0 && revision >= this.#revision && revision <= revisionMax && isNew;
       if (!isOrdered || number !== (this.#userNumbers.get(user) ?? this.#userNumbers.size)) {
-        throw new StoreCodecError('author entries are out of order');
+        throw new StoreCodecError('revision authors in the snapshot are out of order');
       }
 
       this.#revision = revision;
@@ -184,7 +185,7 @@ function decodeEntries(platform: Platform, bytes: Uint8Array): Entries {
     revision += reader.varint();
     const number = reader.varint();
     if (number > users.length) {
-      throw new StoreCodecError(`user index ${number} is out of range: the author block has ${users.length} users`);
+      throw new StoreCodecError(`user index ${number} is out of range: the block lists only ${users.length} users`);
     }
     if (number === users.length) users.push(reader.latin1());
     starts.push(revision);

@@ -284,7 +284,7 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
 
 function withReserve(operation: Command['operation']): Command['operation'] {
   if (operation.kind === 'txn' || operation.kind === 'lease-grant') return { ...operation, useReserve: true };
-  throw new StoreCodecError(`${operation.kind} commands cannot use the quota reserve`);
+  throw new StoreCodecError(`${operation.kind} commands do not support the "useReserve" option`);
 }
 
 function readAnyAuthor(reader: FieldReader, flags: number): Author | undefined {

@@ -209,7 +209,7 @@ function checkUpdate(
   { computation, ttlMs, slots, tokens, bounds }: PutUpdate,
 ): void {
   if (bounds !== undefined && computation !== 'increment') {
-    throw new StoreCodecError('bounds are only allowed on an increment');
+    throw new StoreCodecError('only an increment can have a minimum or maximum');
   }
   if (tokens !== undefined && (tokens === 0 || slots !== undefined || computation !== undefined)) {
     throw new StoreCodecError(

@@ -307,7 +307,8 @@ export class StateReader {
     const hasTooMany = clusterVersion < SINCE.lightKeyLeases && leases > LEASES_MAX;
     if (!isTime(timeMs) || date.skippedMs > SKIPPED_MS_MAX || !isOrdered || hasTooMany) {
       throw new StoreCodecError(
-        `invalid snapshot header: bad timestamp (${timeMs}), alarm order or lease count (${leases})`,
+        `invalid snapshot header: the timestamp (${timeMs}) or lease count (${leases}) is out of range, ` +
+          'or the alarms are not sorted',
       );
     }
 
@@ -412,7 +413,8 @@ export class StateReader {
     }
     if (entries !== this.#entries || live !== this.#liveKeys) {
       throw new StoreCodecError(
-        `snapshot has ${this.#entries} entries (${this.#liveKeys} live), but declares ${entries} (${live} live)`,
+        `snapshot entry count mismatch: expected ${entries} entries and ${live} live keys, ` +
+          `found ${this.#entries} and ${this.#liveKeys}`,
       );
     }
 
@@ -478,7 +480,8 @@ export class StateReader {
   #checkOrder(modRevision: number, createRevision: number, number: number, order: number, isNewest: boolean): void {
     if (modRevision > this.#revision || createRevision < 2) {
       throw new StoreCodecError(
-        `invalid key revisions in snapshot at revision ${this.#revision}: created ${createRevision}, modified ${modRevision}`,
+        `a key in the snapshot at revision ${this.#revision} has an invalid ` +
+          `create revision (${createRevision}) or mod revision (${modRevision})`,
       );
     }
     if (isNewest) return;
