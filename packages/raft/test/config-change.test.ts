@@ -111,8 +111,8 @@ function assertQuorumsIntersect(before: ConfigState, after: ConfigState): void {
   }
 }
 
-describe('random configuration changes', () => {
-  it('preserve the invariants and keep consecutive quorums overlapping', () => {
+describe('configuration change properties', () => {
+  it('random changes preserve the invariants and keep consecutive quorums overlapping', () => {
     fc.assert(
       fc.property(stableConfig, fc.array(change, { maxLength: 12 }), (start, history) => {
         let config = start;
@@ -128,7 +128,7 @@ describe('random configuration changes', () => {
     );
   });
 
-  it('produce the expected membership after entering and leaving a joint configuration', () => {
+  it('random changes produce the expected membership after entering and leaving a joint configuration', () => {
     fc.assert(
       fc.property(stableConfig, changeList, fc.boolean(), (config, list, autoLeave) => {
         const target = targetOf(config, list);
@@ -145,7 +145,7 @@ describe('random configuration changes', () => {
     );
   });
 
-  it('can skip joint consensus only if at most one voter changes', () => {
+  it('random changes can skip joint consensus only if at most one voter changes', () => {
     fc.assert(
       fc.property(stableConfig, changeList, (config, list) => {
         const target = targetOf(config, list);
@@ -159,7 +159,7 @@ describe('random configuration changes', () => {
     );
   });
 
-  it('produce the same final membership with every transition type', () => {
+  it('random changes produce the same final membership with every transition type', () => {
     fc.assert(
       fc.property(stableConfig, change, (config, change) => {
         fc.pre(!leavesJoint(change));
@@ -174,7 +174,7 @@ describe('random configuration changes', () => {
     );
   });
 
-  it('are rejected during joint consensus, except for the change that ends it', () => {
+  it('a joint configuration must be exited before another change is accepted', () => {
     fc.assert(
       fc.property(stableConfig, changeList, change, (config, list, change) => {
         const joint = attempt(() => enterJoint(config, false, list));

@@ -239,8 +239,8 @@ const fieldsOf = (testCase: DataDrivenCase): unknown[] => [
 
 const onlyCase = (text: string): DataDrivenCase => parseDataDriven(text)[0] ?? assert.fail('no case');
 
-describe('conformance: the harness', () => {
-  it('parses commands, arguments, input and expected output from a test file', () => {
+describe('conformance test harness', () => {
+  it('the harness parses commands, arguments, input and expected output from a test file', () => {
     const text =
       '# note\nfirst a=(1, 2) b=c bare\nx y\nz\n----\nout\n\nsecond\n----\n----\none\n\ntwo\n----\n----\n\nthird\n----\n';
     assert.deepEqual(parseDataDriven(text).map(fieldsOf), [
@@ -250,7 +250,7 @@ describe('conformance: the harness', () => {
     ]);
   });
 
-  it('fails for unknown commands', () => {
+  it('an unknown command in a test file causes a failure', () => {
     assert.throws(() => runQuorum(onlyCase('elect cfg=(1)\n----\n')), /unknown command elect/);
     assert.throws(() => runQuorum(onlyCase('vote cfg=(1) votes=(x)\n----\n')), /unknown vote x/);
     assert.throws(() => runQuorum(onlyCase('vote cfg=(1) idx=(1)\n----\n')), /unknown argument idx/);

@@ -89,7 +89,7 @@ describe('Progress: states', () => {
 });
 
 describe('Progress: acknowledgements', () => {
-  it('advance the match index and the next index', () => {
+  it('acknowledgements advance the match index and the next index', () => {
     const progress = progressAt({ match: 3, next: 5 });
     progress.sentEntries(1, 1);
     assert.ok(progress.maybeUpdate(4));
@@ -98,7 +98,7 @@ describe('Progress: acknowledgements', () => {
     assert.equal(progress.describe(), 'StateProbe match=9 next=10');
   });
 
-  it('are ignored if they are late or duplicated', () => {
+  it('late and duplicate acknowledgements are ignored', () => {
     const progress = progressAt({ match: 3, next: 5 });
     progress.sentEntries(1, 1);
     for (const index of [0, 2, 3]) assert.ok(!progress.maybeUpdate(index));
@@ -107,7 +107,7 @@ describe('Progress: acknowledgements', () => {
 });
 
 describe('Progress: append rejections', () => {
-  it("move the next index back by at least one entry, following the follower's hint", () => {
+  it("a rejection lowers the next index according to the follower's hint", () => {
     const cases = [
       { match: 0, next: 10, hint: 9, expected: 9 },
       { match: 0, next: 10, hint: 20, expected: 9 },
@@ -123,26 +123,26 @@ describe('Progress: append rejections', () => {
     }
   });
 
-  it('never move the next index back to or below the match index [B22]', () => {
+  it('the next index stays above the match index after any rejection [B22]', () => {
     const progress = progressAt({ match: 5, next: 10 });
     assert.ok(progress.maybeDecrementTo(9, 2));
     assert.equal(progress.describe(), 'StateProbe match=5 next=6');
   });
 
-  it('are ignored if they belong to an earlier probe', () => {
+  it('rejections are ignored if they belong to an earlier probe', () => {
     const progress = progressAt({ next: 10 });
     progress.sentEntries(1, 1);
     for (const rejected of [0, 8, 10, 12]) assert.ok(!progress.maybeDecrementTo(rejected, 3));
     assert.equal(progress.describe(), 'StateProbe match=0 next=10 paused');
   });
 
-  it('are ignored if the entry has since been acknowledged [B22]', () => {
+  it('rejections are ignored if the entry has since been acknowledged [B22]', () => {
     const progress = progressAt({ state: 'replicate', match: 5, next: 10 });
     for (const rejected of [0, 4, 5]) assert.ok(!progress.maybeDecrementTo(rejected, 0));
     assert.equal(progress.describe(), 'StateReplicate match=5 next=10 inflight=1');
   });
 
-  it('rewind the next index to just after the match index in the replicate state', () => {
+  it('in the replicate state, a rejection resets the next index to the match index plus one', () => {
     for (const rejected of [6, 9, 30]) {
       const progress = progressAt({ state: 'replicate', match: 5, next: 10 });
       assert.ok(progress.maybeDecrementTo(rejected, 8));
@@ -150,7 +150,7 @@ describe('Progress: append rejections', () => {
     }
   });
 
-  it('are ignored if they predate a snapshot', () => {
+  it('rejections are ignored if they predate a snapshot', () => {
     const progress = progressAt({ state: 'snapshot', snapshot: 10 });
     for (const rejected of [3, 10]) assert.ok(!progress.maybeDecrementTo(rejected, 1));
     assert.equal(progress.describe(), 'StateSnapshot match=0 next=11 paused pendingSnap=10');
@@ -158,7 +158,7 @@ describe('Progress: append rejections', () => {
 });
 
 describe('Progress: flow control', () => {
-  it('sends one probe at a time, with or without entries', () => {
+  it('the leader sends one probe at a time, with or without entries', () => {
     for (const count of [0, 3]) {
       const progress = progressAt({ next: 5 });
       assert.ok(!progress.isPaused());
@@ -167,7 +167,7 @@ describe('Progress: flow control', () => {
     }
   });
 
-  it('pipelines appends up to the limit on in-flight messages', () => {
+  it('the leader pipelines appends up to the limit on in-flight messages', () => {
     const progress = progressAt({ state: 'replicate', match: 0, messagesMax: 2 });
     progress.sentEntries(3, 10);
     assert.equal(progress.describe(), 'StateReplicate match=0 next=4 inflight=1');
@@ -177,7 +177,7 @@ describe('Progress: flow control', () => {
     assert.equal(progress.describe(), 'StateReplicate match=0 next=5 paused inflight=2[full]');
   });
 
-  it('pipelines appends up to the limit on in-flight bytes', () => {
+  it('the leader pipelines appends up to the limit on in-flight bytes', () => {
     const progress = progressAt({ state: 'replicate', match: 0, bytesMax: 100 });
     progress.sentEntries(1, 99);
     assert.ok(!progress.isPaused());
@@ -185,7 +185,7 @@ describe('Progress: flow control', () => {
     assert.ok(progress.isPaused());
   });
 
-  it('allows one empty append per heartbeat response when the in-flight window is full', () => {
+  it('the leader allows one empty append per heartbeat response when the in-flight window is full', () => {
     const progress = progressAt({ state: 'replicate', match: 0, messagesMax: 1 });
     progress.sentEntries(1, 10);
     progress.probeSent = false;
@@ -195,7 +195,7 @@ describe('Progress: flow control', () => {
     assert.throws(() => progress.sentEntries(1, 10), /full window/);
   });
 
-  it('resumes sending after an acknowledgement', () => {
+  it('the leader resumes sending after an acknowledgement', () => {
     const progress = progressAt({ state: 'replicate', match: 0, messagesMax: 1 });
     progress.sentEntries(2, 10);
     assert.ok(progress.maybeUpdate(2));
@@ -203,15 +203,15 @@ describe('Progress: flow control', () => {
     assert.equal(progress.describe(), 'StateReplicate match=2 next=3');
   });
 
-  it('pauses sending while a snapshot is in flight', () => {
+  it('the leader pauses sending while a snapshot is in flight', () => {
     const progress = progressAt({ state: 'snapshot', snapshot: 10 });
     assert.ok(progress.isPaused());
     assert.throws(() => progress.sentEntries(1, 1), /assertion failed/);
   });
 });
 
-describe('Progress: the commit index', () => {
-  it('is sent if it has advanced', () => {
+describe('Progress: commit index updates', () => {
+  it('the commit index is sent if it has advanced', () => {
     const progress = progressAt({ state: 'replicate', match: 0, next: 10 });
     assert.ok(!progress.canBumpCommit(0));
     assert.ok(progress.canBumpCommit(5));
@@ -220,7 +220,7 @@ describe('Progress: the commit index', () => {
     assert.ok(progress.canBumpCommit(6));
   });
 
-  it('is not sent if it would not let the follower commit any more entries', () => {
+  it('the commit index is sent only if it lets the follower commit more entries', () => {
     const progress = progressAt({ state: 'replicate', match: 0, next: 10 });
     progress.sentCommit(9);
     assert.ok(!progress.canBumpCommit(12));
@@ -228,7 +228,7 @@ describe('Progress: the commit index', () => {
     assert.ok(progress.canBumpCommit(12));
   });
 
-  it('is resent after the next index moves back', () => {
+  it('the commit index is resent after the next index moves back', () => {
     const progress = progressAt({ state: 'replicate', match: 3, next: 10 });
     progress.sentCommit(9);
     progress.becomeProbe();
@@ -238,7 +238,7 @@ describe('Progress: the commit index', () => {
     assert.ok(progress.canBumpCommit(9));
   });
 
-  it('is resent after a rejection', () => {
+  it('the commit index is resent after a rejection', () => {
     const probing = progressAt({ match: 3, next: 10 });
     probing.sentEntries(1, 1);
     probing.sentCommit(9);
@@ -257,7 +257,7 @@ describe('Progress: the commit index', () => {
     assert.ok(replicating.canBumpCommit(9));
   });
 
-  it('is not sent separately when a snapshot already covers it', () => {
+  it('the commit index is not sent separately when a snapshot already covers it', () => {
     const progress = progressAt({ state: 'snapshot', snapshot: 10 });
     assert.ok(!progress.canBumpCommit(20));
     progress.maybeUpdate(10);
@@ -333,7 +333,7 @@ function apply(progress: Progress, event: Event, sentMax: number): void {
 }
 
 describe('Progress: random event sequences', () => {
-  it('never violate the invariants of the match index, the next index or the in-flight window', () => {
+  it('all invariants hold after any sequence of events', () => {
     fc.assert(
       fc.property(fc.array(event, { maxLength: 80 }), fc.integer({ min: 1, max: 4 }), (events, messagesMax) => {
         const progress = progressAt({ match: 0, next: 10, messagesMax, bytesMax: 60 });
@@ -354,7 +354,7 @@ describe('Progress: random event sequences', () => {
     );
   });
 
-  it('never leave replication stalled once all in-flight messages are answered [B57]', () => {
+  it('replication is never stalled after all in-flight messages have been answered [B57]', () => {
     fc.assert(
       fc.property(fc.array(event, { maxLength: 60 }), (events) => {
         const progress = progressAt({ match: 0, next: 10, messagesMax: 2, bytesMax: 30 });

@@ -65,7 +65,7 @@ test('an invalid setting is rejected with an error that names it', () => {
   }
 });
 
-test('an impossible initial state is refused', () => {
+test('the constructor throws if the initial state contradicts the log', () => {
   const initial = initialOf([1]);
   const applied = { ...initial.applied, term: 2 };
   assert.throws(() => new Raft(configOf(), { ...initial, applied }), /applied 1@2 is not in the log/);

@@ -77,7 +77,7 @@ test('a leader with a hung disk steps down if all reachable followers have fast 
   assert.ok(disks.ticksUntilResignation() < 5 * ELECTION_TICKS);
 });
 
-test('a leader with a hung disk eventually steps down even if few reachable followers have fast disks', () => {
+test('a leader with a hung disk eventually steps down even if only a minority has fast disks', () => {
   const disks = new Disks(HUNG, HUNG, 0, 0, 0);
   disks.cluster.cut(5, 1);
   assert.equal(disks.ticksUntilResignation(), 32 * ELECTION_TICKS + 1);
@@ -149,7 +149,7 @@ test('a candidate resends lost vote requests without waiting for its extended el
   assert.ok(disks.ticksUntil(() => disks.roleOf(2) === 'leader') < 2 * ELECTION_TICKS);
 });
 
-test('a candidate gives up early on a split vote if the remaining voter is unreachable', () => {
+test('a candidate becomes a follower if one peer denies its vote request and the other is unreachable', () => {
   const { cluster } = new Disks(0, 0, 0);
   const member = cluster.member(2);
   failCampaigns(cluster, 7);

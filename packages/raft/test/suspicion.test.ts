@@ -68,7 +68,7 @@ test('after a leader crash, a member with a longer log is elected over a member 
   assert.equal(views(cluster), '2:1 3:3 3:3');
 });
 
-test('a member that was told to delay its campaign lets an equally up-to-date peer win the election', () => {
+test('a member that delays its campaign lets an equally up-to-date peer win the election', () => {
   const cluster = led([1, 2, 3]);
   cluster.isolate(1);
   sign(cluster, [2], 1);
@@ -87,7 +87,7 @@ test('a follower that suspects a leader crash resends a lost pre-vote request on
   assert.equal(views(cluster), '2:1 3:2 3:2');
 });
 
-test('a member stops supporting a rival candidate that has become unresponsive', () => {
+test('an unresponsive candidate does not prevent another member from being elected', () => {
   const cluster = led([1, 2, 3, 4, 5]);
   cluster.isolate(1);
   sign(cluster, [2, 3]);
@@ -130,7 +130,7 @@ test("suspecting a leader crash does not delay a follower's regular election tim
   assert.equal(raft.role, 'pre-candidate');
 });
 
-test("a leader's pending reads do not delay the election after it fails", () => {
+test('reads that were pending on a failed leader do not delay the next election', () => {
   const cluster = new RaftCluster({ config: { ...EMPTY_CONFIG, voters: [1, 2, 3] }, members: [1, 2, 3], settings: {} });
   cluster.member(1).run((raft) => raft.campaign());
   cluster.runUntilIdle();
