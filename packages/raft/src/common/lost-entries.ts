@@ -19,8 +19,8 @@ export class LostEntriesError extends Error {
     return new LostEntriesError(
       `other members have lost part of their logs: entry ${index} is committed here, but the leader has a different ` +
         'entry at that index. A data directory may have been restored from an older copy. Writes that exist only in ' +
-        'this directory are lost to the cluster: keep the directory if you need them, and start this member with an ' +
-        'empty one, so that it rejoins and gets all data from the other members',
+        "this member's directory are lost to the cluster, so keep the directory if you need them. Start this member " +
+        'with an empty directory, so that it rejoins and gets all data from the other members',
     );
   }
 }
