@@ -36,8 +36,8 @@ function parse(chunks: readonly Uint8Array[]): void {
   for (const chunk of chunks) parser.push(chunk, () => true);
 }
 
-describe('frames', () => {
-  test('are decoded correctly no matter how the stream is split into chunks', () => {
+describe('framing', () => {
+  test('frames are decoded correctly no matter how the stream is split into chunks', () => {
     fc.assert(
       fc.property(
         fc.array(fc.array(payload, { minLength: 1, maxLength: 3 }), { maxLength: 8 }),
@@ -57,7 +57,7 @@ describe('frames', () => {
     );
   });
 
-  test('are decoded correctly when they arrive one byte at a time', () => {
+  test('frames are decoded correctly when they arrive one byte at a time', () => {
     const stream = Buffer.concat([
       KEEPALIVE_FRAME,
       streamOf([[Buffer.from('one')]]),
@@ -72,7 +72,7 @@ describe('frames', () => {
     assert.deepEqual(frames, ['one', 'two']);
   });
 
-  test('are decoded without being copied out of the received chunk', () => {
+  test('frames are decoded without being copied out of the received chunk', () => {
     const stream = streamOf([[Buffer.from('one')], [Buffer.from('two')]]);
     new FrameParser(platform, 100).push(stream, (frame) => {
       assert.equal(frame.buffer, stream.buffer);
@@ -80,7 +80,7 @@ describe('frames', () => {
     });
   });
 
-  test("are no longer delivered once the receiver's callback returns false", () => {
+  test("frames are no longer delivered once the receiver's callback returns false", () => {
     const frames: number[] = [];
     new FrameParser(platform, 100).push(streamOf([[Buffer.from('one')], [Buffer.from('two')]]), (frame) => {
       frames.push(frame.length);
@@ -89,7 +89,7 @@ describe('frames', () => {
     assert.deepEqual(frames, [3]);
   });
 
-  test('are not delivered if any bit is flipped', () => {
+  test('frames are not delivered if any bit is flipped', () => {
     const stream = streamOf([[Buffer.from('something')]]);
     for (let bit = 0; bit < stream.length * 8; bit += 1) {
       const damaged = Buffer.from(stream);
@@ -103,7 +103,7 @@ describe('frames', () => {
     }
   });
 
-  test('are rejected as soon as the header declares an excessive length', () => {
+  test('frames are rejected as soon as the header declares an excessive length', () => {
     const header = Buffer.from('ffffffff00000000', 'hex');
     assert.throws(() => parse([header]), { code: 'length' });
     assert.throws(() => parse([...header].map((byte) => Uint8Array.of(byte))), { code: 'length' });
@@ -150,7 +150,7 @@ describe('FrameQueue', () => {
   });
 });
 
-describe('the handshake', () => {
+describe('handshake decoding', () => {
   const hello = {
     speaks: VERSIONS,
     clusterId: 12_345_678_901,
@@ -160,7 +160,7 @@ describe('the handshake', () => {
     address: '[::1]:7001',
   } as const;
 
-  test('is decoded correctly no matter how it is split into chunks', () => {
+  test('a handshake is decoded correctly no matter how it is split into chunks', () => {
     const bytes = Buffer.from(encodeHello(platform, hello));
     for (let cut = 0; cut < bytes.length; cut += 1) {
       const reader = new HandshakeReader(platform, 'hello');
@@ -179,7 +179,7 @@ describe('the handshake', () => {
     }
   });
 
-  test('is rejected if any bit is flipped', () => {
+  test('a handshake is rejected if any bit is flipped', () => {
     const bytes = encodeHello(platform, hello);
     for (let bit = 0; bit < bytes.length * 8; bit += 1) {
       const damaged = Uint8Array.from(bytes);
@@ -192,13 +192,13 @@ describe('the handshake', () => {
     }
   });
 
-  test('is rejected as soon as an invalid byte arrives', () => {
+  test('a handshake is rejected as soon as an invalid byte arrives', () => {
     assert.throws(() => new HandshakeReader(platform, 'hello').push(Buffer.from('G')), WireError);
   });
 });
 
-describe('addresses', () => {
-  test('are parsed and formatted as host:port or [IPv6]:port', () => {
+describe('address parsing', () => {
+  test('addresses are parsed and formatted as host:port or [IPv6]:port', () => {
     for (const address of [
       'localhost:1',
       '127.0.0.1:65535',
@@ -210,7 +210,7 @@ describe('addresses', () => {
     }
   });
 
-  test('are rejected with an error that shows the expected format if they are malformed', () => {
+  test('the error for a malformed address shows the expected format', () => {
     for (const address of [
       '',
       'localhost',

@@ -34,7 +34,7 @@ async function assertRefused(sender: Side, receiver: Side): Promise<void> {
   assert.deepEqual(receiver.member.texts('append'), ['before']);
 }
 
-it("[M9] frames are rejected once sender and receiver disagree about a member's data directory id", async (t) => {
+it('[M9] frames are rejected if two peers have different data directory ids on record for the same member', async (t) => {
   const [sender, receiver] = await connected(t);
   const shared = Array.from({ length: HELLO_DIRECTORY_IDS_MAX }, (_, at) => ({ id: 10 + at, mark: at }));
   sender.judge.marks = [...shared, { id: 3, mark: 1 }];
@@ -42,14 +42,14 @@ it("[M9] frames are rejected once sender and receiver disagree about a member's 
   await assertRefused(sender, receiver);
 });
 
-it('[M9] frames and handshakes are rejected once the sender turns out to belong to a forked cluster', async (t) => {
+it('[M9] a member rejects traffic from a peer whose membership history has diverged', async (t) => {
   const [sender, receiver] = await connected(t);
   sender.judge.marks = [{ id: 3, mark: 1, listedAt: 7 }];
   await assertRefused(sender, receiver);
   await waitUntil(() => sender.member.log.refused[0]?.reason === 'other-cluster', 'the hello is refused');
 });
 
-it('a connection stays open until the two members learn conflicting data directory ids', async (t) => {
+it('an established connection is rejected when the peers discover conflicting data directory ids', async (t) => {
   const [sender, receiver] = await connected(t);
   sender.judge.marks = [{ id: 3, mark: 1 }];
   sender.member.send(2, 'append', 'agreed');

@@ -212,7 +212,7 @@ describe('TcpNetwork', () => {
     assert.ok(bulkBefore >= 0 && bulkBefore < 16, `${bulkBefore} MiB came before the heartbeat`);
   });
 
-  test("dials a peer's new address, and drops frames to peers that have left", async () => {
+  test('follows changes to the peer list, such as a new address or a removed peer', async () => {
     const [one, two] = await pair();
     const moved = await start(2);
     one.network.setPeers([moved]);

@@ -143,7 +143,7 @@ test('a connection is rejected if its proof of the join token is truncated or mi
   assert.deepEqual([a.log.introduced, a.log.received], [[], []]);
 });
 
-test('a release without join token support can connect only until the cluster reaches version 4', async (t) => {
+test('a peer without join token support is rejected once the cluster reaches version 4', async (t) => {
   let version = 3;
   const upgraded = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => version });
   const old = await start(t, 2, { versions: OLD });
@@ -164,7 +164,7 @@ test('a release without join token support can connect only until the cluster re
   assert.equal(decodeHandshakeResponse(answer?.body ?? VIEW).refusal, 'version');
 });
 
-test("a caller cannot bypass a new member's join token check by posing as an old release", async (t) => {
+test('a peer cannot bypass the join token check by claiming to run an old release', async (t) => {
   const joining = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => 1 });
   const claim = Buffer.concat([helloBytes({ to: 1, speaks: OLD }), frameOf('forged')]);
   await refusalOf(joining, claim);

@@ -49,8 +49,8 @@ it('helloAddress() converts international host names to ASCII and drops invalid 
   assert.deepEqual(given.map(helloAddress), ['xn--r8jz45g.jp:1', 'Plain_Name:1', '[::1]:1', '', '']);
 });
 
-describe('a membership query', () => {
-  it('is answered without the caller identifying itself as a member', async () => {
+describe('membership queries', () => {
+  it('a query is answered without the caller identifying itself as a member', async () => {
     const member = await TestMember.start(1, { view: (about) => Buffer.from(`about ${about}`) });
     ends.push(() => member.network.close());
     assert.equal(await ask(member.port), 'about 7');
@@ -58,7 +58,7 @@ describe('a membership query', () => {
     assert.equal(member.network.stats().badConnections, 0);
   });
 
-  it('works on every address that a member listens on', async () => {
+  it('a query works on every address that a member listens on', async () => {
     const [also = 0] = await freePorts(1);
     const member = await TestMember.start(1, {
       view: () => Buffer.from('x'),
@@ -68,7 +68,7 @@ describe('a membership query', () => {
     assert.deepEqual([await ask(member.port), await ask(also)], ['x', 'x']);
   });
 
-  it('is answered by a process that has not joined a cluster yet', async () => {
+  it('a query is answered by a process that has not joined a cluster yet', async () => {
     const port = await listener('fresh');
     assert.equal(await ask(port), 'fresh');
     const visitor = await knock(port);
@@ -77,20 +77,20 @@ describe('a membership query', () => {
     assert.equal(visitor.bytes().length, 0);
   });
 
-  it('can return a response of the maximum size', async () => {
+  it('a query can return a response of the maximum size', async () => {
     const longest = 'x'.repeat(MEMBER_LIST_BYTES_MAX - 1);
     assert.equal(await ask(await listener(longest)), longest);
     assert.throws(() => encodeView(platform, Buffer.alloc(MEMBER_LIST_BYTES_MAX)), RangeError);
   });
 
-  it('fails without crashing the member if the response is too large', async () => {
+  it('an oversized response fails the query without crashing the member', async () => {
     const member = await TestMember.start(1, { view: (about) => Buffer.alloc(about, 'x') });
     ends.push(() => member.network.close());
     await assert.rejects(ask(member.port, MEMBER_LIST_BYTES_MAX), /closed without a response|ECONNRESET/);
     assert.equal((await ask(member.port, 70_000)).length, 70_000);
   });
 
-  it('fails if nothing is listening, nothing responds or a different program responds', async () => {
+  it('a query fails if the address does not belong to a responsive member', async () => {
     const [nobody = 0] = await freePorts(1);
     await assert.rejects(ask(nobody), /ECONNREFUSED/);
     await assert.rejects(ask(await parrot(Buffer.alloc(0))), /closed without a response/);
@@ -112,7 +112,7 @@ describe('a membership query', () => {
     );
   });
 
-  it('fails with a version error if the two sides use different protocol versions', async () => {
+  it('a query fails with a version error if the two sides use different protocol versions', async () => {
     const view = Buffer.from(encodeView(platform, Buffer.from('view')));
     view[12] = 99;
     view.writeUInt32LE(platform.crc32(view.subarray(12), 0), 8);

@@ -36,13 +36,13 @@ function inOwnNetwork(...command: readonly string[]): ReturnType<typeof spawnSyn
 
 const noNetwork = inOwnNetwork('true').status === 0 ? false : 'this system allows no network of its own';
 
-describe('a socket between members', () => {
-  it('is closed if it accidentally connects to itself', { skip: noNetwork }, () => {
+describe('peer sockets', () => {
+  it('a socket that accidentally connects to itself is closed', { skip: noNetwork }, () => {
     const { stdout } = inOwnNetwork(process.execPath, '--input-type=module', '--eval', PROGRAM);
     assert.equal(stdout, 'no process is listening on 127.0.0.1:45000: the socket connected to itself\nlistens\n');
   });
 
-  it("can connect to every address that a member's host name resolves to", async (t) => {
+  it('a member accepts connections on every address that its host name resolves to', async (t) => {
     const member = await TestMember.start(1, { listenHost: 'localhost' });
     t.after(() => member.network.close());
     for (const { address: host } of await lookup('localhost', { all: true })) {

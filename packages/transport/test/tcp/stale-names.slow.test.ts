@@ -71,7 +71,7 @@ async function withTls(t: TestContext, ca: TestCa, host: string, failures: strin
 
 const unknown: LookupFunction = (_name, _options, done) => void setImmediate(() => done(new Error('ENOTFOUND'), ''));
 
-describe('a peer with a stale DNS name', { skip }, () => {
+describe('stale DNS records', { skip }, () => {
   const faults: Record<string, { lookup?: LookupFunction; heir?: Options }> = {
     'takes forever to resolve': { lookup: () => {} },
     'does not resolve': { lookup: unknown },
@@ -81,7 +81,7 @@ describe('a peer with a stale DNS name', { skip }, () => {
   };
   for (const [fault, { lookup = lookupOf(OLD_IP), heir }] of Object.entries(faults)) {
     for (const proof of ['none', 'join token', 'TLS']) {
-      it(`is still reachable when the name ${fault} (authentication: ${proof})`, async (t) => {
+      it(`a peer is still reachable when its host name ${fault} (authentication: ${proof})`, async (t) => {
         const name = nameWith(t, lookup);
         const ca = new TestCa(t, 'ca');
         const as = async (host: string): Promise<Options> => {
@@ -97,7 +97,7 @@ describe('a peer with a stale DNS name', { skip }, () => {
     }
   }
 
-  it('is reachable even if the connections to its old address are still open', async (t) => {
+  it('a peer is reachable at its new address while connections to its old address are still open', async (t) => {
     let isGone = false;
     const name = nameWith(t, (...call) => (isGone ? unknown : lookupOf(OLD_IP))(...call));
     const limits = { keepaliveMs: 20 };
@@ -110,7 +110,7 @@ describe('a peer with a stale DNS name', { skip }, () => {
     await reaches(one, two, 4);
   });
 
-  it('must still present a certificate that matches its DNS name', async (t) => {
+  it("a peer's certificate must match its DNS name even if the DNS record is stale", async (t) => {
     const ca = new TestCa(t, 'ca');
     const failures: string[] = [];
     const one = await start(t, 1, { transport: await withTls(t, ca, 'one.test', failures) });
@@ -127,7 +127,7 @@ describe('a peer with a stale DNS name', { skip }, () => {
     'a process without the token': () => ({ memberId: 2 }),
   };
   for (const [who, options] of Object.entries(strangers)) {
-    it(`is still reachable when it shares a NAT address with ${who}`, async (t) => {
+    it(`a peer is still reachable when it shares a NAT address with ${who}`, async (t) => {
       const name = nameWith(t, (...call) => void setTimeout(() => lookupOf(OLD_IP)(...call), isSlow ? 600 : 0));
       let isSlow = true;
       const one = await start(t, 1, { transport: withToken('secret') });

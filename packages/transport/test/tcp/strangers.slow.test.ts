@@ -79,7 +79,7 @@ async function stillServes(): Promise<void> {
   visitor.socket.destroy();
 }
 
-describe("a member's peer port", () => {
+describe('incoming peer connections', () => {
   beforeEach(async () => {
     member = await TestMember.start(1, { isRemoved: (id) => id === 13, limits: QUICK });
   });
@@ -88,7 +88,7 @@ describe("a member's peer port", () => {
     await Promise.all([member, ...others.splice(0)].map(({ network }) => network.close()));
   });
 
-  test('keeps working after receiving random bytes, HTTP, TLS or an oversized length field', async () => {
+  test('a member keeps working after receiving random bytes, HTTP, TLS or an oversized length field', async () => {
     const visits = [
       Buffer.from(Array.from({ length: 5000 }, (_, position) => (position * 2_654_435_761) >>> 24)),
       Buffer.from('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n'),
@@ -101,7 +101,7 @@ describe("a member's peer port", () => {
     await stillServes();
   });
 
-  test('closes a connection whose handshake takes too long, even if data is still arriving', async () => {
+  test('a member closes a connection whose handshake takes too long, even if data is still arriving', async () => {
     await member.network.close();
     member = await TestMember.start(1, { limits: { ...QUICK, handshakeTimeoutMs: 150 } });
     const silent = await knock(member.port);
@@ -120,7 +120,7 @@ describe("a member's peer port", () => {
     await waitUntil(() => member.log.introduced.length > 0, 'the member serves');
   });
 
-  test('[N4] gives a specific reason when rejecting a wrong cluster, wrong recipient or removed member', async () => {
+  test('[N4] a member tells a rejected peer the reason for the rejection', async () => {
     const refusals = [
       [{ to: 1, clusterId: CLUSTER_ID + 1 }, 'other-cluster'],
       [{ to: 2 }, 'other-member'],
@@ -135,7 +135,7 @@ describe("a member's peer port", () => {
     assert.deepEqual(member.log.introduced, []);
   });
 
-  test('rejects a handshake with an unknown protocol version', async () => {
+  test('a member rejects a handshake with an unknown protocol version', async () => {
     const bytes = Buffer.from(helloBytes({ to: 1 }));
     const body = Buffer.concat([Buffer.from([101, 100]), Buffer.from('and fields that only version 100 knows')]);
     bytes.writeUInt32LE(body.length, 4);
@@ -143,12 +143,12 @@ describe("a member's peer port", () => {
     assert.equal(refusalOf(await sendsAndIsClosed(Buffer.concat([bytes.subarray(0, 12), body]))), 'version');
   });
 
-  test('accepts a connection from a member that it does not know yet', async () => {
+  test('a member accepts a connection from a peer that it does not know yet', async () => {
     await stillServes();
     assert.deepEqual(member.log.introduced, [{ id: 50, address: 'elsewhere:1' }]);
   });
 
-  test('closes a connection after a frame with a wrong checksum, and does not deliver the frame', async () => {
+  test('a member closes a connection after a frame with a wrong checksum, and does not deliver the frame', async () => {
     const damaged = frameOf('something');
     damaged[12] = 0;
     const visitor = await joinsAndSends(Buffer.concat([frameOf('good'), damaged, frameOf('after')]));
@@ -158,13 +158,13 @@ describe("a member's peer port", () => {
     await countsBad(1);
   });
 
-  test('closes a connection that announces an oversized frame, without waiting for the frame', async () => {
+  test('a member closes a connection that announces an oversized frame, without waiting for the frame', async () => {
     const visitor = await joinsAndSends(Buffer.from('ffffffff00000000', 'hex'));
     await waitUntil(visitor.closed, 'the connection is closed');
     await closesBecause(/4294967295 bytes, maximum/u);
   });
 
-  test('closes a connection that sends an undecodable frame', async () => {
+  test('a member closes a connection that sends an undecodable frame', async () => {
     member.log.onFrame = () => {
       throw new WireError('unknown message code 99');
     };
@@ -174,13 +174,13 @@ describe("a member's peer port", () => {
     assert.deepEqual(member.texts('control'), ['nonsense']);
   });
 
-  test('closes a silent connection', async () => {
+  test('a member closes a silent connection', async () => {
     const visitor = await joinsAndSends(frameOf('hello'));
     await waitUntil(visitor.closed, 'the connection is closed');
     await closesBecause(/silent/u);
   });
 
-  test('closes the older connection when a member connects twice on the same channel', async () => {
+  test('a member closes the older connection when a peer connects twice on the same channel', async () => {
     const older = await joinsAndSends(frameOf('older'));
     await waitUntil(() => member.texts('control').includes('older'), 'the older one was heard');
     const newer = await joinsAndSends(frameOf('newer'));
@@ -190,7 +190,7 @@ describe("a member's peer port", () => {
   });
 });
 
-describe('a member rejected by a peer', () => {
+describe('rejected members', () => {
   beforeEach(async () => {
     member = await TestMember.start(1, { isRemoved: (id) => id === 13 });
   });
@@ -199,21 +199,21 @@ describe('a member rejected by a peer', () => {
     await Promise.all([member, ...others.splice(0)].map(({ network }) => network.close()));
   });
 
-  test('learns that it was removed', async () => {
+  test('a removed member learns of its removal when it tries to connect', async () => {
     const removed = await other(13);
     removed.network.setPeers([member]);
     await waitUntil(() => removed.log.refused.length > 0, 'it is told');
     assert.deepEqual(removed.log.refused[0], { peer: 1, reason: 'removed' });
   });
 
-  test('learns that it was removed even if it is already connected', async () => {
+  test('a removed member learns of its removal even if it is already connected', async () => {
     const { host, leaving } = await removedWhileConnected();
     host.network.setPeers([]);
     await waitUntil(() => leaving.log.refused.length > 0, 'it is told');
     assert.deepEqual(leaving.log.refused[0], { peer: 2, reason: 'removed' });
   });
 
-  test('still receives responses until it is dropped from the peer list', async () => {
+  test('a removed member keeps receiving responses until the sender drops it from the peer list', async () => {
     const { host, leaving } = await removedWhileConnected();
     host.network.setPeers([leaving]);
     for (const text of ['its last response', 'and another one']) {
@@ -225,14 +225,14 @@ describe('a member rejected by a peer', () => {
     await waitUntil(() => leaving.log.refused.length > 0, 'it is told');
   });
 
-  test('learns that the peer belongs to a different cluster', async () => {
+  test('a rejected member learns that the peer belongs to a different cluster', async () => {
     const stranger = await other(2, { clusterId: CLUSTER_ID + 1 });
     stranger.network.setPeers([member]);
     await waitUntil(() => stranger.log.refused.length > 0, 'it is told');
     assert.deepEqual(stranger.log.refused[0], { peer: 1, reason: 'other-cluster' });
   });
 
-  test('reports its peer as unreachable if a different member has taken the address', async () => {
+  test('a peer is reported as unreachable if a different member has taken over its address', async () => {
     const misled = await other(2);
     misled.network.setPeers([{ id: 3, address: member.address }]);
     await waitUntil(() => misled.log.unreachable.length > 0, 'it finds out');

@@ -71,19 +71,19 @@ async function firstRelease(id: number): Promise<FirstRelease> {
   return old;
 }
 
-describe('members of different releases', () => {
+describe('protocol version negotiation', () => {
   afterEach(() => {
     for (const close of closing.splice(0)) close();
   });
 
-  test('use the highest protocol version that both support', () => {
+  test('two members use the highest protocol version that both support', () => {
     assert.equal(commonVersion({ lowest: 1, highest: 2 }, { lowest: 2, highest: 3 }), 2);
     assert.equal(commonVersion({ lowest: 1, highest: 3 }, { lowest: 1, highest: 2 }), 2);
     assert.equal(commonVersion({ lowest: 1, highest: 1 }, { lowest: 2, highest: 3 }), undefined);
     assert.equal(commonVersion({ lowest: 3, highest: 4 }, { lowest: 1, highest: 2 }), undefined);
   });
 
-  test('connect without delay when one of them runs the first release', async () => {
+  test('a member connects on the first attempt to a peer that runs the oldest release', async () => {
     const old = await firstRelease(2);
     const newer = await member(1);
     newer.network.setPeers([{ id: 2, address: old.address }]);
@@ -92,7 +92,7 @@ describe('members of different releases', () => {
     assert.equal(newer.network.stats().peers[0]?.dialFailures, 0);
   });
 
-  test('switch to the newer protocol version once the older member is upgraded', async () => {
+  test('two members switch to the newer protocol version once both have been upgraded', async () => {
     const old = await firstRelease(2);
     const newer = await member(1);
     newer.network.setPeers([{ id: 2, address: old.address }]);
@@ -103,7 +103,7 @@ describe('members of different releases', () => {
     assert.equal(upgraded.log.versions[0], VERSIONS.highest);
   });
 
-  test('use protocol version 1 to answer a handshake from the first release', async () => {
+  test('a handshake from the oldest release is answered with protocol version 1', async () => {
     const newer = await member(1);
     const visitor = await knock(newer.port);
     visitor.socket.write(helloBytes({ to: 1, speaks: { lowest: 1, highest: 1 } }));
@@ -113,7 +113,7 @@ describe('members of different releases', () => {
     visitor.socket.destroy();
   });
 
-  test('accept a handshake that has extra fields from a newer protocol version', async () => {
+  test('a handshake with extra fields from a newer protocol version is accepted', async () => {
     const present = await member(1);
     const hello = Buffer.from(helloBytes({ to: 1, speaks: later }));
     const body = Buffer.concat([hello.subarray(12), Buffer.from('more')]);
@@ -125,7 +125,7 @@ describe('members of different releases', () => {
     visitor.socket.destroy();
   });
 
-  test('connect to each other if their releases are consecutive', async () => {
+  test('members that run consecutive releases can connect to each other', async () => {
     const present = await member(1);
     const next = await member(2, { versions: later });
     next.network.setPeers([present]);
@@ -135,7 +135,7 @@ describe('members of different releases', () => {
     assert.deepEqual([present.log.refused, next.log.refused], [[], []]);
   });
 
-  test('report both version ranges and suggest a fix if they share no protocol version', async () => {
+  test('the error for incompatible protocol versions shows both version ranges and suggests a fix', async () => {
     const present = await member(1);
     const distant = await member(2, { versions: { lowest: 98, highest: 99 } });
     distant.network.setPeers([present]);

@@ -182,7 +182,7 @@ describe('MemoryNetwork', () => {
     assert.deepEqual(world.network.stats().duplicatedFrames, 2);
   });
 
-  test('drops frames in only one direction after a one-way cut', () => {
+  test('can block traffic in one direction only', () => {
     const world = new World();
     const [one, two] = world.members(2) as [Member, Member];
     send(one, 2, 'under way');
@@ -218,7 +218,7 @@ describe('MemoryNetwork', () => {
     assert.deepEqual(next.events, ['introduced 1', '1 control to the next']);
   });
 
-  test('refuses removed members and other clusters', () => {
+  test('rejects traffic from removed members and from other clusters', () => {
     const world = new World();
     const one = world.member(1, { clusterId: 1, isRemoved: (id) => id === 2 });
     const two = world.member(2, { clusterId: 1 });

@@ -16,7 +16,7 @@ const safeInteger = fc.oneof(
 
 const read = (bytes: readonly number[]): number => frameReader(Uint8Array.from(bytes)).varint();
 
-describe('fields', () => {
+describe('field encoding', () => {
   test('a safe integer round-trips, using one byte per seven bits', () => {
     fc.assert(
       fc.property(safeInteger, (value) => {
