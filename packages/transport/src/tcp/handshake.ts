@@ -343,10 +343,10 @@ export class HandshakeReader {
     const [type] = this.#candidateTypes;
     if (type === undefined && String.fromCharCode(...bytes.subarray(0, 5)) === 'HTTP/') {
       throw new WireError(
-        'not a member: got an HTTP response, which suggests a client port. Set --peer-advertise to the peer port',
+        'the peer sent an HTTP response, so this is probably a client port. Set --peer-advertise to the peer port',
       );
     }
-    if (type === undefined) throw new WireError('not a member: wrong magic number');
+    if (type === undefined) throw new WireError('invalid peer handshake: wrong magic number');
 
     if (bytes.length < ENVELOPE_BYTES) return undefined;
     const length = readU32(bytes, 4);

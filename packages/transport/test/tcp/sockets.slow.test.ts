@@ -15,7 +15,7 @@ const PROGRAM = `
   import { createServer } from 'node:net';
   const { dialSocket } = await import(${JSON.stringify(SOCKETS)});
   let reason = '';
-  for (let tried = 0; tried < 500 && !reason.includes('led to itself'); tried += 1) {
+  for (let tried = 0; tried < 500 && !reason.includes('connected to itself'); tried += 1) {
     await new Promise((resolve) => {
       const socket = dialSocket('127.0.0.1:45000');
       socket.on('error', (error) => { reason = error.message; });
@@ -34,7 +34,7 @@ function inOwnNetwork(...command: readonly string[]): ReturnType<typeof spawnSyn
   return spawnSync('unshare', ['-rn', 'sh', '-c', prepare, 'sh', ...command], { encoding: 'utf8' });
 }
 
-const noNetwork = inOwnNetwork('true').status === 0 ? false : 'this system allows no network of its own';
+const noNetwork = inOwnNetwork('true').status === 0 ? false : 'network namespaces are not available';
 
 describe('peer sockets', () => {
   it('a socket that accidentally connects to itself is closed', { skip: noNetwork }, () => {
