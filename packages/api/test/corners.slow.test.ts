@@ -31,7 +31,7 @@ test('increment(), merge() and TTLs work before and after a cluster version upgr
 });
 
 for (const mode of MODES) {
-  describe(`corner cases, ${mode}`, () => {
+  describe(`edge cases (${mode})`, () => {
     test('writes to different keys can use the same `once` id', async () => {
       const { kv } = testStoreIn(mode);
       await kv.put('orders/7', 'o', { once: 'request' });
@@ -112,7 +112,7 @@ for (const mode of MODES) {
       await working;
     });
 
-    test('a paused process cannot exceed a rate limit, and retryAfterMs stays accurate', async () => {
+    test('retryAfterMs is accurate even if a process was paused during an earlier rateLimit() call', async () => {
       const store = testStoreIn(mode);
       const slow = store.another({ delayMs: 0 });
       const limit = { count: 1, perMs: 10_000 };
@@ -141,7 +141,7 @@ for (const mode of MODES) {
       await scheduled;
     });
 
-    test('names with lone surrogates and missing callbacks are rejected', async () => {
+    test('lock() rejects an undefined callback or a name that is not valid Unicode', async () => {
       const store = testStoreIn(mode);
       await assert.rejects(store.lock(`room/${'😀'.slice(0, 1)}`), { kind: 'invalid' });
       await assert.rejects(store.lock('a', {}, undefined as never), { kind: 'invalid', message: /work is missing/ });
@@ -275,7 +275,7 @@ for (const mode of MODES) {
       await assert.rejects(store.kv.put('a', '', { fence: { key: 'none', revision: 0 } }), { kind: 'invalid' });
     });
 
-    test('update() keeps the TTL, and duplicate writes leak no leases', async () => {
+    test("update() preserves a key's TTL, and deduplicated writes do not leak leases", async () => {
       const store = testStoreIn(mode);
       const session = store.value('session').json<number>();
       await session.put(1, { ttlMs: 5_000 });
@@ -293,7 +293,7 @@ for (const mode of MODES) {
       assert.equal(await session.get(), undefined);
     });
 
-    test('a worker survives a long error message, and waits while the store is full', async () => {
+    test('a worker is not stopped by a very long error message or by a full store', async () => {
       const opened = await openMember(mode, { quotaBytes: 6_000_000 });
       const { store } = opened;
       const stopping = new AbortController();
@@ -330,7 +330,7 @@ for (const mode of MODES) {
       }
     });
 
-    test('a rejected lock request leaks no lease, and oversized requests are not retried', async () => {
+    test('an oversized request fails with request-too-large and leaves no lease behind', async () => {
       const opened = await openClients(QUORATE_ETCD, mode);
       const { store } = opened;
       try {

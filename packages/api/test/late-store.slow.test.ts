@@ -67,7 +67,7 @@ test('getStore() and the adapters work once the previous process releases the da
   await check(t, cwd, program, () => previous.close());
 });
 
-test('adapters and recipes work once the cluster has started', async (t) => {
+test('a program that starts before the cluster can use the store once the cluster is up', async (t) => {
   const servers = await EtcdServers.create({ command: QUORATE_ETCD });
   t.after(() => servers.stop());
   const program = `${snippetOf('production').replace("['localhost:2379']", `${JSON.stringify(servers.endpoints)}, callTimeoutMs: 1_000`)}

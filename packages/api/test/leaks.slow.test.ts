@@ -83,7 +83,7 @@ for (const kind of ['an embedded store', 'a client']) {
     });
 
     for (const [name, round] of Object.entries(ROUNDS)) {
-      test(`does not grow with ${name}`, () =>
+      test(`repeated use of ${name} does not leak memory`, () =>
         assertNoGrowth(60, ROUND_BYTES_MAX, async (count) => {
           await inLanes(count, (lane) => round(store, `${name}/${100 + lane}`));
           await dropHistory();
@@ -91,7 +91,7 @@ for (const kind of ['an embedded store', 'a client']) {
     }
 
     if (kind !== 'a client') {
-      test('does not grow with ready(), status() and metrics()', () => {
+      test('repeated calls to ready(), status() and metrics() do not leak memory', () => {
         const member = store as MemberStore;
         const probe = () => member.ready().then(() => [member.cluster.status(), member.metrics()]);
         return assertNoGrowth(1_000, ROUND_BYTES_MAX, (count) => inLanes(count, probe));
@@ -99,7 +99,7 @@ for (const kind of ['an embedded store', 'a client']) {
     }
 
     // The lease of `once` outlives its store, and keeps a signal and two timers.
-    test('is released by close(), even after a write with a `once` id', () =>
+    test("close() releases the store's memory, even after a write with a `once` id", () =>
       assertNoGrowth(3, 15_000, async (count) => {
         for (let done = 0; done < count; done++) {
           const brief = await another('brief');
@@ -108,7 +108,7 @@ for (const kind of ['an embedded store', 'a client']) {
         }
       }));
 
-    test('is at most twice as high for a long-lived cache as for a new one', async () => {
+    test('a long-lived cache uses less than twice as much memory as a new cache', async () => {
       const caches = [await store.cache({ prefix: 'users/' })];
       let id = 0;
       await inLanes(3_000, async () => {

@@ -76,7 +76,7 @@ describe('users who share a cluster', () => {
     assert.equal((await anna.txn().do(op.get('app/value')).commit({ once: 'r' })).results.length, 1);
   });
 
-  test("a user cannot block other users' writes by attaching a key to a deduplication record's lease", async (t) => {
+  test("a user cannot block other users' writes by tampering with a deduplication lease", async (t) => {
     const eve = await connect({ ...opened.reach, ...(await addUser(root, 'eve', ['app/', 'eve/'])) });
     const payer = await connect({ ...opened.reach, ...(await addUser(root, 'payer', ['app/', 'bonus/'])) });
     t.after(() => Promise.all([eve.close(), payer.close()]));

@@ -20,7 +20,7 @@ function logIn(store: Store): ReturnType<Store['rateLimit']> {
 // Skip the browser client, and etcd without users. These test programs use only the common store interface, and other
 // tests already check that interface on those stores.
 for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
-  describe(`programs on ${kind.name}`, { skip: kind.skip }, () => {
+  describe(`common use cases on ${kind.name}`, { skip: kind.skip }, () => {
     let opened: Opened;
     let store: Store;
     let other: Store;
@@ -62,7 +62,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       });
     });
 
-    test('values without a schema are bytes, text or JSON', async () => {
+    test('a value without a schema can be read as bytes, text or JSON', async () => {
       assert.equal(await store.value('app/v').text({ initial: 'none' }).get(), 'none');
       await store
         .value('app/v')

@@ -7,7 +7,7 @@ import { STORES } from '../stores.js';
 
 for (const kind of STORES.filter(({ mode }) => mode === 'plain')) {
   const { name, skip } = kind;
-  test(`${name}: the store supports ttlMs on increments, reports duplicate commits, and closes cleanly`, {
+  test(`increment(), append() and merge() support the ttlMs option on ${name}`, {
     skip,
   }, async () => {
     const opened = await kind.open();

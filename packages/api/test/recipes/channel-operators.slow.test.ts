@@ -68,7 +68,7 @@ for (const [name, command, skip] of [
   ['Quorate', QUORATE_ETCD, false],
   ['etcd', ['etcd'], skipWithoutEtcd()],
 ] as const) {
-  test(`a publisher needs only WRITE, and a subscriber only READ: ${name}`, { skip }, async (t) => {
+  test(`publishing requires only write permission, and subscribing requires only read permission (${name})`, { skip }, async (t) => {
     const { userWho } = await startWithUsers(t, command);
     const [writer, reader, wide] = [
       await userWho('write', 'news#'),
@@ -90,7 +90,7 @@ for (const [name, command, skip] of [
   });
 }
 
-test('a subscriber is notified when it loses access, and of missed messages when it regains access', async (t) => {
+test('a subscriber is notified of missed messages after its access is revoked and then restored', async (t) => {
   const { root, userWho } = await startWithUsers(t, QUORATE_ETCD);
   const reader = await userWho('read', 'news#');
   const [news, heard] = [root.channel('news'), await listen(reader, 'news')];

@@ -80,7 +80,7 @@ for (const [name, open, mibMax] of [
   ['a client', openServer, 32],
   ['embedded', () => openMember('plain', { quotaBytes: QUOTA_BYTES }), 128],
 ] as const) {
-  test(`a stalled subscriber uses bounded memory, and later learns that it missed messages: ${name}`, async (t) => {
+  test(`a stalled subscriber drops messages and reports the gap instead of buffering without limit (${name})`, async (t) => {
     const opened = await open();
     t.after(() => opened.close());
     const [news, gate, heard] = [opened.store.channel('news'), new EventEmitter(), [] as unknown[]];

@@ -31,7 +31,7 @@ test('a listener error or a schema violation does not affect other messages', as
   assert.deepEqual(heard, [1, 'AssertionError', 'StoreError', 'StoreError', 5]);
 });
 
-test('other programs can publish using the storage format, but a plain put is not delivered', async () => {
+test("another program can publish a message by writing it in the channel's storage format", async () => {
   const store = testStore();
   const heard = await listen(store);
   const key = 'news#message/0';
@@ -148,7 +148,7 @@ test('an idle subscription writes nothing', async () => {
   assert.deepEqual([(await store.kv.range()).revision, await store.leases.list()], [1, []]);
 });
 
-test('the error explains the fix when a schema or a message is passed incorrectly', async () => {
+test('channel() and publish() suggest the correct usage when given the wrong kind of argument', async () => {
   const store = testStore();
   assert.throws(() => store.channel('news', z.string() as never), /channel\(name, \{ schema \}\)/);
   await assert.rejects(store.channel('news').publish({} as never), /channel\(name\)\.json\(\)/);

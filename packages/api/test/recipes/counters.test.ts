@@ -43,7 +43,7 @@ function warningsOf(t: TestContext): () => string[] {
   return () => mock.calls.map(({ arguments: [text] }) => String(text));
 }
 
-test('a high-latency process gets a fair share of the stock when all processes use bounded decrements', async () => {
+test('a high-latency client is not starved when several clients decrement the same counter', async () => {
   await using store = testStore();
   await store.kv.put('stock', '300');
   const sales = [10, 10, 10, 50].map((delayMs, process) => {
@@ -78,7 +78,7 @@ test("an out-of-bounds increment in a job's completion fails the attempt and wri
   assert.deepEqual([await queue.get(id), String((await store.kv.get('stock'))?.value)], [undefined, '0']);
 });
 
-test("the fallback for older clusters enforces min even if a transaction's condition changes concurrently", async () => {
+test('a decrement respects its "min" option on older clusters, even during a concurrent write', async () => {
   await using store = testStore();
   const backend = BasicStore.backendOf(store);
   const older: Backend = {
@@ -114,7 +114,7 @@ test('a daily quota is independent of other limits with the same name, and reset
   assert.equal((await store.kv.range()).count, 0);
 });
 
-test('a rateLimit() call with a resetAt that has just passed counts against the old window', async () => {
+test('rateLimit() counts a call toward the previous window if resetAt has only just passed', async () => {
   await using store = testStore({ startDate: new Date(MIDNIGHT_MS - HOUR_MS) });
   const check = (own: Store) => own.rateLimit('shop', { count: 1, resetAt: MIDNIGHT_MS });
   await check(store);
@@ -189,7 +189,7 @@ test('a transaction that reads several keys sequentially commits even if one is 
   assert.equal(countOf(payments, 'ok'), 10);
 });
 
-test('a retried transaction can read different keys, and gets a fresh copy of each value', async (t) => {
+test('a retried transaction can read keys that its first attempt did not read', async (t) => {
   warningsOf(t);
   await using store = testStore();
   await store.txn().do(op.put('a', 'a'), op.put('b', 'b'), op.put('c', 'c')).commit();
@@ -216,7 +216,7 @@ test('a burst of update() calls without a deadline succeeds and does not starve 
   assert.deepEqual([countOf(updates, 'ok'), countOf(transactions, 'ok')], [150, 5]);
 });
 
-test('updates without a deadline do not make earlier transactions time out', async () => {
+test('a burst of update() calls does not cause transactions that are already waiting to time out', async () => {
   await using store = testStore({ delayMs: 80 });
   const stock = store.value('stock').json({ initial: 0 });
   const burst = offer(store, 45, 1, () => store.transact((tx) => tx.update(stock, (old) => old + 1)));

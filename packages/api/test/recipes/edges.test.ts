@@ -164,7 +164,7 @@ test('a rate limit counts calls exactly, including calls recorded by earlier rel
   assert.ok((await store.rateLimit('a', limit)).retryAfterMs >= 60_000);
 });
 
-test('misplaced options and invalid schemas are refused', async () => {
+test('a call is rejected if its options are in the wrong position or its schema is invalid', async () => {
   const store = testStore();
   const untyped = store as unknown as Record<'lock' | 'semaphore' | 'cache', (...given: unknown[]) => Promise<unknown>>;
   for (const call of [

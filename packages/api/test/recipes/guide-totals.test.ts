@@ -73,7 +73,7 @@ test('checkouts charge exactly the price of the items sold', async () => {
   assert.deepEqual([await totalOf(store, 'revenue'), await totalOf(store, 'accounts/')], [cost, 300 - cost]);
 });
 
-test('each order is numbered, indexed by payment and by customer, and has an email queued', async () => {
+test('the orders example keeps its indexes and email queue consistent with the stored orders', async () => {
   await using store = await afterCalls('orders.mts', 'place', (pick) => [
     { customer: pick(['ada', 'ada/0', 'bob', '']), payment: pick([...'abcdefghijklmnop'.split(''), '', -1, null]) },
   ]);

@@ -51,7 +51,7 @@ test('lock() rejects with lock-lost if its callback keeps running long after the
   }
 });
 
-test('lock() rejects if the key is deleted or the lease revoked during a short callback', async () => {
+test("lock() rejects if the lock's key or lease is removed while the callback runs", async () => {
   const store = testStore();
   await assert.rejects(
     store.lock('a', ({ key }) => store.kv.delete(key)),
@@ -63,7 +63,7 @@ test('lock() rejects if the key is deleted or the lease revoked during a short c
   );
 });
 
-test('a holder notices the deletion of its key after a compaction', async () => {
+test("a lock's signal is aborted when the lock's key is deleted after a compaction", async () => {
   const store = testStore();
   const held = await store.lock('a');
   await store.kv.put('other', '');
@@ -75,7 +75,7 @@ test('a holder notices the deletion of its key after a compaction', async () => 
   assert.equal(held.signal.aborted, true);
 });
 
-test('lock() waits through an outage, unless waitMs is 0 and no deadline is set', async (t) => {
+test('a waiting lock() call survives a store outage and then acquires the lock', async (t) => {
   const store = testStore();
   const down = t.mock.method(Store.backendOf(store).leases, 'grant', () =>
     Promise.reject(new StoreError('outcome-unknown', 'unknown', 'the connection was lost')),
@@ -139,7 +139,7 @@ test('a lock acquired with a reused lease has its own fence, signal and release(
   assert.equal(copy.signal.aborted, true);
 });
 
-test("a lock's key and lease are not reused once the application has read the key property", async () => {
+test("a lock's key and lease are not reused if the application has accessed lock.key", async () => {
   const store = testStore();
   const first = await store.lock('a');
   const { lease } = (await store.kv.get(first.key)) ?? assert.fail('the lock has no key');
@@ -177,7 +177,7 @@ test('a copy or proxy of a lock handle works like the original', async () => {
   await assert.rejects(store.kv.put('b', '', { fence: { ...held, key: 'b' } }), { kind: 'lock-lost' });
 });
 
-test('lock() rejects if the key is deleted and recreated during a short callback', async () => {
+test("lock() rejects if the lock's key is deleted and recreated while the callback runs", async () => {
   const store = testStore();
   const work = async (): Promise<void> => {
     const { previous } = await store.kv.deleteRange({ prefix: 'a/', previous: true });
@@ -210,7 +210,7 @@ test('a lock that reuses an idle lease still survives a process pause of half th
   }
 });
 
-test('a revoked idle lease is replaced, and a lease that stays unused is revoked', async () => {
+test('lock() gets a new lease if its cached lease has been revoked', async () => {
   const store = testStore();
   const options = { ttlMs: 3_600_000, waitMs: 0 };
   await store.lock('a', options, () => {});

@@ -157,7 +157,7 @@ test('a transaction waiting for a hot key does not block access to the other key
   assert.ok(endings.every(({ kind, tookMs }) => kind === 'ok' && tookMs < 400));
 });
 
-test('a caller that needs two hot keys is not starved', async () => {
+test('a transaction that uses two heavily contended keys is not starved', async () => {
   await using store = testStore(NETWORK);
   const loads = ['a', 'b'].map((key) => offer([store], 100, 12_000, () => count(store, key)));
   const both = pause(store.clock, 1_000).then(() => endingOf(store, count(store, 'a', 'b')));
@@ -228,7 +228,7 @@ const TIMED_CALLS: Readonly<Record<string, (store: Store, work: () => Promise<vo
 };
 
 for (const [name, call] of Object.entries(TIMED_CALLS)) {
-  test(`${name} serves every call in a burst that arrives just as a slowdown ends`, async () => {
+  test(`${name} stops rejecting calls as soon as an overload ends`, async () => {
     for (const slowForMs of [20_000, 20_300, 20_600]) {
       await using store = testStore({ seed: 1 });
       const work = (): Promise<void> => pause(store.clock, store.clock.nowMs() < slowForMs ? 900 : 5);
@@ -251,7 +251,7 @@ async function burstMs(seed: number, call: Call): Promise<number> {
   );
 }
 
-test('no call is rejected if a burst can finish one millisecond before its deadline', async () => {
+test('load shedding does not reject calls that can finish just before their deadline', async () => {
   for (const seed of [1, 2, 3]) {
     const within = (deadlineMs: number): Promise<number> =>
       burstMs(seed, (store) => store.value('busy').text({ initial: '' }).update(String, { deadlineMs }));

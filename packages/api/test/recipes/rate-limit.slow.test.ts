@@ -12,7 +12,7 @@ import { openMember, STORES } from '../stores.js';
 
 const BUCKET = { count: 2, perMs: 6_000_000, algorithm: 'token-bucket' } as const;
 
-test('in a full store, rateLimit() still denies calls over the limit, but cannot record new calls', async (t) => {
+test('rateLimit() still denies calls that exceed the limit when the store is full', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
   t.after(() => opened.close());
   const { store } = opened;
@@ -29,7 +29,7 @@ test('in a full store, rateLimit() still denies calls over the limit, but cannot
   await assert.rejects(store.rateLimit('half', BUCKET), { kind: 'no-space' });
 });
 
-test('rate limits run out of space before other writes do, and the error explains the fix', async (t) => {
+test('rateLimit() fails with a helpful error before its records can fill the store', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
   t.after(() => opened.close());
   const { store } = opened;
@@ -79,7 +79,7 @@ test('rate limits with resetAt cannot use up the space that other writes need', 
   await assert.rejects(check('known'), { kind: 'no-space' });
 });
 
-test('a rate limit with a long name works while most of the storage quota is free', async (t) => {
+test('a rate limit with a long name is not rejected for lack of space when the store is mostly empty', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
   t.after(() => opened.close());
   const limit = { count: 5_000, perMs: 600_000 };
@@ -112,7 +112,7 @@ test('earlier calls still count after a limit is lowered or raised', async () =>
 });
 
 for (const kind of STORES) {
-  test(`rate limits are exact for concurrent callers and batch their requests, on ${kind.name}`, {
+  test(`concurrent rateLimit() calls are batched and counted exactly on ${kind.name}`, {
     skip: kind.skip,
   }, async (t) => {
     const opened = await kind.open();
@@ -233,7 +233,7 @@ test('a token bucket stored by release 0.7.0 still applies after a limit with an
   assert.equal((await store.rateLimit('a', BUCKET)).retryAfterMs, 3_000_000);
 });
 
-test("a second limit with the same name keeps its count when the first limit's keys are overwritten", async () => {
+test('overwriting the keys of one rate limit does not reset another limit with the same name', async () => {
   const store = testStore();
   const hourly = { count: 1, perMs: 3_600_000 };
   for (let call = 0; call < 20; call++) await store.rateLimit('a', { count: 100, perMs: 86_400_000 });
@@ -242,14 +242,14 @@ test("a second limit with the same name keeps its count when the first limit's k
   assert.equal((await store.rateLimit('a', hourly)).retryAfterMs, 3_600_000);
 });
 
-test('a recorded call counts towards the limit whose period is stored with the call', async () => {
+test('rateLimit() uses the period stored in each record to decide which limit the record belongs to', async () => {
   const store = testStore();
   for (let call = 0; call < 20; call++) await store.rateLimit('a', { count: 100, perMs: 86_400_000 });
   for (let slot = 0; slot < 20; slot++) await store.kv.put(`quorate/limits/a/${slot}`, '3600000', { ttlMs: 60_000 });
   assert.equal((await store.rateLimit('a', { count: 30, perMs: 3_600_000 })).remaining, 9);
 });
 
-test('limits with different periods count separately even if their name is a prefix of many others', async () => {
+test('a rate limit is counted correctly when its name is a prefix of many other rate limit names', async () => {
   const store = testStore();
   const daily = { count: 2, perMs: 86_400_000 };
   await Promise.all(Array.from({ length: 200 }, (_, at) => store.rateLimit(`a/0${at}`, daily)));
@@ -259,7 +259,7 @@ test('limits with different periods count separately even if their name is a pre
   assert.deepEqual(await store.rateLimit('a', daily), { allowed: true, remaining: 0, retryAfterMs: 0 });
 });
 
-test('calls share one count when perMs is recomputed each time as the time until midnight', async () => {
+test('a rate limit is enforced when perMs is recomputed on each call as the time until midnight', async () => {
   const store = testStore();
   const allowed: boolean[] = [];
   for (const perMs of [7_201_000, 7_200_000, 7_198_765]) {
@@ -278,7 +278,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     return { clock: store.clock, allows };
   };
 
-  test(`calls share one count when perMs counts down in whole seconds or minutes (${way})`, async (t) => {
+  test(`a rate limit is enforced when perMs decreases by whole seconds or minutes between calls (${way})`, async (t) => {
     for (const unitMs of [1_000, 60_000]) {
       const { clock, allows } = limited(t);
       for (let round = 0; round < 2; round++) {
@@ -334,7 +334,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     }
   });
 
-  test(`when perMs counts down to midnight, a call just after midnight counts for the new day (${way})`, async (t) => {
+  test(`a call just after midnight counts toward the new day when perMs is the time until midnight (${way})`, async (t) => {
     const { clock, allows } = limited(t);
     assert.ok(await allows('daily', 1, 1_000));
     await clock.advance(400);
@@ -343,7 +343,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     assert.equal(await allows('daily', 1, 86_398_000), false);
   });
 
-  test(`a short fixed period is not mistaken for the time remaining in a longer period (${way})`, async (t) => {
+  test(`rate limits with different periods are counted separately even if their windows end together (${way})`, async (t) => {
     const { clock, allows } = limited(t);
     assert.ok((await allows('same count', 1, 60_000)) && (await allows('same count', 1, 1_000)));
     assert.ok(await allows('same end', 5, 60_000));
@@ -353,7 +353,7 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
 }
 
 for (const kind of STORES) {
-  test(`concurrent calls share one count when perMs counts down to a fixed time, on ${kind.name}`, {
+  test(`a rate limit is enforced for concurrent calls when perMs is the time until a fixed deadline (${kind.name})`, {
     skip: kind.skip,
   }, async (t) => {
     const opened = await kind.open();

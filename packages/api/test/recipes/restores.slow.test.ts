@@ -41,7 +41,7 @@ const CLIENTS: Readonly<Record<string, (address: string) => Promise<Store>>> = {
 };
 
 for (const [name, open] of Object.entries(CLIENTS)) {
-  test(`with ${name}, a cache and a worker continue after a restore, but a plain watch fails`, async (t) => {
+  test(`caches and workers keep working after the cluster is restored from a backup (${name})`, async (t) => {
     const { address, restored, restore } = await twoClusters(t);
     await using store = await open(address);
     await store.kv.put('flags/lost', 'old');

@@ -34,7 +34,7 @@ for (const [names, pattern, timeZone, cause] of [
   });
 }
 
-test('a schedule name can be reused after an abort, after its last run, and in another store', async (t) => {
+test('reusing the name of a stopped schedule does not cause a warning', async (t) => {
   const store = testStore({ startDate: new Date('2130-01-01T00:00:00Z') });
   const [warnings, stopping] = [warningsOf(t), new AbortController()];
   const stores = [store.another(), testStore(), store];

@@ -74,7 +74,7 @@ test('a single process retries a run after losing its lock during a stall', asyn
   assert.deepEqual([all.finished, all.errors], [['60/2'], []]);
 });
 
-test('a run that loses its lock during a stall is retried only if it used its abort signal', async () => {
+test('a scheduled run that loses its lock is retried only if the handler uses the abort signal', async () => {
   for (const [readsSignal, expected] of [
     [false, [1]],
     [true, [1, 2]],
@@ -145,7 +145,7 @@ test('trigger() does not repeat a run already completed by a process with a fast
   assert.deepEqual(all.started, ['60/1', '45/1', '120/1']);
 });
 
-test('a run loses no attempt if its process is stopped while claiming the run', async () => {
+test('stopping a process just as it claims a scheduled run does not consume an attempt', async () => {
   const all = new Deployment();
   const stopping = new AbortController();
   all.start(0, { attempts: 1, signal: stopping.signal }, all.store.another({ delayMs: 500 }));
@@ -300,7 +300,7 @@ test('status() reports the settings, the processes, the next run and the last te
   });
 });
 
-test('a schedule that no process is running reports its first missed run', async () => {
+test('status() reports the first missed run when no process is running the schedule', async () => {
   const all = new Deployment();
   const stopping = new AbortController();
   all.start(0, { signal: stopping.signal });
@@ -315,7 +315,7 @@ test('a schedule that no process is running reports its first missed run', async
   assert.equal(await missedAt(401), undefined);
 });
 
-test('nested names and malformed values do not affect a schedule', async () => {
+test('a schedule runs even if its key prefix contains malformed values and other schedules', async () => {
   const store = testStore();
   for (const key of [
     'last',
@@ -353,7 +353,7 @@ test('a run starts and is recorded even if the store is full', async (t) => {
 });
 
 for (const kind of STORES) {
-  test(`a schedule is listed, triggered and destroyed: ${kind.name}`, { skip: kind.skip }, async (t) => {
+  test(`a schedule can be listed, triggered and destroyed on ${kind.name}`, { skip: kind.skip }, async (t) => {
     const opened = await kind.open();
     const { store, other } = opened;
     t.after(() => opened.close());
@@ -391,7 +391,7 @@ async function recorded({ schedule }: Deployment): Promise<string[]> {
 }
 
 for (const end of ['close', 'crash'] as const) {
-  test(`a run missed after all processes ${end} is reported only once, even across restarts`, async () => {
+  test(`if all processes ${end} and a run is missed, the missed run is reported only once`, async () => {
     const all = await deserted(end);
     const brief = [all.start(0), all.start(0)];
     await all.until(64);

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 
-test('a transaction that conflicts with itself stops after three attempts, even without getBuiltinModule()', async () => {
+test('a transaction that conflicts with itself is detected on Node.js versions without getBuiltinModule()', async () => {
   const program = `
     delete process.getBuiltinModule;
     const store = (await import(${JSON.stringify(import.meta.resolve('@quorate/replica/test-store'))})).testStore();

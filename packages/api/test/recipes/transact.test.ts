@@ -114,7 +114,7 @@ test("tx rejects values that do not match a typed value's schema", async () => {
   assert.deepEqual([typed?.owner, plain?.version], ['ada', 1]);
 });
 
-test('a transaction fails if a tx.update() throws without being awaited, or is called recursively', async () => {
+test('an error in tx.update() fails the transaction even if the call is not awaited', async () => {
   await using store = testStore();
   const [from, to] = [store.value('a').json({ initial: 0 }), store.value('b').json({ initial: 0 })];
   const unawaited = store.transact(async (tx) => {

@@ -50,7 +50,7 @@ test('frozen objects and custom objects returned by a schema transform are not c
   }
 });
 
-test('a constant returned by a schema transform is not copied, but a schema default is', async () => {
+test("get() copies a schema's default value, but not an object returned by a schema transform", async () => {
   const store = testStore();
   await store.kv.put('v', '{"plans":["pro"]}');
   const plans = { pro: { features: ['mail'] } };
@@ -95,7 +95,7 @@ test('update() fails if the schema would transform an already transformed field 
   assert.deepEqual(converted, { ...stored, n: 1 });
 });
 
-test("update() stores its callback's result when the schema has default, derived or unknown fields", async () => {
+test('update() preserves fields that the schema adds or passes through', async () => {
   let reads = 0;
   const cases: readonly (readonly [Schema<unknown, object>, object])[] = [
     [z.object({ n, d: n.default(7) }), { d: 7 }],

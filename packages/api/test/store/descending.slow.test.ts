@@ -9,7 +9,7 @@ import { openClients } from '../stores.js';
 const KEYS = 8_000;
 const name = (at: number): string => `k${10_000 + at}`;
 
-test("descending ranges match etcd's, with limits, past revisions and large deletions", {
+test('descending range reads return the same results as etcd', {
   skip: skipWithoutEtcd(),
 }, async (t) => {
   const both = await Promise.all([openClients(['etcd']), openClients(QUORATE_ETCD)]);

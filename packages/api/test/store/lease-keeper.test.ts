@@ -55,7 +55,7 @@ test('resumeKeepAlive() restarts lease renewals only if no renewal has been miss
 });
 
 for (const isElsewhere of [true, false]) {
-  test(`a system suspend expires a lease only if the store is remote (remote: ${isElsewhere})`, async () => {
+  test(`suspending the machine causes a lease to expire only if the store is remote (remote: ${isElsewhere})`, async () => {
     const { clock, leases } = testStore();
     const keeper = new LeaseKeeper(
       clock,
@@ -68,7 +68,7 @@ for (const isElsewhere of [true, false]) {
   });
 }
 
-test('a wall-clock jump expires a lease only if the system uptime is unavailable', {
+test('a wall-clock jump does not cause a lease to expire if the system uptime is available', {
   skip: !process.getBuiltinModule,
 }, async (t) => {
   const { clock, leases } = testStore();
@@ -88,7 +88,7 @@ for (const [event, isElsewhere, uptimeSeconds, timerCount, abortCount] of [
   ['a wall-clock jump', () => true, 0, 1, 0],
   ['a pause of the virtual clock', undefined, 3_600, 0, 0],
 ] as const) {
-  test(`${event} expires ${abortCount} of 3 leases`, {
+  test(`after ${event}, ${abortCount} of 3 leases are reported as expired`, {
     skip: !process.getBuiltinModule,
   }, async (t) => {
     /** The pending timers of a second or less. */

@@ -13,7 +13,7 @@ import { MODES, openClients } from '../stores.js';
 
 // Only servers limit the size of a request so tightly.
 for (const mode of MODES) {
-  test(`a write that is too large to include both deduplication records is still applied only once (${mode})`, async (t) => {
+  test(`a write with a \`once\` id is applied only once even if it is close to the request size limits (${mode})`, async (t) => {
     const opened = await openClients(QUORATE_ETCD, mode);
     t.after(() => opened.close());
     const { store, other } = opened;
@@ -43,7 +43,7 @@ for (const mode of MODES) {
   });
 }
 
-test('a write omits the per-key deduplication record while the caller lacks permission for it', async () => {
+test('a write with a `once` id succeeds even if the caller cannot write the per-key deduplication record', async () => {
   const markers = new OnceMarkers();
   const write = (isPermitted: (marker: string) => boolean): Promise<number> =>
     markers.use('anna-1', [op.put('app/n', '')], (used) =>
@@ -55,7 +55,7 @@ test('a write omits the per-key deduplication record while the caller lacks perm
   assert.equal(await write(() => true), 2);
 });
 
-test('a two-branch transaction is not treated as a duplicate of a put with the same `once` id', async () => {
+test('a conditional transaction is not treated as a duplicate of a put with the same `once` id', async () => {
   const store = testStore();
   await store.kv.put('a', 'put', { once: 'r' });
   await store.txn().when(when.exists('a')).do(op.put('a', 'then')).otherwise(op.put('a', 'else')).commit({ once: 'r' });

@@ -98,7 +98,7 @@ for (const code of ['future-revision', 'permission-denied'] as const) {
   });
 }
 
-test("a transaction's next read needs a quorum if a second has passed or the serving member is unknown", async () => {
+test('a transaction repeats its quorum read after one second, or if the server does not identify itself', async () => {
   const [slow, etcd] = [new FakeMember(), new FakeMember()];
   assert.deepEqual(await slow.secondRead(() => (slow.nowMs += 1_000)), ['quorum 1 at 7']);
   etcd.source = undefined;

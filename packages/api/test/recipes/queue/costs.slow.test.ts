@@ -28,7 +28,7 @@ test('a worker makes at most one write per job, regardless of queue length', asy
   }
 });
 
-test('a job just below the size limit is retried and fails like any other', async (t) => {
+test('a job just below the size limit can be retried and marked as failed', async (t) => {
   const opened = await openClients(QUORATE_ETCD);
   t.after(() => opened.close());
   const { store } = opened;
@@ -105,7 +105,7 @@ for (const mode of MODES) {
     'through a client': () => openClients(QUORATE_ETCD, mode, { 'quota-backend-bytes': String(QUOTA_BYTES) }),
   };
   for (const [kind, open] of Object.entries(kinds)) {
-    test(`workers ${kind} can drain a backlog that fills the quota (${mode})`, async (t) => {
+    test(`workers ${kind} can drain a queue that has used up the storage quota (${mode})`, async (t) => {
       const opened = await open();
       t.after(() => opened.close());
       const queue = opened.store.queue<string>('app/q', { attempts: 2, retryAfterMs: 1, keepFailedMs: 600_000 });

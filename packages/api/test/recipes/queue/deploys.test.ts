@@ -26,7 +26,7 @@ test("restarting workers during a long job does not use up the job's attempts", 
 });
 
 for (const lost of ['the request that refunds the attempt', "the response to another job's claim"]) {
-  test(`[J7] a deploy during a long job consumes no attempt if ${lost} is lost`, async (t) => {
+  test(`[J7] shutting down a worker does not consume a job attempt, even if ${lost} is lost`, async (t) => {
     await using store = testStore();
     const [queue, app] = [store.queue('q'), store.another()];
     await queue.add(1);
@@ -108,7 +108,7 @@ test('a job fails immediately if its completion transaction writes the same key 
   assert.deepEqual(errors, [true, true]);
 });
 
-test('a transaction retried with the same `once` id adds its prepared job only once', async () => {
+test('a transaction that adds a job creates no duplicate when retried with the same `once` id', async () => {
   await using store = testStore();
   const queue = store.queue('q');
   for (const _ of [1, 2]) {

@@ -6,7 +6,7 @@ import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { overrideRequests } from '@quorate/testkit/common/dispatch-requests';
 import { clientOf, PLACES, wait } from './fleet.js';
 
-test('sixteen idle workers take turns, so each job costs only two writes', async (t) => {
+test('idle workers receive jobs in turn instead of competing for each job', async (t) => {
   const store = testStore();
   const clients = Array.from({ length: 16 }, () => clientOf(store));
   const runs: number[] = [];
@@ -90,7 +90,7 @@ test("removing a running job aborts its handler's signal", async () => {
   );
 });
 
-test('a job taken away from a frozen worker is not offered to that worker again', async () => {
+test('a job that is reassigned from an unresponsive worker is not offered to that worker again', async () => {
   const store = testStore();
   const [frozen, sound, runs] = [clientOf(store), clientOf(store), [] as unknown[]];
   void frozen.queue('q').work(() => {}, { parallel: 50 });
@@ -110,7 +110,7 @@ function olderClientOf(member: TestStore): TestStore {
 }
 
 for (const [place, processOf] of Object.entries({ ...PLACES, 'that is not told of declined offers': olderClientOf })) {
-  test(`a worker keeps running jobs after its lease expires, with a dispatcher ${place}`, async () => {
+  test(`a worker keeps running jobs after its lease expires (dispatcher ${place})`, async () => {
     for (const options of [{}, { rateLimit: { count: 1, perMs: 100 } }]) {
       const store = testStore();
       const [client, queue, runs] = [processOf(store), store.queue<string>('q'), [] as string[]];

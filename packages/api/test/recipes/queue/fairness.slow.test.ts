@@ -20,7 +20,7 @@ async function crashTwice(store: TestStore): Promise<void> {
 }
 
 for (const [place, processOf] of Object.entries(PLACES)) {
-  describe(`with a dispatcher ${place}`, () => {
+  describe(`job scheduling with a dispatcher ${place}`, () => {
     it('job groups take turns in the order in which their jobs are listed', async () => {
       const store = testStore();
       const [app, queue, runs] = [processOf(store), store.queue<string>('q'), [] as string[]];
@@ -36,7 +36,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       assert.deepEqual([runs.join(''), listed], ['cabxcabcabcab', 'cabxcabcabcab']);
     });
 
-    it('postponed jobs do not starve other jobs under a rate limit, even with short-lived workers', async () => {
+    it('postponed jobs do not starve other jobs in a rate-limited queue', async () => {
       for (const lifeMs of [1_000, 6_000]) {
         const store = testStore();
         await store.queue('q').addMany([...many(20, { value: 'busy' }), { value: 'other', delayMs: 1 }]);
@@ -55,7 +55,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       }
     });
 
-    it('one write finishes a slow job and claims the next, even with groups and rate limits', async (t) => {
+    it('a worker completes one job and claims the next in a single write', async (t) => {
       for (const [job, options] of [
         [{}],
         [{ group: 'g' }],
@@ -102,7 +102,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       assert.equal((await queue.counts()).failed, 1);
     });
 
-    it('a job in a new group runs before the next job of the running group', async () => {
+    it('a newly added job group does not have to wait for the running group to finish all its jobs', async () => {
       const store = testStore();
       const [app, runs] = [processOf(store), [] as unknown[]];
       await store.queue('q').addMany(many(3, { value: 'a', group: 'a' }));
@@ -113,7 +113,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       assert.equal(runs.join(''), 'abaa');
     });
 
-    it('only one process stops taking new jobs to make room for a job that must run in isolation', async () => {
+    it('only one process stops taking new jobs while a job is waiting to run in isolation', async () => {
       const store = testStore();
       await store.queue('q').add('suspect');
       await crashTwice(store);
@@ -136,7 +136,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       );
     });
 
-    it('a job that must run in isolation is not starved by a low rate limit and busy processes', async () => {
+    it('a job that must run in isolation eventually starts even if all processes are busy', async () => {
       const store = testStore();
       await store.queue('q').add('suspect');
       await crashTwice(store);
@@ -172,7 +172,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       }
     });
 
-    it('a job removed while running blocks its group until the handler returns or the worker stops', async () => {
+    it('removing a running job does not unblock its group while the handler is still running', async () => {
       for (const isKilled of [false, true]) {
         const store = testStore();
         const [app, queue, runs] = [processOf(store), store.queue('q'), [] as string[]];

@@ -22,7 +22,7 @@ test('a filtered range read omits the excluded keys before applying the limit', 
   assert.equal((await keysOf(store, 'app/delays/', { revision })).length, 4);
 });
 
-test('a filtered range read skips lookups for very long keys to avoid stalling the member', async () => {
+test('a range filter is not applied to very long keys', async () => {
   const store = testStoreIn('plain');
   for (const folder of ['jobs', 'delays']) await store.kv.put(`app/${folder}/${'x'.repeat(3_000)}`, '');
   assert.equal((await keysOf(store, 'app/delays/')).length, 1);

@@ -8,7 +8,7 @@ import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { addUser, openClients, STORES } from '../../stores.js';
 
 for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
-  test(`a group's jobs run in order within the rate limit, and their results are kept, on ${kind.name}`, {
+  test(`the jobs in a group run in order and respect the rate limit on ${kind.name}`, {
     skip: kind.skip,
   }, async (t) => {
     const opened = await kind.open();
@@ -76,7 +76,7 @@ test("a member dispatches jobs only while the user can read and write all of the
   await assert.rejects(stream.next(), { kind: 'denied' });
 });
 
-test("workers fall back to watching a queue directly if it is too large for the member's heap", async (t) => {
+test('workers watch a queue themselves if the member has too little memory to dispatch its jobs', async (t) => {
   const [node = '', ...program] = QUORATE_ETCD;
   const opened = await openClients([node, '--max-old-space-size=128', ...program]);
   t.after(() => opened.close());

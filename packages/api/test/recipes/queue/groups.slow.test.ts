@@ -6,7 +6,7 @@ import { testStore } from '@quorate/replica/test-store';
 import { PLACES, wait } from './fleet.js';
 
 for (const [place, processOf] of Object.entries(PLACES)) {
-  test(`a group runs its jobs serially without delaying other groups, with a dispatcher ${place}`, async () => {
+  test(`the jobs in a group run one at a time without delaying other groups (dispatcher ${place})`, async () => {
     const store = testStore();
     const queue = store.queue<number>('q');
     const values = Array.from({ length: 50 }, (_, value) => value);
@@ -29,7 +29,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
     assert.equal((await store.kv.range({ from: 'q/.queue/behind', to: 'q/.queue/q' })).count, 0);
   });
 
-  test(`a rate limit applies across workers and consumes no attempts, with a dispatcher ${place}`, async () => {
+  test(`a queue's rate limit is shared by all workers (dispatcher ${place})`, async () => {
     const store = testStore();
     await store.queue('q').addMany(Array.from({ length: 50 }, (_, value) => ({ value })));
     const [begunMs, minutes] = [store.clock.nowMs(), [] as number[]];
@@ -60,7 +60,7 @@ test('a delayed or retrying job blocks its group, but a permanently failed job d
   assert.deepEqual(runs, ['bad', 'bad', 'late', 'last', 'bad']);
 });
 
-test('a group continues after its first job is removed, even if an older client removed the job', async () => {
+test("the remaining jobs in a group run after the group's first job is removed", async () => {
   await using store = testStore();
   const [queue, runs] = [store.queue('q'), [] as string[]];
   for (const id of ['a', 'b']) {

@@ -39,7 +39,7 @@ test('add() still works after the lease of its deduplication keys is lost', asyn
   await store.close();
 });
 
-test('close() flushes pending add() calls, which share a small number of deduplication keys', async (t) => {
+test('close() waits until pending add() calls have been written', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-queue-'));
   let store = await open({ dir });
   t.after(async () => {
@@ -55,7 +55,7 @@ test('close() flushes pending add() calls, which share a small number of dedupli
   assert.ok((await store.kv.range({ prefix: 'q/.queue/added/' })).count <= 11);
 });
 
-test("the record of a finished job's id expires even while the store is closed", async (t) => {
+test("a finished job's id can be reused after rememberMs, even if the store was closed in the meantime", async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-queue-'));
   let store = await open({ dir });
   t.after(async () => {

@@ -44,7 +44,7 @@ test('a job is not rerun if its result cannot be stored', async () => {
   assert.deepEqual([c?.value, c?.result], [null, 'small']);
 });
 
-test("finished() stops waiting on a timeout, an abort, the job's removal or close()", async () => {
+test('finished() stops waiting if it times out or is aborted, the job is removed, or the store closes', async () => {
   await using store = testStore();
   const [queue, other, stop] = [store.queue('q'), store.another(), new AbortController()];
   await queue.add(1, { id: 'a' });
@@ -61,7 +61,7 @@ test("finished() stops waiting on a timeout, an abort, the job's removal or clos
   assert.deepEqual(await Promise.all(waits), ['timeout', 'cancelled', 'stopped', undefined]);
 });
 
-test('a result too large for the store or the request does not block any job', async (t) => {
+test('a worker keeps processing jobs when their results are too large to store', async (t) => {
   const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
   const opened = await openMember('plain', { quotaBytes: 4 * 2 ** 20 });
   t.after(() => opened.close());
@@ -145,7 +145,7 @@ test('the oldest job results are evicted when the store is nearly full', async (
   assert.ok(warnings.calls.some((call) => String(call.arguments[0]).includes('is deleting its oldest results early')));
 });
 
-test('small results are kept when other data fills the store', async (t) => {
+test('small job results are not evicted when the store is nearly full of other data', async (t) => {
   await using store = testStore();
   const quota = t.mock.fn(async () => ({ bytesUsed: 31 * 2 ** 20, bytesMax: 32 * 2 ** 20 }));
   Object.assign(Store.backendOf(store), { quota });

@@ -38,7 +38,7 @@ const BACKLOGS: Readonly<Record<string, (job: number, jobs: number) => { priorit
 };
 
 for (const [shape, optionsOf] of Object.entries(BACKLOGS)) {
-  test(`the number of keys that a worker reads at startup does not grow with the number of ${shape}`, async (t) => {
+  test(`a worker reads the same number of keys at startup regardless of the number of ${shape}`, async (t) => {
     const counts: number[] = [];
     for (const jobs of [300, 1_500]) {
       const store = testStore();
@@ -118,7 +118,7 @@ test('a worker skips a large blocked group without reading its jobs, and still f
   assert.deepEqual([started, keysRead() < 300], [new Set([0, 'other', 'plain']), true]);
 });
 
-test('the store sorts a queue a bounded number of times, however long the queue is', async (t) => {
+test('a worker drains a long queue with only a small number of sorted range reads', async (t) => {
   const store = testStore();
   for (let job = 0; job < 800; job += 1) await store.kv.put(`q/jobs/${job}`, JOB);
   const ranges = t.mock.method(Store.backendOf(store), 'range').mock;
@@ -190,7 +190,7 @@ test('a worker runs every job when a single transaction adds several pages of jo
   await store.close();
 });
 
-test('a worker gets past many delayed jobs despite frequent history compactions', async (t) => {
+test('frequent compactions do not prevent a worker from finding ready jobs behind many delayed jobs', async (t) => {
   const store = testStore();
   const queue = store.queue<number>('q');
   for (let job = 0; job < 190; job += 1) await queue.add(job, { delayMs: job < 150 ? 3_600_000 : 0 });
@@ -206,7 +206,7 @@ test('a worker gets past many delayed jobs despite frequent history compactions'
   assert.equal(started.length, 40);
 });
 
-test('workers finish each job of a long queue, despite crashes, failures, compactions and lost responses', async () => {
+test('every job in a long queue finishes despite worker crashes and lost responses', async () => {
   for (let seed = 1; seed <= 3; seed += 1) {
     const store = testStore({ seed });
     const options = { attempts: 100, retryAfterMs: 300 };
@@ -235,7 +235,7 @@ test('workers finish each job of a long queue, despite crashes, failures, compac
   }
 });
 
-test('an urgent job does not wait for newly due jobs to be loaded', async () => {
+test('a high-priority job starts promptly even when many delayed jobs become due at once', async () => {
   const store = testStore();
   const [queue, started] = [store.queue('q'), [] as unknown[]];
   await queue.addMany(Array.from({ length: 1_000 }, (_, value) => ({ value, delayMs: 5_000 })));

@@ -10,7 +10,7 @@ import { shortenPages } from './short-pages.js';
 shortenPages();
 
 for (const kind of STORES) {
-  test(`a long queue runs in order and leaves few keys on ${kind.name}`, { skip: kind.skip }, async (t) => {
+  test(`the jobs in a long queue run in priority order on ${kind.name}`, { skip: kind.skip }, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());
     const { store, other } = opened;

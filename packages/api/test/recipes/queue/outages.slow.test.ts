@@ -76,7 +76,7 @@ test('a job with a random id runs once, even if it finishes before add() is retr
   assert.deepEqual(runs, ['first', 'plain', 'with a shared lease', 'plain', 'in doubt', 'plain']);
 });
 
-test('batched add() calls keep their order, and each can be retried with its own id', async (t) => {
+test('concurrent add() calls are batched without changing the order of the jobs', async (t) => {
   const store = testStore();
   const [faults, queue] = [faultsOf(t, store), store.queue<number>('q')];
   const values = Array.from({ length: 40 }, (_, value) => value);
@@ -129,7 +129,7 @@ test('a retried add() has an unknown outcome if a worker on an earlier release f
   await assert.rejects(store.queue('q').add(1, { id: 'a' }), { kind: 'outcome-unknown' });
 });
 
-test('addMany() adds each job once after a lost response, and reports its progress on error', async (t) => {
+test('addMany() does not add duplicate jobs when it retries after a lost response', async (t) => {
   const store = testStore();
   const [faults, queue] = [faultsOf(t, store), store.queue<number>('q')];
   const runs: number[] = [];
@@ -296,7 +296,7 @@ test('an automatic retry of addMany() does not bring back a job that has since b
 });
 
 for (const isDenied of [false, true]) {
-  test(`a timed-out handler's fenced writes fail even if the timeout ${isDenied ? 'cannot be' : 'is not yet'} recorded`, async (t) => {
+  test(`a handler's fenced writes fail after its job times out (the timeout ${isDenied ? 'cannot be' : 'is not yet'} recorded)`, async (t) => {
     const store = testStore();
     const [faults, queue] = [faultsOf(t, store), store.queue('q', { timeoutMs: 200, attempts: 1 })];
     t.mock.method(process, 'emitWarning', () => {});

@@ -136,7 +136,7 @@ test("after a worker crashes, a job's age is measured from when the worker's cla
   assert.deepEqual(await figures(), [1, 2]);
 });
 
-test('counts() reads few keys to find a ready job behind a large postponed group', async (t) => {
+test('counts() does not read every job in a large postponed group', async (t) => {
   const { store, queue, figures, work } = sceneOf(t);
   await queue.addMany(many(5_000, (at) => ({ id: `order-2026-${at}`, group: 'g' })));
   await work(1, postpone);
@@ -154,7 +154,7 @@ test('counts() reads few keys to find a ready job behind a large postponed group
   assert.ok(keys < 1_500, `${keys} keys`);
 });
 
-test('counts() reports all ready jobs in a long queue, but at most one per group', async (t) => {
+test('counts() counts at most one job per group as ready', async (t) => {
   const { queue, figures } = sceneOf(t);
   await queue.addMany(many(900, (at) => (at % 3 === 0 ? { delayMs: HOUR_MS } : {})));
   await queue.addMany(many(600, (at) => ({ group: `g${at % 100}` })));
@@ -198,7 +198,7 @@ test('frequent counts() calls recount the ready jobs of a long queue at most onc
   assert.equal((await queue.counts()).ready, 321);
 });
 
-test('a worker batches its result writes even for jobs that another worker postponed', async (t) => {
+test('a worker batches its writes when it completes previously postponed jobs', async (t) => {
   const { store, work } = sceneOf(t);
   const queue = store.queue<number>('q', { keepDoneMs: HOUR_MS });
   await queue.addMany(many(200, () => ({})));

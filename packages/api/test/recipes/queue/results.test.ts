@@ -169,7 +169,7 @@ test('with rememberMs: 0, a job id can be reused as soon as the job is done', as
   assert.throws(() => store.queue('q', { rememberMs: 60 }), /rememberMs, unless 0,.*from 1000/);
 });
 
-test('add() warns once about a third argument, and still adds the job', async (t) => {
+test('add() ignores an unexpected third argument and warns about it once', async (t) => {
   const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
   await using store = testStore();
   for (const name of ['first', 'second']) {

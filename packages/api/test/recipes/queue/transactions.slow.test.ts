@@ -119,7 +119,7 @@ test('addMany() adapts its batches to a server that allows fewer operations per 
   assert.equal((await queue.counts()).waiting, 60);
 });
 
-test('in a full store, a job that puts keys on completion fails, while other jobs still finish', async (t) => {
+test('when the store is full, only jobs that store new data on completion fail', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 2 ** 21 });
   t.after(() => opened.close());
   const { store } = opened;

@@ -42,7 +42,7 @@ test('jobs start by priority, and then in the order in which they were added', a
   assert.deepEqual(await keysOf(store.another(), 'q/.queue/priority/'), []);
 });
 
-test('retries back off exponentially, onFailure sees each failure, and a failed job expires', async () => {
+test('a failing job is retried with exponential backoff, and each failure is passed to onFailure', async () => {
   const store = testStore();
   const queue = store.queue<number[]>('q', {
     retryAfterMs: 1_000,
@@ -80,7 +80,7 @@ test('retries back off exponentially, onFailure sees each failure, and a failed 
   await store.close();
 });
 
-test('a worker survives a throwing hook and an error without a message', async (t) => {
+test('a worker keeps running when its onFailure hook throws', async (t) => {
   const warnings = warningsOf(t);
   const store = testStore();
   const queue = store.queue('q', { attempts: 1 });
@@ -207,7 +207,7 @@ test('close() lets a running job finish and acquire locks, but starts no new job
   assert.deepEqual([done, await keysOf(other, 'q/jobs/'), await keysOf(other, 'q/claims/')], [['a'], ['q/jobs/b'], []]);
 });
 
-test('close() returns after its timeout, and rejects an invalid timeout', async () => {
+test('close() stops waiting for a hung job after timeoutMs', async () => {
   const store = testStore();
   await store.queue('q').add(1);
   void store.queue('q').work(() => new Promise(() => {}));
@@ -270,7 +270,7 @@ for (const owner of ['queue', 'job']) {
   });
 }
 
-test('a job still reports an earlier crash as its error after the next worker shuts down', async () => {
+test("a graceful worker shutdown does not overwrite the error from a job's previous attempt", async () => {
   const store = testStore();
   const queue = store.queue('q');
   await queue.add(1, { id: 'a' });
@@ -322,7 +322,7 @@ test('destroy() refuses to delete the jobs of a nested queue', async () => {
   assert.deepEqual(await keysOf(store, 'mail'), ['mail/jobsite/jobs/a']);
 });
 
-test("a warning escapes the control characters of a job's key", async (t) => {
+test("control characters in a job's key are escaped in warnings", async (t) => {
   const warnings = warningsOf(t);
   const store = testStore();
   await store.kv.put('q/jobs/\x1b[2J\x9b', 'plain');
@@ -336,7 +336,7 @@ test("a warning escapes the control characters of a job's key", async (t) => {
   await store.close();
 });
 
-test('a job loses no attempt if its worker stops after the response to the claim is lost', async (t) => {
+test('a job does not lose an attempt if its worker stops before learning that the claim succeeded', async (t) => {
   const store = testStore();
   const [queue, lossy, stopping] = [store.queue('q'), store.another(), new AbortController()];
   const working = lossy.queue('q').work(() => assert.fail('the job has started'), { signal: stopping.signal });
@@ -356,7 +356,7 @@ test('a job loses no attempt if its worker stops after the response to the claim
   assert.deepEqual([state, failures], ['waiting', 0]);
 });
 
-test('a worker whose claims were refused stops without waiting for the store', async (t) => {
+test('an idle worker stops promptly while the store is unavailable', async (t) => {
   const store = testStore();
   const [cutOff, stopping] = [store.another(), new AbortController()];
   const working = cutOff.queue('q').work(() => {}, { signal: stopping.signal });
