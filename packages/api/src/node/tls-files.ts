@@ -72,7 +72,7 @@ export function parsePrivateKey(file: TlsFile, passphrase?: string): KeyObject {
 export function checkKeyPair(cert: TlsFile, key: TlsFile, passphrase?: string): ReturnType<typeof parseCertificates> {
   const chain = parseCertificates(cert);
   if (chain[0].checkPrivateKey(parsePrivateKey(key, passphrase))) return chain;
-  throw new Error(`${cert.name} with ${key.name} cannot be used: the key does not match the certificate`);
+  throw new Error(`${cert.name} cannot be used with ${key.name}: the key does not match the certificate`);
 }
 
 export function allowsPurpose(certificate: X509Certificate, purpose: CertificatePurpose): boolean {

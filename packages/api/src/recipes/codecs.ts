@@ -100,7 +100,8 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
       const path = await findDoubleTransform(old, String(next), (json) => check(JSON.parse(json)));
       if (path === undefined) return;
       throw invalid(
-        `the schema would transform ${path.join('.') || 'the value'} a second time: return it in the form that put() accepts`,
+        `the schema would transform ${path.join('.') || 'the value'} a second time: ` +
+          'the update() callback must return the untransformed value, as you would pass it to put()',
       );
     },
     absent: async () => {

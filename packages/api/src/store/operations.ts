@@ -275,5 +275,9 @@ function patchOf(patch: unknown): string {
   const isObject = typeof patch === 'object' && !ArrayBuffer.isView(patch);
   const json = isObject ? jsonOf('the patch', patch) : patch;
   if (typeof json === 'string' && json.trimStart().startsWith('{')) return json;
-  throw checks.invalidValue('the patch', patch, 'an object with the properties to change, or its JSON');
+  throw checks.invalidValue(
+    'the patch',
+    patch,
+    'an object with the properties to change, or the same object as a JSON string',
+  );
 }

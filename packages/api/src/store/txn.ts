@@ -84,7 +84,9 @@ export function checkedOperation(operation: Operation): Operation {
     throw checks.invalidValue(
       'an operation',
       operation,
-      operation instanceof Promise ? "the promise's result, so await it first" : 'an operation created with `op`',
+      operation instanceof Promise
+        ? 'an operation, not a promise (did you forget to await it?)'
+        : 'an operation created with `op`',
     );
   }
   return operation;

@@ -68,7 +68,9 @@ for (const [name, command, skip] of [
   ['Quorate', QUORATE_ETCD, false],
   ['etcd', ['etcd'], skipWithoutEtcd()],
 ] as const) {
-  test(`publishing requires only write permission, and subscribing requires only read permission (${name})`, { skip }, async (t) => {
+  test(`publishing requires only write permission, and subscribing requires only read permission (${name})`, {
+    skip,
+  }, async (t) => {
     const { userWho } = await startWithUsers(t, command);
     const [writer, reader, wide] = [
       await userWho('write', 'news#'),

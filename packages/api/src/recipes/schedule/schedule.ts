@@ -163,7 +163,7 @@ export class Schedule {
         throw new StoreError(
           'conflict',
           'rejected',
-          `${process} is still running the schedule ${this.#name}: stop its processes first`,
+          `${process} is still running the schedule ${this.#name}: stop the schedule in every process first`,
         );
       }
 

@@ -57,9 +57,11 @@ export class OutsideCallDetector {
       .find((span) => reads.conflictsWith(span));
     this.#selfConflicts = clash === undefined ? 0 : this.#selfConflicts + 1;
     if (clash === undefined || this.#selfConflicts < SELF_CONFLICTS_MAX) return;
-    const cause = `the transaction's function writes ${textOfId(clash.start)} outside the transaction, and also reads it with tx`;
+    const cause = `its function writes ${textOfId(clash.start)} outside the transaction, and also reads it with tx`;
     throw invalid(
-      `${cause}, so ${SELF_CONFLICTS_MAX} attempts in a row could not commit. Those writes are not rolled back, and nothing was written through tx: write with tx, and pass tx to helpers`,
+      `the transaction failed to commit ${SELF_CONFLICTS_MAX} times in a row because ${cause}. ` +
+        'Nothing was written through tx, but writes made outside the transaction are not rolled back. ' +
+        'Use tx for all writes, including those in helper functions',
     );
   }
 

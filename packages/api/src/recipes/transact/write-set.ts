@@ -55,7 +55,9 @@ export class WriteSet {
     const span = spanOf(read);
     if (!this.#isChangedByOperation(span)) return this.#writesIn(span);
     const cause = 'it is changed by a tx.do() operation, which does not run until the commit';
-    throw invalid(`${textOf(read.key)} cannot be read: ${cause}. Read before tx.do(), or write with tx.put()`);
+    throw invalid(
+      `${textOf(read.key)} cannot be read: ${cause}. Read the key before calling tx.do(), or use tx.put() instead`,
+    );
   }
 
   changes(span: KeySpan): boolean {

@@ -12,7 +12,9 @@ async function listed(queue: Queue<unknown>, state?: JobState): Promise<readonly
 }
 
 for (const kind of STORES) {
-  test(`a queue supports counting, listing, pausing and removing jobs on ${kind.name}`, { skip: kind.skip }, async (t) => {
+  test(`a queue supports counting, listing, pausing and removing jobs on ${kind.name}`, {
+    skip: kind.skip,
+  }, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());
     const { store, other } = opened;
