@@ -53,7 +53,7 @@ describe('quorate-etcd argument parsing', () => {
     ['--quota-backend-bytes -1', { 'quota-backend-bytes': '-1' }],
     ['--', {}],
   ] as const) {
-    it(`the parser parses "${line}"`, () => assert.deepEqual(values(line), expected));
+    it(`the parser accepts "${line}"`, () => assert.deepEqual(values(line), expected));
   }
 
   for (const [line, expected] of [
@@ -226,7 +226,7 @@ describe('etcd flag translation', () => {
     ['--auth-token jwt', /invalid --auth-token: expected simple, or jwt,sign-method=/],
     ['--discovery-srv example.com', /--discovery-srv=example.com is refused/],
   ] as const) {
-    it(`the parser rejects "${line}"`, () => assert.match(refused(line), expected));
+    it(`quorate-etcd rejects "${line}"`, () => assert.match(refused(line), expected));
   }
 
   it('quorate-etcd applies --strict-reconfig-check and QUORATE_CLUSTER_VERSION_MAX', () => {
