@@ -64,7 +64,7 @@ interface MigrateFlags extends JsonOption, TlsFlags {
 function addMigrate(program: Command, io: CliIo): void {
   addTlsOptions(program.command('migrate'))
     .description(
-      'Copy keys and leases from a running etcd cluster, replicate its changes, and cut over on Ctrl-C (SIGINT).',
+      'Copy keys and leases from a running etcd cluster and keep them in sync until you press Ctrl-C (SIGINT) to cut over.',
     )
     .requiredOption('--from <list>', 'endpoints of the source etcd cluster (host:port,...)')
     .requiredOption('--to <list>', 'endpoints of the target Quorate cluster (host:port,...)')
@@ -75,7 +75,7 @@ function addMigrate(program: Command, io: CliIo): void {
     .addOption(
       new Option(
         '--replace-target [keys]',
-        'allow migrating into a non-empty target, deleting at most this many of its keys (default: the number of keys in the source)',
+        'replace the existing data in the target cluster. The optional value limits how many keys may be deleted (default: the number of keys in the source)',
       ).argParser(parseCount),
     )
     .option(
@@ -83,7 +83,7 @@ function addMigrate(program: Command, io: CliIo): void {
       "migrate even if the target's revision cannot be raised above the source's; all clients must then be restarted",
     )
     .addOption(
-      new Option('--rate <n>', 'maximum number of keys to copy per second (0 for no limit)')
+      new Option('--rate <n>', 'maximum number of keys to copy per second, or 0 for no limit')
         .argParser(parseCount)
         .default(0),
     )
@@ -121,7 +121,7 @@ function addSave(snapshot: Command, io: CliIo): void {
   addUserOption(addTlsOptions(snapshot.command('save')))
     .description('Save the current state of a cluster to a file.')
     .argument('<file>', 'output file, pipe or device, or "-" for standard output')
-    .addOption(endpointOption('member to connect to (if repeated, the first up-to-date member is used)'))
+    .addOption(endpointOption('If several members are given, the first up-to-date member is used'))
     .addOption(timeoutOption('timeout for saving the backup', SAVE_TIMEOUT_MS, '1h'))
     .option('--overwrite', 'replace an existing file')
     .option(
@@ -170,7 +170,7 @@ function addRestore(snapshot: Command, io: CliIo): void {
       'accepted for etcdutl compatibility, but ignored (Quorate does not use memory-mapped files)',
     )
     .addOption(writeOutOption())
-    .option('--name <name>', 'name of the restored member (must match the name that it is started with)', 'default')
+    .option('--name <name>', 'name of the restored member; use the same name when starting the member', 'default')
     .option(
       '--initial-cluster <list>',
       'members of the new cluster (name=http://host:port,...); ' +
@@ -183,11 +183,14 @@ function addRestore(snapshot: Command, io: CliIo): void {
     )
     .option('--initial-advertise-peer-urls <list>', "this member's peer URLs (default: those in --initial-cluster)")
     .addOption(
-      new Option('--bump-revision <n>', 'increase the revision by this amount (requires --mark-compacted)')
+      new Option('--bump-revision <n>', 'increase the restored revision by this amount; requires --mark-compacted')
         .argParser(parseCount)
         .default(0),
     )
-    .option('--mark-compacted', 'mark all revisions up to the bumped revision as compacted, forcing watches to restart')
+    .option(
+      '--mark-compacted',
+      'mark the history as compacted after applying --bump-revision, so that clients must restart their watches',
+    )
     .option('--json', 'print the output as JSON')
     .addHelpText(
       'after',
@@ -234,7 +237,7 @@ function addConvert(snapshot: Command, io: CliIo): void {
 function writeOutOption(): Option {
   return new Option(
     '-w, --write-out <format>',
-    'output format, for etcdutl compatibility ("json" is equivalent to --json)',
+    'output format, for etcdutl compatibility; "json" is equivalent to --json',
   ).choices(['simple', 'table', 'json']);
 }
 

@@ -241,7 +241,7 @@ function addKeys(program: Command, io: CliIo): void {
     .addOption(
       new Option(
         '--consistency <kind>',
-        'read consistency level ("serializable" reads the member\'s local data, which may be stale)',
+        'read consistency level; "serializable" reads the member\'s local data, which may be stale',
       )
         .choices(['linearizable', 'serializable'])
         .default('linearizable'),
@@ -368,7 +368,7 @@ function addMember(member: Command, io: CliIo): void {
     'Add a member as a learner. The member does not have to be running yet. A server that later joins under ' +
       'this name with `quorate serve` replaces the learner and becomes a voter, even without --promote.',
   )
-    .argument('<name>', 'name of the new member (must match the --name that it is started with)')
+    .argument('<name>', 'name of the new member; pass the same name to --name when starting the member')
     .argument('<peer-address>', "host:port of the new member's Raft transport")
     .option('--client-address <host:port>', "host:port of the new member's HTTP interface")
     .option('--promote', 'promote the learner to a voter as soon as it has caught up')

@@ -169,7 +169,7 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
         throw new CliFailure(
           EXIT.usage,
           `this would permanently delete ${about}, including all restore points since ` +
-            `${momentText(earliest)}: stop any cluster that writes to it, and add --yes`,
+            `${momentText(earliest)}. To proceed, stop any cluster that writes to this timeline, and add --yes`,
         );
       }
 
@@ -223,7 +223,7 @@ function refuseIfMiddleTimeline({ timelines }: Catalog, { id, record, children }
   if (parent === undefined || children.length === 0) return;
   throw new CliFailure(
     EXIT.failed,
-    `cannot delete timeline ${id}: its parent ${parent.id} and its child ${children.join(' and ')} ` +
+    `cannot delete timeline ${id}: without it, its parent ${parent.id} and its child ${children.join(' and ')} ` +
       'would look like two unrelated clusters. Delete the parent or the child first',
   );
 }

@@ -8,8 +8,7 @@ import { addExamples } from '../connection/client-command.js';
 import type { ListFlags, PruneFlags, VerifyFlags } from './bucket-commands.js';
 import type { BucketRestoreFlags } from './bucket-restore.js';
 
-const TIMELINE_HELP =
-  'timeline to use if the backup contains several (default: the one that no other timeline has superseded)';
+const TIMELINE_HELP = 'ID of the backup timeline to use (default: the current timeline)';
 
 export function addBucketCommands(program: Command, io: CliIo): void {
   const backup = program
@@ -26,7 +25,10 @@ export function addBucketCommands(program: Command, io: CliIo): void {
 
   addExamples(
     bucketCommand(backup, 'verify', 'Verify a backup by restoring it in memory and comparing state hashes.')
-      .option('--all', 'verify from the oldest full backup instead of the second newest, and include earlier timelines')
+      .option(
+        '--all',
+        'verify the entire backup history, including earlier timelines. By default, verification starts at the second-newest full backup',
+      )
       .option('--timeline <id>', TIMELINE_HELP)
       .action(async (flags: VerifyFlags) => (await import('./bucket-commands.js')).verifyBackup(io, flags)),
     'quorate backup verify --env-file node1.env',
@@ -72,7 +74,7 @@ function addRestore(backup: Command, io: CliIo): void {
     .option('--timeline <id>', TIMELINE_HELP)
     .option(
       '--writer <id...>',
-      'ID of the backup writer whose history to restore if several writers uploaded conflicting histories',
+      'if the backup contains conflicting histories, restore the history uploaded by the writer with this ID',
     )
     .option('--full <name>', 'name of the full backup to restore from (useful if a newer full backup is damaged)')
     .addHelpText('after', TIME_HELP)

@@ -56,7 +56,9 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
     if (stale) await warnIfLogIsAhead(io, connection, address, summary);
   } catch (error) {
     if (stale && isNoLeader(error)) {
-      throw new CliFailure(EXIT.unavailable, `${address}: no leader; ${REFUSAL_ADVICE}`, { cause: error });
+      throw new CliFailure(EXIT.unavailable, `${address}: the member has no leader; ${REFUSAL_ADVICE}`, {
+        cause: error,
+      });
     }
     throw clientFailure(error);
   } finally {

@@ -28,7 +28,7 @@ export function addCertificates(program: Command, io: CliIo): void {
     )
     .option(
       '--dir <directory>',
-      'certificate directory, for use as QUORATE_TLS_DIR (default: ./certificates). With --revoke, QUORATE_TLS_DIR overrides this default',
+      'directory to store certificates in, suitable for QUORATE_TLS_DIR (default: ./certificates). With --revoke, the default is QUORATE_TLS_DIR if that variable is set',
     )
     .addOption(
       new Option(

@@ -39,7 +39,7 @@ export function addTop(program: Command, io: CliIo): void {
     )
     .option(
       '--depth <number>',
-      'number of leading key segments that form a prefix (segments are separated by "/" or ":")',
+      'group keys by this many leading segments, using "/" and ":" as separators',
       countParser(16),
       2,
     )

@@ -56,10 +56,14 @@ async function measure(context: CommandContext, { interval, depth }: TopOptions)
       await requestOrThrow({ ...context, timeoutMs: context.timeoutMs + interval }, call),
     ) as ClusterLoad;
   } catch (error) {
-    if (error instanceof SyntaxError) throw new CliFailure(EXIT.failed, 'this is not a Quorate member');
+    if (error instanceof SyntaxError)
+      throw new CliFailure(EXIT.failed, 'the server does not appear to be running Quorate');
     if (!(error instanceof CliFailure)) throw error;
     if (error.exitCode === EXIT.notFound) {
-      throw new CliFailure(EXIT.failed, 'this member cannot measure its load: release 0.6.0 or later is required');
+      throw new CliFailure(
+        EXIT.failed,
+        'the member does not provide load statistics: Quorate 0.6.0 or later is required',
+      );
     }
     if (!error.message.startsWith('permission denied')) throw error;
     throw new CliFailure(

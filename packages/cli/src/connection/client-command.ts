@@ -39,7 +39,7 @@ export function clientCommand(parent: Command, name: string, description: string
   const timeoutMs = parseDurationMs(timeout ?? '') ?? DEFAULT_TIMEOUT_MS;
   return addUserOption(addTlsOptions(parent.command(name)))
     .description(description)
-    .addOption(endpointOption('member to connect to (may be repeated for failover)'))
+    .addOption(endpointOption('Repeat this option to add members for failover'))
     .addOption(timeoutOption('timeout for each endpoint', timeoutMs, timeout ?? '30s'))
     .option('--json', 'print the output as JSON')
     .configureHelp({ showGlobalOptions: false });

@@ -4,10 +4,10 @@ import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { devAddress } from './dev-address.js';
 import { DEFAULT_ENDPOINT } from './endpoints.js';
 
-export function endpointOption(description = 'member to connect to (may be repeated)'): Option {
+export function endpointOption(description = 'This option may be repeated'): Option {
   return new Option(
     '-e, --endpoint <host:port>',
-    `${description}, or the path to a shared directory [QUORATE_ENDPOINTS]`,
+    `address of a member, or path to a shared data directory. ${description} [QUORATE_ENDPOINTS]`,
   )
     .argParser((value: string, previous: readonly string[]) => [...previous, value])
     .default([], DEFAULT_ENDPOINT);
@@ -17,7 +17,7 @@ export function endpointOption(description = 'member to connect to (may be repea
 export function allowEndpointBeforeCommand(program: Command): void {
   program
     .enablePositionalOptions()
-    .addOption(endpointOption('member to connect to (accepted before or after the command name)'))
+    .addOption(endpointOption('This option can appear before or after the command name'))
     .hook('preAction', (_program, command) => {
       const before = endpointsOf(program) ?? [];
       if (before.length === 0) return;

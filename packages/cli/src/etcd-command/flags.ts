@@ -39,7 +39,7 @@ const SUPPORTED: readonly FlagRow[] = [
     'listen-client-urls',
     'urls',
     'http://localhost:2379',
-    'URLs to listen on for gRPC and HTTP client traffic (to accept both TLS and plaintext, list an address with both schemes)',
+    'URLs to listen on for gRPC and HTTP client traffic. To accept both TLS and plaintext on one address, list the address twice, with https and http',
   ],
   [
     'listen-client-http-urls',
@@ -52,7 +52,7 @@ const SUPPORTED: readonly FlagRow[] = [
     'initial-advertise-peer-urls',
     'urls',
     'http://localhost:2380',
-    'peer URLs to advertise to other members, which connect to the URL that sorts first alphabetically',
+    'peer URLs to advertise to other members. If several are given, members connect to the first in alphabetical order',
   ],
   [
     'advertise-client-urls',
@@ -94,7 +94,7 @@ const SUPPORTED: readonly FlagRow[] = [
     'snapshot-count',
     'natural',
     '100000',
-    'approximate number of log entries between snapshots (applied as a log size limit of 1 KiB per entry)',
+    'approximate number of log entries between snapshots. The count is converted to a log size, assuming 1 KiB per entry',
   ],
   ['heartbeat-interval', 'natural', '100', 'heartbeat interval in milliseconds (minimum: 10)'],
   [
@@ -115,7 +115,7 @@ const SUPPORTED: readonly FlagRow[] = [
     'auto-compaction-retention',
     'text',
     '',
-    'how much history to keep, subject to the quota, or 0 to keep all history (default: one hour, capped at 64 MiB)',
+    'how much history to keep, or 0 to keep all history. The storage quota still applies (default: one hour, capped at 64 MiB)',
   ],
   [
     'corrupt-check-time',
@@ -140,7 +140,7 @@ const SUPPORTED: readonly FlagRow[] = [
     'compact-hash-check-time',
     'duration',
     '1m',
-    'interval between the corruption checks enabled by CompactHashCheck (each check hashes all data, even without a compaction)',
+    'interval between the corruption checks enabled by the CompactHashCheck feature gate. Each check hashes all data, whether or not a compaction has occurred',
   ],
   ['experimental-compact-hash-check-time', 'duration', '1m', 'former name of --compact-hash-check-time'],
   [

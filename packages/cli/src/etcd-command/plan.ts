@@ -235,7 +235,7 @@ function refuseServeOnlyVariables(reader: EtcdFlagReader, env: Environment): voi
   });
   for (const name of refused) {
     reader.errors.push(
-      `${name} is refused: it requires \`quorate serve\`; with quorate-etcd, add the root user and run \`etcdctl auth enable\``,
+      `${name} is supported only by \`quorate serve\`. To enable authentication in quorate-etcd, add the root user and run \`etcdctl auth enable\``,
     );
   }
 }
@@ -300,7 +300,7 @@ function refuseStrayCharacters(reader: EtcdFlagReader, hasData: boolean): void {
     if (meaning === text) continue;
     reader.refuse(
       name,
-      'has quotes, a comment or spaces around its value, which would become part of it: remove them',
+      'has surrounding quotes, spaces or a comment, which would be treated as part of the value: remove them',
       `--${name} is ${JSON.stringify(text)}; did you mean ${JSON.stringify(meaning)}? ` +
         'Surrounding quotes, comments and spaces are treated as part of the value',
     );

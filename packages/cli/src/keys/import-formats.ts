@@ -140,10 +140,10 @@ function splitEntries(value: unknown, location: string): readonly (readonly [Fie
 
   const parts = list.map((one, index) => [fieldsOf(one), `entry ${index + 1} of the JSON in ${location}`] as const);
   if (isEtcdResponse && (whole['more'] === true || (parts.length === 0 && Number(whole['count']) > 0))) {
-    throw importError(location, 'is missing keys: export without --limit and --count-only');
+    throw importError(location, 'is an incomplete export: export again without --limit and --count-only');
   }
   if (isEtcdResponse && parts.length > 0 && parts.every(([fields]) => !('value' in fields))) {
-    throw importError(location, 'has no values: export without --keys-only');
+    throw importError(location, 'contains keys but no values: export again without --keys-only');
   }
 
   const unmarked = parts.filter(([fields]) => !isEtcdEntry(fields) && !isConsulEntry(fields));
@@ -171,7 +171,7 @@ function entryOf(fields: Fields, location: string, omissions: SkippedCounts): Ke
     const advice = `if the entries are text, drop their other fields (jq -c '{key, value}')`;
     throw importError(
       location,
-      `must have base64 in "${name}", because it looks like an etcd or Consul entry: ${advice}`,
+      `must have a base64-encoded "${name}" field, because it looks like an etcd or Consul entry: ${advice}`,
     );
   };
 
@@ -201,7 +201,7 @@ function entryOf(fields: Fields, location: string, omissions: SkippedCounts): Ke
 }
 
 function bytesOf(text: unknown, name: string, isBase64: boolean, location: string): Buffer {
-  if (text === undefined) throw importError(location, `is not ${FORMATS}: it has no "${name}"`);
+  if (text === undefined) throw importError(location, `is not ${FORMATS}: it has no "${name}" field`);
   if (typeof text !== 'string') throw importError(location, `must have a string in "${name}"`);
   if (!isBase64) {
     if (/\p{Surrogate}/u.test(text)) throw importError(location, `has an unpaired surrogate in "${name}"`);
@@ -209,7 +209,8 @@ function bytesOf(text: unknown, name: string, isBase64: boolean, location: strin
   }
   // Validate first: Buffer.from() skips invalid base64 characters, and would silently return wrong bytes.
   const digits = text.replace(/[\r\n]/g, '').replace(/==?$/, '');
-  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1) throw importError(location, `must have base64 in "${name}"`);
+  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1)
+    throw importError(location, `must have a base64-encoded "${name}" field`);
   return Buffer.from(digits, 'base64');
 }
 
@@ -221,6 +222,6 @@ function expiryOf({ ttlMs, lease }: Fields, location: string): Pick<KeyToWrite, 
   }
   throw importError(
     location,
-    'must have a positive integer in "ttlMs", and "lease", if present, must be a decimal string',
+    'has an invalid lease: "ttlMs" must be a positive integer, and the optional "lease" field must be a decimal string',
   );
 }

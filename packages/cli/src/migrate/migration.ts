@@ -251,7 +251,7 @@ export class Migration {
     const difference = new TargetDifference(there, this.#target.revision, this.#raisedAbove !== Infinity);
     for await (const keyValue of source.kv.scan({ keysOnly: true, revision })) {
       if (isProgressMarker(keyValue)) {
-        throw new MigrationFailure('the source is itself the target of an unfinished migration');
+        throw new MigrationFailure('cannot migrate from this source: an earlier migration into it has not finished');
       }
       const { createRevision, modRevision } = keyValue;
       const name = keyValue.key.toString('latin1');

@@ -17,7 +17,7 @@ export function addPlayground(program: Command, io: CliIo, parsePort: (value: st
     .addOption(
       new Option(
         '--election-timeout <duration>',
-        'election timeout, from 500ms to 10s (the simulated network delay is 1/15 of this value)',
+        'election timeout, from 500ms to 10s. The simulated network delay is 1/15 of this value',
       )
         .argParser(parseElectionMs)
         .default(3000, '3s'),

@@ -47,7 +47,7 @@ export async function add(io: CliIo, name: string, json: string, options: JobAdd
   const changed = findLossyNumber(json);
   if (changed !== undefined) {
     const problem = `the number ${changed} would become ${JSON.stringify(Number(changed))}, because JavaScript cannot represent it exactly`;
-    throw new CliFailure(EXIT.usage, `${problem}; put double quotes around it`);
+    throw new CliFailure(EXIT.usage, `${problem}; enclose the number in double quotes`);
   }
 
   const settings = {

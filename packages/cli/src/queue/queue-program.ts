@@ -42,13 +42,12 @@ function addReports(queue: Command, io: CliIo): void {
   const jobs = clientCommand(queue, 'jobs', 'List the jobs in a queue. With --json, print one line per job.')
     .argument('<queue>')
     .addOption(
-      new Option(
-        '--state <state>',
-        'list only jobs in this state (completed jobs are listed only with --state done)',
-      ).choices(STATES),
+      new Option('--state <state>', 'list only jobs in this state; by default, completed jobs are omitted').choices(
+        STATES,
+      ),
     )
     .option('--group <name>', 'list only jobs in this group')
-    .option('--limit <number>', 'maximum number of jobs to list (0 for no limit)', integerParser(0), 100)
+    .option('--limit <number>', 'maximum number of jobs to list, or 0 for no limit', integerParser(0), 100)
     .action(async (name: string, options: JobsFlags) => (await import('./reports.js')).jobs(io, name, options));
   addExamples(jobs, 'quorate queue jobs mail --state failed', 'quorate queue jobs mail --limit 0 --json > mail.jsonl');
 

@@ -10,7 +10,7 @@ import { addTlsOptions } from '../connection/tls-options.js';
 export function addUi(program: Command, io: CliIo, parsePort: (value: string) => string): void {
   const command = addUserOption(addTlsOptions(program.command('ui')))
     .description("Serve a cluster's web UI locally at a secret URL. Press Ctrl-C to stop.")
-    .addOption(endpointOption('member to connect to (may be repeated for failover)'))
+    .addOption(endpointOption('Repeat this option to add members for failover'))
     .addOption(timeoutOption('timeout for each request from the web UI', DEFAULT_TIMEOUT_MS, '30s'))
     .option('--port <number>', 'local port to listen on, bound to 127.0.0.1 (default: any free port)', parsePort)
     .option('--read-only', 'reject all writes')

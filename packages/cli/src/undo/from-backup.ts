@@ -73,7 +73,7 @@ export async function readBackup(
       const cluster = `cluster ${memberIdText(live.clusterId)} uses timeline ${timeline}`;
       throw new CliFailure(
         EXIT.failed,
-        `${config.backupUrl} is not the backup of this cluster: ${cluster}, which this backup does not contain`,
+        `${config.backupUrl} is not the backup of this cluster: ${cluster}, but the backup does not contain that timeline`,
       );
     }
     await requireOwnBackup(context, archive, catalog, config.backupUrl ?? '', live);

@@ -378,7 +378,7 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
       : `${rerunFlag} --dry-run --json lists their values`;
     throw new CliFailure(
       EXIT.failed,
-      `${tooLarge.length} keys are too large for a transaction and must be written with put; ${values}`,
+      `${tooLarge.length} keys are too large for a transaction and must be restored individually with a put request; ${values}`,
     );
   }
   if (conflicts.length > 0) {

@@ -90,7 +90,10 @@ async function passwordOf(io: CliIo, given: string): Promise<string> {
   }
   const input = io.input?.();
   if (input === undefined) {
-    throw new CliFailure(EXIT.usage, 'no password: use name:password, or pass the password on standard input');
+    throw new CliFailure(
+      EXIT.usage,
+      'no password specified: use name:password, or pass the password on standard input',
+    );
   }
   return await readSecretFromStdin(input);
 }

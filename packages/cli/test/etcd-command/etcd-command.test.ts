@@ -349,7 +349,7 @@ describe('QUORATE_USER_LEASES_MAX', () => {
 describe('unsupported security settings', () => {
   it('quorate-etcd rejects a setting if ignoring it would leave the member unprotected', () => {
     for (const name of ['QUORATE_ROOT_PASSWORD', 'QUORATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_CERTIFICATE']) {
-      assert.match(refused('', { [name]: 'true' }), new RegExp(`^${name} is refused: .*auth enable`));
+      assert.match(refused('', { [name]: 'true' }), new RegExp(`^${name} is supported only by .*auth enable`));
     }
     assert.ok(plan('', { QUORATE_ROOT_CERTIFICATE: 'false' }).ok);
   });

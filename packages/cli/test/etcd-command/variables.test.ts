@@ -37,7 +37,7 @@ test('quorate-etcd handles every QUORATE_* variable as declared in the settings 
     const planned = plan({ [name]: 'no\nvalue' });
     const errors = planned.ok ? '' : planned.errors.join();
     if (etcd === undefined) assert.ok(errors.startsWith(`${name} (environment): invalid value`), name);
-    else if (etcd === 'refused') assert.ok(errors.startsWith(`${name} is refused`), name);
+    else if (etcd === 'refused') assert.ok(errors.startsWith(`${name} is supported only by`), name);
     else assert.ok(planned.ok && (etcd === 'ignored' || flagsByName.get(etcd.slice(2))?.support === 'supported'), name);
   }
 });

@@ -333,7 +333,7 @@ test('an unrelated web server is not mistaken for a member', async (t) => {
   await new Promise<void>((resolve) => web.listen(0, 'localhost', resolve));
   t.after(() => web.close());
   const foreign = await plainQuorate(['put', 'k', 'v', '-e', `localhost:${(web.address() as AddressInfo).port}`]);
-  assert.deepEqual([foreign.code, foreign.err], [1, 'quorate: this is not a Quorate member\n']);
+  assert.deepEqual([foreign.code, foreign.err], [1, 'quorate: the server does not appear to be running Quorate\n']);
 });
 
 test('after a proxy error, a write reports an unknown outcome and a read tries the next endpoint', async (t) => {

@@ -56,7 +56,7 @@ test('commands fall back to a "quorate dev" server unless another server has use
   await assert.rejects(run('get', 'a', '-e', await unusedAddress()), { code: 4 });
   await assert.rejects(run('snapshot', 'save', path.join(dir, 'backup.db'), '--timeout', '200ms'), { code: 4 });
   await listen();
-  await assert.rejects(run('put', 'a', 'b'), { stderr: 'quorate: this is not a Quorate member\n' });
+  await assert.rejects(run('put', 'a', 'b'), { stderr: 'quorate: the server does not appear to be running Quorate\n' });
   await close();
   await isRefused('a command has seen the member');
 
