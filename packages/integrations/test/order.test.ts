@@ -14,7 +14,7 @@ const sessionOf = (cart: number, originalMaxAge: number | null = null) =>
   ({ cart, cookie: { originalMaxAge } }) as SessionData;
 
 for (const version of [5, 6]) {
-  test(`unawaited Keyv ${version} calls return the same results as a Map`, async () => {
+  test(`concurrent Keyv ${version} calls take effect in the order in which they were made`, async () => {
     for (const seed of SEEDS) {
       const store = testStore({ seed, delayMs: 20 });
       const cache = new KeyvStore(store);
@@ -60,7 +60,7 @@ test('the last write wins in the session and unstorage adapters', async () => {
   }
 });
 
-test('64 writes of one key take two requests, and close() waits for them', async () => {
+test('64 concurrent writes to the same key are combined into two requests', async () => {
   const store = testStore();
   const [driver, other] = [storageDriver(store), store.another()];
   await driver.getItem('a');

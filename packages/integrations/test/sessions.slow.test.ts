@@ -69,7 +69,7 @@ test("clear() deletes only the keys under the session store's prefix", async (t)
   assert.deepEqual([await one.user('a'), await two.user('a')], [undefined, 'bob']);
 });
 
-test('an invalid store or option is rejected immediately, and failures are passed to the callback', async (t) => {
+test('the SessionStore constructor throws if the store or an option is invalid', async (t) => {
   const store = storeForUser(t, 'app/');
   assert.throws(
     () => new SessionStore({ client: store } as never),
@@ -135,7 +135,7 @@ test('a slow request does not bring back a session that ended in the meantime', 
   assert.equal(await sessions.user('kept'), 'bob');
 });
 
-test('a session that expires in the year 9999 is stored, and listing skips non-session keys', async (t) => {
+test('all() returns the stored sessions and warns about keys that contain invalid JSON', async (t) => {
   const store = storeForUser(t, 'sessions/');
   const sessions = promised(new SessionStore(store));
   const warn = t.mock.method(process, 'emitWarning', () => {});

@@ -113,7 +113,7 @@ test('acknowledgements, fetchSockets() and serverSideEmit() work across servers'
   assert.deepEqual(await a.io.serverSideEmitWithAck('double', 4), [8]);
 });
 
-test('dynamic namespaces are isolated, and work again after being removed', async (t) => {
+test('a dynamic namespace is isolated from other namespaces and can be recreated after removal', async (t) => {
   const { a, b } = await twoSites(t);
   b.io.of(/^\/team-/);
   for (const round of [1, 2]) {
