@@ -178,7 +178,7 @@ export class KeyvStore {
     const owners = distinct.size > 1 ? [...distinct].filter((one) => key.startsWith(`${one}:`)) : [this.namespace];
     if (owners.length !== 1) {
       throw invalid(
-        `this KeyvStore cannot tell which of the namespaces ${[...distinct].join(', ')} is meant; ${ADVICE}`,
+        `cannot determine the key's namespace: this KeyvStore is shared by ${[...distinct].join(', ')}; ${ADVICE}`,
       );
     }
     return owners[0];
