@@ -325,7 +325,7 @@ describe('failures', () => {
     [[head(1), frame(FrameType.data, Flag.endStream, 1, EMPTY_MESSAGE)], 'UNAVAILABLE', 'unknown', /without a status/],
     [[head(1), data(1, EMPTY_MESSAGE), lastHeaders(1, { a: 'b' })], 'UNKNOWN', 'unknown', /have no gRPC status/],
     [[head(1), data(1, EMPTY_MESSAGE), lastHeaders(1, { 'grpc-status': '' })], 'UNKNOWN', 'unknown', /^$/],
-    [[head(1), lastHeaders(1)], 'INTERNAL', 'unknown', /no message/],
+    [[head(1), lastHeaders(1)], 'INTERNAL', 'unknown', /without sending a response message/],
     [[head(1), data(1, Buffer.alloc(10))], 'INTERNAL', 'unknown', /more than one message/],
     [
       [head(1), data(1, Buffer.of(0, 0, 0, 0, 2, 8)), lastHeaders(1)],

@@ -81,7 +81,7 @@ function listCheckOf(check: FieldCheck): FieldCheck {
 export function checkMessage(name: string, given: unknown, message: string, depth: number = 0): void {
   const fields = fieldsOf(message);
   if (fields === undefined) return;
-  if (depth > MAX_DEPTH) throw invalidRequest(`${name}: messages are nested deeper than ${MAX_DEPTH}`);
+  if (depth > MAX_DEPTH) throw invalidRequest(`${name}: messages are nested deeper than ${MAX_DEPTH} levels`);
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
     throw checks.invalidValue(name, given, `a single ${message}`);
   }
