@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { open } from '../src/index.js';
 
-test('transactions sell no more than the stock, and a worker ships the orders after a restart', async (t) => {
+test('an embedded store keeps its committed transactions and queued jobs across a restart', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-embedded-'));
   let store = await open({ dir });
   t.after(async () => {

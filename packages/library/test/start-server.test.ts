@@ -16,7 +16,7 @@ async function configOf(flags: ConfigSources['flags']): Promise<Config> {
 }
 
 for (const debug of ['false', 'true']) {
-  test(`startServer(config) serves clients without any modules, with SERVICE_DEBUG=${debug}`, async (t) => {
+  test(`startServer() works when given only a configuration (SERVICE_DEBUG=${debug})`, async (t) => {
     const raftStoreDir = mkdtempSync(path.join(tmpdir(), 'quorate-start-'));
     const server = await startServer(await configOf({ raftStoreDir, debug }));
     const store = await connect(server.address);

@@ -8,7 +8,7 @@ import { ContinuousBackup } from '@quorate/backup';
 import { waitUntil } from '@quorate/testkit';
 import { Scene } from './support.js';
 
-test('a process that takes over as host continues the same backup timeline', async (t) => {
+test("a process that takes over as host continues the previous host's backup", async (t) => {
   const scene = new Scene(t);
   const backup = { url: pathToFileURL(path.join(scene.root, 'bucket')).href, intervalMs: 100 };
   const [host, guest] = [await scene.open({ backup }), await scene.open({ backup })];
@@ -26,7 +26,7 @@ test('a process that takes over as host continues the same backup timeline', asy
   );
 });
 
-test('open() can be aborted while it waits to restore from an unreadable bucket', async (t) => {
+test('open() can be aborted while it is waiting for the backup bucket to become available', async (t) => {
   const scene = new Scene(t);
   const bucket = path.join(scene.root, 'bucket');
   const backup = { url: pathToFileURL(bucket).href, intervalMs: 100 };

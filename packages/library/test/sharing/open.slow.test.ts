@@ -107,7 +107,7 @@ test('invalid options are rejected before the directory is created', async (t) =
   assert.ok(!existsSync(dir));
 });
 
-test("open() fails if its name option differs from the host's, but only warns if its quota differs", async (t) => {
+test('open() fails if its "name" option differs from the name that the host uses', async (t) => {
   const scene = new Scene(t);
   await scene.open({ quotaBytes: 100_000_000, historyBytesMax: 0 });
   await assert.rejects(scene.open({ name: 'b' }), { code: 'data-folder', message: /member "default".*as "b"/ });
@@ -116,7 +116,7 @@ test("open() fails if its name option differs from the host's, but only warns if
   assert.match(scene.warnings.join('\n'), /^[^;]*: quotaBytes is 100000000 in the host but 200000000 in this process$/);
 });
 
-test('a non-host store has the same permissions and limits as an embedded member', async (t) => {
+test('a store attached to a host process has the same permissions and limits as an embedded store', async (t) => {
   const scene = new Scene(t);
   await (await open({ dir: scene.dir, auth: { rootPassword: 'a good password' } })).close();
   await scene.open();

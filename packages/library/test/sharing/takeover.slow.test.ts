@@ -56,7 +56,7 @@ test('no call fails while successive hosts close and other stores take over', as
   assert.deepEqual(scene.warnings, []);
 });
 
-test('writes apply exactly once, and watches, locks and workers continue when the host is killed', async (t) => {
+test('writes, watches, locks and workers keep working correctly when the host process is killed', async (t) => {
   const scene = new Scene(t);
   const host = await scene.run(`await store.lock('of-host', { ttlMs: 2000 }); console.log(store.isHost);`);
   assert.deepEqual(host.lines(), ['true']);
