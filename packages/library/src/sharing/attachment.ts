@@ -120,7 +120,9 @@ export class Attachment {
     for (let failures = 0; !signal.aborted; failures += 1) {
       try {
         // Do not take over a deleted directory: starting a new, empty store would hide the data loss.
-        if (!existsSync(`${this.#options.dir}/${WAL_DIRECTORY}`)) throw new Error('its data has been deleted');
+        if (!existsSync(`${this.#options.dir}/${WAL_DIRECTORY}`)) {
+          throw new Error("the shared store's data has been deleted");
+        }
         const found = await attachOrHost(this.#options, this.file, signal);
         if (!(found instanceof DirectoryInUse)) return found;
       } catch (error) {

@@ -76,7 +76,7 @@ export function compareWithHost(options: OpenOptions, host: Greeting): void {
     const [owner, given] = [host.name, own.name].map((name) => JSON.stringify(name));
     throw unusableDirectoryError(
       new Error(
-        `it belongs to member ${owner}, and cannot be opened as ${given}: use the same "name" option in every process`,
+        `the directory belongs to member ${owner} and cannot be opened as ${given}: use the same "name" option in every process`,
       ),
     );
   }

@@ -226,7 +226,7 @@ test('a store that cannot take over as host reports why, and recovers once the c
   renameSync(log, moved);
   host.child.kill('SIGKILL');
   await host.exited;
-  await waitUntil(() => scene.warnings.some((text) => text.includes('its data has been deleted')));
+  await waitUntil(() => scene.warnings.some((text) => text.includes("the shared store's data has been deleted")));
 
   // This lock stands for a member without `shared`.
   const lock = await lockDirectory(scene.dir);
