@@ -133,7 +133,7 @@ test('a large directory is listed in order and without gaps while it grows', asy
   assert.deepEqual(listed, names.slice(0, Math.max(listed.length, names.length - 50)));
 });
 
-test('hung operations occupy at most two threads, however many are aborted', async () => {
+test('hung file operations never occupy more than two threads', async () => {
   const queue = new DiskQueue();
   const releases: (() => void)[] = [];
   const hang = (): Promise<void> => new Promise((resolve) => void releases.push(resolve));

@@ -133,7 +133,7 @@ describe('lost and damaged files', () => {
     }
   });
 
-  test('an unfinished full backup is skipped, with a warning if it is ahead of the log', async () => {
+  test('a restore skips an unfinished full backup, and warns if that backup is newer than the log', async () => {
     const { archive, writer } = await backup();
     await writer.full(45, false);
     assert.deepEqual((await restore(archive)).reading.warnings, []);

@@ -87,7 +87,7 @@ test('a listing follows continuation tokens, even through an empty page', async 
   );
 });
 
-test('an unordered S3 listing is sorted, or fails if the disorder appears only after the first page', async (t) => {
+test('an out-of-order listing is sorted if the first page is out of order, and rejected otherwise', async (t) => {
   const pages = [page(['4', '2'], more('t')), page(['0', '3'])];
   const { bucket, requests } = await scripted(t, [page(['4', '2']), ...pages, ...pages]);
   assert.deepEqual(await namesIn(bucket, '', '1'), ['2', '3', '4']);
@@ -102,7 +102,7 @@ test('an unordered S3 listing is sorted, or fails if the disorder appears only a
   await assert.rejects(namesIn(retrying), /returned names out of order/);
 });
 
-test('an unexpected response is never mistaken for a short listing, a missing file or a success', async (t) => {
+test('an unexpected S3 response is treated as an error', async (t) => {
   const endless = page([], '<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>');
   for (const one of [reply(200, '<html></html>'), page(['1'], '<IsTruncated>true</IsTruncated>'), endless]) {
     await assert.rejects(namesIn((await scripted(t, [one])).bucket), /not an S3 listing/);

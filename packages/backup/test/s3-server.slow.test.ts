@@ -13,7 +13,7 @@ import { deleteTimeline } from '../src/retention.js';
 import { checkBucket, namesIn } from './bucket-contract.js';
 import { id, restore, timelineOf, Writer } from './history.js';
 
-describe('a real S3 server', { skip: SKIP_WITHOUT_S3 }, () => {
+describe('with a real S3 server', { skip: SKIP_WITHOUT_S3 }, () => {
   let server: S3Server;
   let folder: string;
   before(async () => {
@@ -27,19 +27,19 @@ describe('a real S3 server', { skip: SKIP_WITHOUT_S3 }, () => {
   const open = (prefix: string, s3: S3Settings = server.s3, keyFile = 'none'): Promise<Archive> =>
     openArchive({ url: server.url(prefix), keyFile, s3 }, { env: {} });
 
-  test('meets the bucket contract, even under a prefix that needs escaping', async () => {
+  test('the bucket conformance tests pass with a prefix that needs URL escaping', async () => {
     await checkBucket((await open('plain')).bucket);
     await checkBucket((await open("a b/ü+&='(50%)")).bucket);
   });
 
-  test('accepts a file of several megabytes', async () => {
+  test('a file of several megabytes can be uploaded', async () => {
     const { bucket } = await open('large');
     const bytes = randomBytes(5_000_000);
     await bucket.put('file', bytes);
     assert.ok(bytes.equals((await bucket.get('file', bytes.length)) ?? Buffer.of()));
   });
 
-  test('holds encrypted timelines that can be restored and deleted', async () => {
+  test('an encrypted backup can be restored and deleted', async () => {
     const keyFile = path.join(folder, 'keys');
     writeFileSync(keyFile, randomBytes(32).toString('hex'));
     const archive = await open('whole', server.s3, keyFile);
@@ -53,7 +53,7 @@ describe('a real S3 server', { skip: SKIP_WITHOUT_S3 }, () => {
     assert.deepEqual(await namesIn(archive.bucket), []);
   });
 
-  test('rejects requests until a wrong secret key in the credentials file is corrected', async () => {
+  test('requests succeed once a wrong secret key in the credentials file is corrected', async () => {
     const { endpoint, accessKeyId, secretAccessKey } = server.s3;
     const credentialsFile = path.join(folder, 'credentials');
     const write = (secret: string): void =>
@@ -73,7 +73,7 @@ describe('a real S3 server', { skip: SKIP_WITHOUT_S3 }, () => {
     assert.deepEqual(await namesIn(bucket), ['a']);
   });
 
-  test('does not report a missing bucket as empty', async () => {
+  test('a missing bucket is not reported as empty', async () => {
     const { bucket } = await openArchive({ url: 's3://missing/a', keyFile: 'none', s3: server.s3 }, { env: {} });
     await assert.rejects(namesIn(bucket), { kind: 'no-bucket', message: /NoSuchBucket: create the bucket/ });
     await assert.rejects(bucket.get('a', 1), { kind: 'no-bucket' });

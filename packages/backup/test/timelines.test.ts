@@ -70,7 +70,7 @@ test('a restore uses the parent timeline only for targets before the child timel
   assert.deepEqual([timelines.map(({ children }) => children), highestRevision], [[[id('2')], []], 240]);
 });
 
-test('a restore fails as ambiguous if more than one timeline could be the latest', async () => {
+test('a restore fails with `ambiguous` if more than one timeline could be the latest', async () => {
   const two = await withChild();
   await fill(two.archive, childOf('1', '3', 200, 20));
   await assert.rejects(restore(two.archive), { kind: 'ambiguous', choices: [id('2'), id('3')] });
@@ -169,7 +169,7 @@ test('pruning stops if a file needed to restore either end of the retention wind
   assert.deepEqual(await prunedLongAfter(archive), [id('1')]);
 });
 
-test('restoring and pruning fail as ambiguous after a cluster has automatically started a new timeline', async () => {
+test('restoring and pruning fail with `ambiguous` after a cluster automatically starts a new timeline', async () => {
   const { archive } = await withChild();
   await recordAutoBranch(archive, id('1'), id('2'));
   for (const asked of [restore, prunedLongAfter]) {
@@ -188,7 +188,7 @@ test('unreadable files in an old timeline do not prevent deleting it or restorin
   assert.equal(await deleteTimeline(archive, id('1')), 6);
 });
 
-test('a restore does not fall back to a parent timeline that may have run alongside its child', async () => {
+test('a restore does not fall back to the parent timeline if both timelines may have been active at once', async () => {
   const grown = await withChild();
   await new Writer(grown.archive).log(21, 22);
   const copied = await withChild();
@@ -382,7 +382,7 @@ test("a restore uses a cloned cluster's full backup if that cluster's writer id 
   assert.deepEqual((await restore(archive, at(30), { writers: [id('b')] })).span, [30, 30]);
 });
 
-test("retention keeps the original cluster's newer full backup, even if a clone's log is ahead", async () => {
+test("retention keeps the most recent full backup even if a cloned cluster's backups have higher log indexes", async () => {
   const { archive } = inMemory();
   const copy = new Writer(archive, 'a');
   await copy.full(0);
@@ -408,7 +408,7 @@ test("a child timeline inherits its parent's warning that the data may come from
   assert.match((await restore(archive)).reading.caveats.join(), /restored from timeline 1{16}, where .*other copy/);
 });
 
-test("a timeline restored from its grandparent inherits the grandparent's warning about unverified files", async () => {
+test('a timeline inherits the warning about unverified files from the ancestor it was restored from', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await recordUnprovenOrigin(archive, id('1'), 10);
@@ -441,7 +441,7 @@ test('retention and pruning keep the last full backup before a state mismatch', 
   await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /found a difference/ });
 });
 
-test('a restore check reports a log file that disappears after the bucket was listed', async () => {
+test('checking that a backup is restorable detects a log file deleted after the bucket was listed', async () => {
   const { archive, bucket } = inMemory();
   const last = await fill(archive, timelineOf('1'));
   const catalog = await readCatalog(archive);

@@ -45,8 +45,8 @@ function pastOf(store: Store): unknown[] {
   return revisions.map((revision) => store.range(range('\0', '\0', { revision })));
 }
 
-describe("a store converted to etcd's format", () => {
-  it('converts back to identical bytes, even if the store changes during the conversion', async () => {
+describe("exporting to etcd's format", () => {
+  it('a store survives a round trip unchanged, even if writes continue during the export', async () => {
     for (let seed = 1; seed <= 25; seed++) {
       const state = sampleState(seed, seed === 1 ? 0 : 20 * seed);
       const { store } = state;
@@ -69,7 +69,7 @@ describe("a store converted to etcd's format", () => {
     }
   });
 
-  it("keeps keys, history, leases and users in etcd's own buckets", async () => {
+  it("keys, history, leases and users are stored in etcd's standard bbolt buckets", async () => {
     for (let seed = 1; seed <= 15; seed++) {
       const state = sampleState(seed, 30 * seed);
       const file = plainDatabaseOf(state);
@@ -82,7 +82,7 @@ describe("a store converted to etcd's format", () => {
     }
   });
 
-  it('has no branch node with a single child, which would make bbolt panic', async () => {
+  it('the exported tree has no single-child branch nodes, because they make bbolt panic', async () => {
     const state = sampleState(1, 0);
     for (let key = 0; key < 101; key++) apply(state.store, put(`${key}`, 'x'.repeat(20_000)));
     for (const children of [[101], [100, 2, 2]]) {
@@ -98,13 +98,13 @@ describe("a store converted to etcd's format", () => {
     }
   });
 
-  it('can be written with many leases under a small heap limit', async () => {
+  it('a store with many leases can be exported under a small heap limit', async () => {
     const program = fileURLToPath(new URL('./many-leases.js', import.meta.url));
     const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=24', program]);
     assert.ok(Number(stdout) > 250_000 * 8, stdout);
   });
 
-  it('loses its Quorate-specific metadata once etcd has changed the file', async () => {
+  it('Quorate-specific metadata is discarded if etcd has modified the exported file', async () => {
     const state = sampleState(3, 50);
     const file = Buffer.concat([...etcdDatabaseOf(IDS, state.freeze())]);
     assert.equal((await inspectSnapshot(file)).clusterId, IDS.clusterId);
@@ -113,7 +113,7 @@ describe("a store converted to etcd's format", () => {
     assert.notEqual((await inspectSnapshot(file)).clusterId, IDS.clusterId);
   });
 
-  it('omits and reports the permissions and passwords that etcd does not support', async () => {
+  it('permissions and passwords that etcd does not support are omitted and reported', async () => {
     const state = sampleState(1, 0);
     const { store } = state;
     apply(store, { kind: 'auth', change: 'add-user', user: 'anna', passwordHash: 'scrypt$15$8$1$a$b' });
@@ -137,7 +137,7 @@ function databaseOf(buckets: Record<string, Record<string, Buffer>>): Uint8Array
 }
 
 describe('importing an etcd database', () => {
-  it('grants no access for a range that starts at the empty key, like etcd', async () => {
+  it('grants no access for a permission whose range starts at the empty key, matching etcd', async () => {
     const permissions = ['\0', 'z'].map(
       (rangeEnd) =>
         [
@@ -154,7 +154,7 @@ describe('importing an etcd database', () => {
     assert.deepEqual(store.auth.roles.get('app')?.permissions, []);
   });
 
-  it('locks a user with an empty password hash until a password is set', async () => {
+  it('prevents a user with an empty password hash from logging in until a password is set', async () => {
     const state = await loaded(withDigestTrailer(databaseOf({ authUsers: { anna: encodeFields([[1, 'anna']]) } })));
     const { store } = await loaded(plainDatabaseOf(state));
     assert.equal(store.auth.users.get('anna')?.passwordHash, LOCKED_HASH);
@@ -163,7 +163,7 @@ describe('importing an etcd database', () => {
     assert.equal(store.auth.users.get('anna')?.passwordHash, 'new');
   });
 
-  it('warns if the file was copied from one of several members instead of saved as a snapshot', async () => {
+  it('warns if the file is a raw copy of a database from a multi-member cluster', async () => {
     const member = Buffer.from('{}');
     const [alone, ofTwo] = [databaseOf({ members: { a: member } }), databaseOf({ members: { a: member, b: member } })];
     for (const [pieces, expected] of [
@@ -182,7 +182,7 @@ function keysOnly(name: string, ...keys: Buffer[]): OutputBucket {
   return { name, rows: () => keys.map((key) => rowOf(key, Buffer.alloc(0))).values() };
 }
 
-it("warns about etcd's CORRUPT alarm and passwords that cannot be verified", async () => {
+it('importing an etcd database warns about a CORRUPT alarm and about unverifiable passwords', async () => {
   const { store } = sampleState(1, 0);
   apply(store, { kind: 'auth', change: 'add-user', user: 'anna', passwordHash: '$2a$17$hash' });
   const alarm = keysOnly(
@@ -199,7 +199,7 @@ it("warns about etcd's CORRUPT alarm and passwords that cannot be verified", asy
   assert.match(backup.warnings().join('\n'), /^etcd's CORRUPT alarm is active: .*\n1 users need a new password/);
 });
 
-it('warns about keys whose values exceed the request size limit', async () => {
+it('importing an etcd database warns about values that exceed the request size limit', async () => {
   const state = sampleState(1, 0);
   const large = 'a'.repeat(1_600_000);
   for (const write of [put('large', large), put('shrunk', large), put('shrunk', 'a')]) apply(state.store, write);

@@ -24,7 +24,7 @@ async function marksAfter(...results: readonly CheckResult[]): Promise<unknown> 
   return { outvoted, conflicting: conflicting?.toSorted() };
 }
 
-test('every full backup from a member that diverged from the majority is suspect', async () => {
+test('all full backups from a member are flagged as unreliable if its data diverged from the majority', async () => {
   assert.deepEqual(await marksAfter('different', 'equal', 'equal'), {
     outvoted: ['full 10', 'full 20'],
     conflicting: [],

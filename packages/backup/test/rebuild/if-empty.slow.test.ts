@@ -148,7 +148,7 @@ it("a member opened with restore: 'required' waits until the backup directory is
   assert.deepEqual([await saved(store), store.cluster.status().backup?.warning], ['yes', undefined]);
 });
 
-it('a member waits until the bucket is readable instead of starting empty', async (t) => {
+it('a member does not start with an empty store while the backup bucket is unreadable', async (t) => {
   const site = new Site(t);
   await site.save();
   renameSync(site.bucket, `${site.bucket}.unmounted`);

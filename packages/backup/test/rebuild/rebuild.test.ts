@@ -144,8 +144,8 @@ describe('rebuild()', () => {
   });
 });
 
-describe('the initial state of a restored cluster', () => {
-  it('starts far above the highest revision in the backup, even when an early point is restored', async () => {
+describe('restored cluster state', () => {
+  it('the new revision is far above every revision in the backup, even when restoring to an early point', async () => {
     const history = await History.begin();
     await history.log(put('a', '1'), put('a', '2'), { kind: 'raise-revision', revision: 5 * REVISION_GAP });
     const rebuilt = await rebuild(history.archive, at(3));
@@ -156,7 +156,7 @@ describe('the initial state of a restored cluster', () => {
     assert.ok(historyBytes < history.state.store.bytes);
   });
 
-  it('gets a revision bump that grows with the age of the backup, up to a limit', async () => {
+  it('the revision bump grows with the age of the backup, up to a limit', async () => {
     const history = await History.begin();
     await history.log(put('a', '1'));
     await history.log(put('a', '2'));
@@ -171,7 +171,7 @@ describe('the initial state of a restored cluster', () => {
     assert.deepEqual([await addedAfter(-1_000), await addedAfter(1e15)], [0, 31_536_000_000_000]);
   });
 
-  it('has no alarms and a new signing key for auth tokens', async () => {
+  it('alarms are cleared and the signing key for auth tokens is replaced', async () => {
     const history = await History.begin();
     const tokenKey = new Uint8Array(32).fill(7);
     await history.log(
@@ -349,7 +349,7 @@ describe('verify()', () => {
   });
 });
 
-it("a rebuild for a running cluster rejects a target beyond the cluster's last confirmed upload", async () => {
+it('rebuild() rejects a target that the running cluster has not confirmed as uploaded', async () => {
   const history = await History.begin();
   for (const value of '123') await history.log(put('a', value));
   const own = (target: RestoreTarget, pendingMs: number): Promise<RebuildResult> =>

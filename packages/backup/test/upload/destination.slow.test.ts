@@ -150,7 +150,7 @@ for (const [when, more, isEmptied] of [
 }
 
 for (const found of ['an older copy', 'only metadata', 'everything'] as const) {
-  test(`a leader that lost its upload position checks the backup against a follower's position (bucket has ${found})`, async (t) => {
+  test(`a leader that lost its progress file checks the bucket against a follower's progress (bucket has ${found})`, async (t) => {
     const { point, start, swap } = machine(t);
     const [a, b] = (await freePorts(2)).map((port, at) => ({
       name: 'ab'.charAt(at),

@@ -37,7 +37,7 @@ async function keysIn(backup: BackupOptions, timeline?: string): Promise<string>
   return ['a', 'b', 'c', 'd'].filter((key) => store.get(key) !== undefined).join('');
 }
 
-test('a write just before close() is uploaded, even after a restore from a file', async (t) => {
+test('both a new store and a restored store upload a write made just before close()', async (t) => {
   const { root, backup } = setUp(t);
   await write(join(root, 'old'), backup, 'a');
   assert.equal(await keysIn(backup), 'a');

@@ -368,7 +368,7 @@ test('a restore warns that its data may be wrong after a consistency check finds
   await assert.rejects(verify(backed.archive), /which later failed a consistency check/);
 });
 
-test('a new leader flags a full backup as unreliable if a consistency check failed during a bucket outage', async (t) => {
+test('a new leader flags a full backup as unreliable if a consistency check failed while the bucket was down', async (t) => {
   // A repair takes the verdict out of the state before the next leader looks.
   t.mock.method(SuspectBackupFlagger.prototype, 'rememberFailedCheck', () => {});
   const backed = await BackedUpCluster.started({ size: 3 });

@@ -33,7 +33,7 @@ test('a restarted leader starts a new timeline if the writes in the bucket diffe
   assert.notEqual(backed.status().timeline, timeline);
 });
 
-test('a restarted leader takes a full backup if the bucket has no writes to compare with its own log', async (t) => {
+test('a restarted leader takes a full backup if it cannot compare the existing backup with its own log', async (t) => {
   const backed = await BackedUpCluster.started();
   const { leader } = backed;
   const { timeline } = backed.status();
@@ -62,7 +62,7 @@ test('a restarted leader takes a full backup if the bucket has no writes to comp
 });
 
 for (const isReadable of [true, false]) {
-  test(`a leader distrusts another writer's ${isReadable ? 'readable' : 'archived'} full backup even if the earlier log files match its log`, async () => {
+  test(`a leader does not rely on a full backup from an unknown writer (${isReadable ? 'readable' : 'archived'})`, async () => {
     const backed = await BackedUpCluster.started();
     await backed.write(2, 1_000);
     await backed.uploaded();
@@ -92,7 +92,7 @@ for (const isReadable of [true, false]) {
   });
 }
 
-test('if a leader cannot confirm that the backup is its own, restores warn until the next full backup', async () => {
+test('a restore warns if the leader could not confirm that the existing backup belongs to its cluster', async () => {
   const backed = await BackedUpCluster.started();
   const { archive, bucket, leader } = backed;
   const { intercept } = bucket;
@@ -135,7 +135,7 @@ test('a new leader continues the backup even if the existing log files are archi
 });
 
 for (const size of [1, 3]) {
-  test(`a restarted ${size}-member cluster recognizes its backup even if the last 100 files hold only lease renewals`, async () => {
+  test(`a restarted ${size}-member cluster recognizes its backup after a long period with only lease renewals`, async () => {
     const backed = await BackedUpCluster.started({
       size,
       remembers: true,

@@ -58,7 +58,7 @@ test('a leader lists the bucket only at startup and during periodic checks, not 
   assert.equal(backed.bucket.requests.list, list + 6);
 });
 
-test('a new leader does not list the log files that precede the last checked full backup', async () => {
+test('a new leader skips old, already checked log files when it lists the bucket', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 5_000, bucketCheckMs: 4_000 } });
   await backed.write(12, 1_000);
   await backed.uploaded();

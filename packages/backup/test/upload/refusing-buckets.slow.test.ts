@@ -23,7 +23,7 @@ test('all uploads succeed with a bucket that loses every response and refuses ov
   await backed.assertRestores();
 });
 
-test('a denied upload fails if the file is missing from the bucket or has different content', async () => {
+test('a "denied" upload error is reported unless the bucket already contains an identical file', async () => {
   const { archive, bucket } = new BackedUpCluster();
   archive.bucket.put = () => Promise.reject(new BucketError('denied', 'locked'));
   const file = await archive.sealPart(

@@ -163,7 +163,7 @@ for (const [name, part] of [
   ['a log file', '/log/'],
   ['every file', ''],
 ] as const) {
-  test(`the bucket check detects the loss of ${name} and triggers a full backup`, async () => {
+  test(`the leader takes a full backup when its periodic check detects the loss of ${name}`, async () => {
     const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 6_000 } });
     await backed.write(3, 1_500);
     for (const lost of backed.names(part).slice(0, part === '' ? undefined : 1)) backed.bucket.files.delete(lost);
@@ -203,7 +203,7 @@ test('verify() passes with a warning if a full backup was taken before encryptio
   assert.match(warnings.join(), /done is not encrypted/);
 });
 
-test('restoring to a time that a forward clock jump skipped is rejected', async () => {
+test('a restore rejects a target time that falls within a forward clock jump', async () => {
   const backed = await BackedUpCluster.started();
   const dateMs = (): number => backed.leader.seams?.wallClock.dateMs() ?? 0;
   await backed.write(1, 2_000);
@@ -416,7 +416,7 @@ test('a new leader detects conflicting log files that are older than the newest 
   assert.notEqual(backed.status().timeline, timeline);
 });
 
-test('a restore detects late writes to a parent timeline even after the child is deleted and recreated', async () => {
+test('a restore detects writes made to a parent timeline after branching, even if the child was recreated', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
   const { archive, leader } = backed;
   const { timeline: parent = '' } = backed.status();
@@ -463,7 +463,7 @@ test('a member with rolled-back data starts a new timeline once its backup disk 
   assert.deepEqual(backed.names(`${timeline}/full/`), fulls);
 });
 
-test('a cluster that resumes a deleted timeline records a conflict with the existing child timeline', async () => {
+test('a cluster records a conflict if its timeline was deleted and replaced by a child timeline', async () => {
   const backed = await BackedUpCluster.started();
   const { leader, archive } = backed;
   await backed.write(1, 1_500);
@@ -489,7 +489,7 @@ test('the old key still restores earlier revisions after a leader re-uploads wit
   assert.equal((await rebuild(archive, target)).moment.revision, target.revision);
 });
 
-test('a child timeline records the period in which it overlaps its parent because of a slow clock', async () => {
+test("a child timeline records the overlap if a slow clock makes its timestamps overlap its parent's", async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 3_000 } });
   const { leader } = backed;
   await backed.write(2, 1_500);
