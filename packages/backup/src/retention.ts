@@ -129,7 +129,10 @@ export async function verifyRetentionPlan(
 
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
   if (timeline.fulls.some((one) => hasUnresolvedMismatch(one) && one.index <= (plan.earliest?.index ?? 0))) {
-    throw new ArchiveError('ambiguous', 'a full backup has an unresolved state mismatch');
+    throw new ArchiveError(
+      'ambiguous',
+      'a full backup does not match the replayed log, and the mismatch is unresolved',
+    );
   }
   if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full backup to be retained is missing');
 

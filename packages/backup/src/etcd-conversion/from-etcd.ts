@@ -158,7 +158,9 @@ export class EtcdDatabase {
 }
 
 function rejectKeyInAppendix(): never {
-  throw new EtcdFileError('the file is damaged: its Quorate metadata appendix unexpectedly contains keys');
+  throw new EtcdFileError(
+    'the file is damaged: the Quorate metadata at the end of the file unexpectedly contains keys',
+  );
 }
 
 /** A compaction that etcd has only scheduled counts, because etcd refuses reads below it already. */

@@ -177,7 +177,7 @@ export class Archive {
     const { content, keyId } = await unseal(this.#sealOptions, name, bytes, MANIFEST_BYTES_MAX);
     const record = decodeManifest(name, content);
     if (record.timeline.id !== full.timeline || record.writer !== full.writer || record.index !== full.index) {
-      throw fileError('foreign', name, 'describes a different full backup');
+      throw fileError('foreign', name, 'is the manifest of a different full backup');
     }
     return { ...record, keyId };
   }

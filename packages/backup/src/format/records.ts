@@ -76,7 +76,7 @@ class JsonFieldReader {
   readonly #fields: Readonly<Record<string, unknown>>;
 
   constructor(file: string, value: unknown) {
-    if (typeof value !== 'object' || value === null) throw damagedFileError(file, 'an object is missing from its JSON');
+    if (typeof value !== 'object' || value === null) throw damagedFileError(file, 'a required JSON object is missing');
     this.#file = file;
     this.#fields = value as Record<string, unknown>;
   }

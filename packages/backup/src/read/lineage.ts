@@ -132,7 +132,7 @@ export function requireParentEnded(parent: Timeline, child: Timeline, choices: r
     throw ambiguousTimelineError(`timeline ${parent.id} has grown since ${child.id} branched from it`, choices);
   }
   if (parent.notes.autoBranches.includes(child.id)) {
-    const problem = `timeline ${child.id} started from copied or rolled-back disks and lacks entries of ${parent.id}`;
+    const problem = `timeline ${child.id} was started from copied or rolled-back disks, and lacks entries that are in timeline ${parent.id}`;
     throw ambiguousTimelineError(problem, choices);
   }
 }
@@ -201,7 +201,7 @@ export function* droppedEntryWarnings(
     if (branch === undefined || branch.index >= branch.lastIndex) continue;
     if (lineage[at + 1]?.record?.clusterId !== record?.clusterId) continue;
     const entries = `entries ${branch.index + 1} to ${branch.lastIndex} of ${branch.timeline}`;
-    const problem = `timeline ${id} lacks ${entries}: a new cluster was forced, or the cluster started from an old copy of its disks`;
+    const problem = `timeline ${id} lacks ${entries}: the cluster was either forcibly recreated or started from an old copy of its disks`;
     yield { parent: branch.timeline, problem };
   }
 }

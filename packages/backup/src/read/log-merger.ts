@@ -86,7 +86,7 @@ export class LogMerger {
     throw forkError(
       file,
       read.writer,
-      `follows a version of ${previous.name} that differs from the one in the bucket`,
+      `the hash of ${previous.name} does not match the hash recorded in the next log file, ${file.name}`,
       read.before,
     );
   }
@@ -101,7 +101,7 @@ export class LogMerger {
       throw forkError(
         file,
         file.writer,
-        `does not continue from entry ${this.#lastMergedIndex}, which has term ${this.#term}`,
+        `${file.name} does not continue from log entry ${this.#lastMergedIndex}, which has term ${this.#term}`,
         this.#moment,
       );
     }
@@ -125,7 +125,7 @@ export class LogMerger {
 
 function forkError(file: LogFile, otherWriter: string, problem: string, lastGood: Moment): ArchiveError {
   const choices = [...new Set([otherWriter, file.writer])];
-  const message = `the timeline has a fork, written by ${choices.join(' and ')}: ${file.name} ${problem}`;
+  const message = `the timeline has a fork, written by ${choices.join(' and ')}: ${problem}`;
   return new ArchiveError('fork', message, { file: file.name, choices, lastGood });
 }
 
@@ -138,7 +138,12 @@ function checkOverlap(
     if (
       !isSameEntry(earlier.entries[index - earlier.first] as LogEntry, file.entries[index - file.first] as LogEntry)
     ) {
-      throw forkError(file, earlier.writer, `differs from ${earlier.name} in entry ${index}`, before);
+      throw forkError(
+        file,
+        earlier.writer,
+        `log entry ${index} differs between ${file.name} and ${earlier.name}`,
+        before,
+      );
     }
   }
 }

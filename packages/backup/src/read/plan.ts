@@ -118,8 +118,8 @@ function timelineFor(catalog: Catalog, target: RestoreTarget, options: ArchiveRe
   // timelines.
   const owner = catalog.timelines.find(({ fulls }) => fulls.some(({ name }) => name === options.full)) ?? found;
   if (owner !== found) {
-    const problem = `${describeTarget(target)} is in timeline ${found.id}, but ${options.full} is not`;
-    const advice = `choose a full backup from that timeline, or choose timeline ${owner.id} to restore without the other timeline's writes`;
+    const problem = `${describeTarget(target)} is in timeline ${found.id}, but the full backup ${options.full} belongs to another timeline`;
+    const advice = `choose a full backup from timeline ${found.id}, or choose timeline ${owner.id} to restore without the other timeline's writes`;
     throw new ArchiveError('out-of-range', `${problem}: ${advice}`);
   }
   return found;

@@ -207,6 +207,10 @@ export class RestoreReader {
     if (previous !== undefined && previous.last >= first) {
       return fileError('missing', logName(previous), `is missing, and no other file contains ${entries}`);
     }
-    return fileError('missing', logName(next), `follows a gap: ${entries} are missing, or were never uploaded`);
+    return fileError(
+      'missing',
+      logName(next),
+      `comes after a gap in the log: ${entries} are missing, or were never uploaded`,
+    );
   }
 }

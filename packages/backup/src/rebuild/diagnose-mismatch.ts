@@ -110,14 +110,14 @@ export async function diagnoseMismatch(evidence: ReplayResults): Promise<StateMi
 
   if (unmatched === undefined) {
     if (suspects.size < fulls.length) return undefined;
-    return new StateMismatchError(`${suspect}, and no other full backup confirms it`, outvoted, conflicting, {
+    return new StateMismatchError(`${suspect}, and no other full backup confirms its contents`, outvoted, conflicting, {
       file: last.name,
     });
   }
 
   const difference = `${unmatched.name} does not match the state replayed from ${first.name}`;
   if (agreeing.every((full) => outvoted.includes(full)) && outvoted.includes(last) && !suspects.has(unmatched)) {
-    const problem = `${suspect}. Replaying from that backup does not reproduce ${unmatched.name}, so do not use it to restore to a point between the two`;
+    const problem = `${suspect}. Replaying the log from that backup does not reproduce ${unmatched.name}. Do not use the earlier backup to restore to a point between the two backups`;
     return new StateMismatchError(problem, outvoted, conflicting, { file: last.name });
   }
 

@@ -44,7 +44,7 @@ export async function uploadFullBackup(
     );
     const stateHash = await serialise(context, state, parts);
     if (stateHash === undefined || replica.quarantine.isStateSuspect) {
-      throw new Error("a full backup was aborted because it took too long or this member's data may be wrong");
+      throw new Error("a full backup was aborted: either it took too long, or this member's data may be wrong");
     }
 
     const { term } = state.metadata;

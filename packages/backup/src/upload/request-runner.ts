@@ -57,7 +57,7 @@ export class RequestRunner {
 
   /** Makes every wait and request reject, now and later. */
   end(): void {
-    this.#endReason ??= new Error("uploads for this leader's term have stopped");
+    this.#endReason ??= new Error('the backup uploader for this Raft term has been stopped');
     for (const cancel of this.#cancels) cancel(this.#endReason);
   }
 

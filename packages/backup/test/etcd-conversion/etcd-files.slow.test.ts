@@ -221,7 +221,7 @@ describe('a damaged etcd file', () => {
       /leaf element is out of bounds/,
       /meta page/,
       /unknown node type/,
-      /appendix/,
+      /Quorate metadata at the end of the file/,
     ]) {
       assert.match(Object.keys(causes).join('\n'), cause);
     }
