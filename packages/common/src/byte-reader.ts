@@ -66,7 +66,7 @@ export class ByteReader {
     const value = readVarint(this.source, this.position, this.end);
     if (value < 0) {
       if (value === VARINT_TRUNCATED) throw this.#errors.truncated(1, this.end);
-      this.fail('a padded varint, or one of more than 53 bits');
+      this.fail('varint is not minimally encoded or exceeds 53 bits');
     }
     this.position += varintBytes(value);
     return value;
@@ -83,7 +83,7 @@ export class ByteReader {
   /** Reads a non-negative safe integer of eight bytes. */
   uint53(): number {
     const value = readU64(this.source, this.skip(INT64_BYTES));
-    if (value > Number.MAX_SAFE_INTEGER) this.fail('an integer of more than 53 bits');
+    if (value > Number.MAX_SAFE_INTEGER) this.fail('integer exceeds 53 bits');
     return value;
   }
 
@@ -93,7 +93,9 @@ export class ByteReader {
    */
   count(itemBytesMin: number, what: string = 'items'): number {
     const count = this.varint();
-    if (count * itemBytesMin > this.remaining) this.fail(`${count} ${what} in ${this.remaining} bytes`);
+    if (count * itemBytesMin > this.remaining) {
+      this.fail(`${count} ${what} cannot fit in the remaining ${this.remaining} bytes`);
+    }
     return count;
   }
 
@@ -121,6 +123,6 @@ export class ByteReader {
 
   /** Throws unless every byte has been read. */
   finish(): void {
-    if (this.position !== this.end) this.fail(`${this.remaining} bytes too many`);
+    if (this.position !== this.end) this.fail(`found ${this.remaining} unexpected trailing bytes`);
   }
 }

@@ -20,9 +20,11 @@ test('a reader reads the fields of its byte range in order', () => {
 test('a reader distinguishes truncated input from malformed input', () => {
   assert.throws(() => readerOf(5, 1).bytes(), { message: '4 missing' });
   assert.throws(() => readerOf(0x80).varint(), { message: '1 missing' });
-  assert.throws(() => readerOf(0x80, 0).varint(), { message: /^a padded varint.* at 0$/ });
+  assert.throws(() => readerOf(0x80, 0).varint(), { message: /^varint is not minimally encoded.* at 0$/ });
   assert.throws(() => readerOf(2).boolean(), { message: '2 is not a boolean at 1' });
-  assert.throws(() => readerOf(2, 0, 0, 0).count(2, 'pairs'), { message: '2 pairs in 3 bytes at 1' });
-  assert.throws(() => readerOf(0, 0, 0, 0, 0, 0, 0x20, 0).uint53(), { message: /^an integer of more than 53 bits/ });
-  assert.throws(() => readerOf(1).finish(), { message: '1 bytes too many at 0' });
+  assert.throws(() => readerOf(2, 0, 0, 0).count(2, 'pairs'), {
+    message: '2 pairs cannot fit in the remaining 3 bytes at 1',
+  });
+  assert.throws(() => readerOf(0, 0, 0, 0, 0, 0, 0x20, 0).uint53(), { message: /^integer exceeds 53 bits/ });
+  assert.throws(() => readerOf(1).finish(), { message: 'found 1 unexpected trailing bytes at 0' });
 });
