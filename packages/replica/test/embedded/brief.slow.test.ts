@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { open } from '../../src/index.js';
 
-test('history does not fill the quota of a store that is closed immediately after every write', async (t) => {
+test('history stays within the quota even if the store is closed after every write', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-brief-'));
   t.after(() => rmSync(dir, { recursive: true }));
   for (let version = 1; version <= 40; version++) {

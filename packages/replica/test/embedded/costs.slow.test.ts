@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { kvThrough, op, open, openStandalone, when } from '../../src/index.js';
 
-test('a put with a TTL needs no transaction, and a read-only transaction needs no log entry', async (t) => {
+test('a put with a TTL does not use a transaction, and a read-only transaction does not write to the log', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-costs-'));
   const store = await open({ dir });
   t.after(async () => {

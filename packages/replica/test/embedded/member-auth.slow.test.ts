@@ -109,7 +109,7 @@ test('an invalid auth option is rejected without revealing a password', async ()
   }
 });
 
-test('name lengths and the total size of users and roles are limited', async (t) => {
+test('size limits are enforced on users, roles and their names', async (t) => {
   const member = await open({ dir: newFolder(), auth: AUTH, electionMs: STEADY_ELECTION_MS });
   t.after(() => member.close());
   await member.ready();

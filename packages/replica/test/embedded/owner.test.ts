@@ -70,7 +70,7 @@ for (const [name, openStore] of [
   ['a member', openWithUsers],
   ['a standalone store', standaloneWithUsers],
 ] as const) {
-  test(`the process that embeds ${name} can write through every API when authentication is enabled`, async (t) => {
+  test(`in-process writes to ${name} succeed through every API when authentication is enabled`, async (t) => {
     const store = await openStore(t);
     assert.equal(await writeEverywhere(store, 'a/'), 8);
     const borrowed: Command = {

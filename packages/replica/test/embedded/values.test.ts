@@ -54,8 +54,8 @@ const NO_BYTES: readonly unknown[] = [
 
 const INVALID = { name: 'QuorateError', code: 'invalid-argument', outcome: 'invalid' };
 
-describe('keys and values', () => {
-  it('are rejected unless they are strings or Uint8Arrays', async () => {
+describe('key and value arguments', () => {
+  it('only strings and Uint8Arrays are accepted', async () => {
     const member = await openMember();
     const alone = openStandalone();
     for (const { kv } of [member, alone]) {
@@ -85,7 +85,7 @@ describe('keys and values', () => {
     await again.close();
   });
 
-  it('are rejected with an error that names the argument if their type is wrong', async () => {
+  it('a type error names the invalid argument', async () => {
     const alone = openStandalone();
     const { kv } = alone;
     const number = 5 as unknown as Bytes;
@@ -96,7 +96,7 @@ describe('keys and values', () => {
     await alone.close();
   });
 
-  it("can be Uint8Arrays from another VM context, such as a test runner's sandbox", async () => {
+  it('Uint8Arrays from another VM context are accepted', async () => {
     const alone = openStandalone();
     const { kv } = alone;
     await kv.put('a', runInNewContext('new Uint8Array([104, 105])') as Uint8Array);
@@ -104,7 +104,7 @@ describe('keys and values', () => {
     await alone.close();
   });
 
-  it('are copied when they are passed in', async () => {
+  it('the store copies the buffers that the caller passes in', async () => {
     const member = await openMember();
     const key = Buffer.from('key');
     const value = Buffer.from('value');
@@ -123,8 +123,8 @@ function txn(parts: object): unknown {
   return { operation: { kind: 'txn', compares: [], success: [], failure: [], ...parts } };
 }
 
-describe('commands', () => {
-  it('are rejected if malformed, with an error that names the invalid field', async () => {
+describe('command validation', () => {
+  it('a malformed command is rejected with an error that names the invalid field', async () => {
     const member = await openMember();
     const value = Buffer.from('1');
     const compare = { key: 'a', rangeEnd: undefined, target: 'version', operand: 0 } as const;
@@ -161,7 +161,7 @@ describe('commands', () => {
     await again.close();
   });
 
-  it('accept a limits object with extra fields', async () => {
+  it('extra fields in the `limits` object are allowed', async () => {
     const alone = openStandalone();
     const settings = { keyBytesMax: 1, valueBytesMax: 1, keysMax: 1, serverAddress: 'a:1' };
     await alone.kv.put('a', '', { limits: settings });
@@ -170,7 +170,7 @@ describe('commands', () => {
     await alone.close();
   });
 
-  it('are rejected if a transaction contains itself', async () => {
+  it('a transaction that contains itself is rejected', async () => {
     const alone = openStandalone();
     const { kv } = alone;
     const operation = { kind: 'txn' as const, compares: [], success: [] as unknown[], failure: [] };

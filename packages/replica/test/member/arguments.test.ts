@@ -56,7 +56,7 @@ after(async () => {
 });
 
 describe('call options', () => {
-  it('are rejected with a suggested spelling if their name is misspelt', async () => {
+  it('the error for a misspelt option suggests the correct name', async () => {
     const misspelt: readonly (readonly [string, (kv: Kv) => Promise<unknown>])[] = [
       ["get has no option 'revison'; did you mean revision?", (kv) => kv.get('a', as({ revison: 1 }))],
       ["range has no option 'limits'; did you mean limit?", (kv) => kv.range(as({ limits: 1 }))],
@@ -74,7 +74,7 @@ describe('call options', () => {
     assert.equal((await member.kv.range()).revision, 1);
   });
 
-  it('reject an undefined `prefix` or `from` instead of selecting every key', async () => {
+  it('an undefined `prefix` or `from` is rejected instead of selecting every key', async () => {
     const user: { readonly prefix?: string } = {};
     for (const { kv } of [member, alone]) {
       // @ts-expect-error: it may be undefined
@@ -87,8 +87,8 @@ describe('call options', () => {
   });
 });
 
-describe('an abort signal', () => {
-  it('cancels a call, and the error reports an unknown outcome if a write had already started', async () => {
+describe('cancellation', () => {
+  it('an aborted write reports an unknown outcome if it had already started', async () => {
     const { kv } = member;
     const reason = new Error('enough');
     for (const call of [
@@ -142,7 +142,7 @@ describe('member.cluster', () => {
     assert.deepEqual(member.cluster.status().members, members);
   });
 
-  it('returns a copy of the member list from status()', () => {
+  it('status() returns a copy of the member list', () => {
     const [first] = member.cluster.status().members;
     as<string[]>(first?.clientUrls).push('http://nobody:1');
     assert.deepEqual(member.cluster.status().members[0]?.clientUrls, []);
@@ -166,7 +166,7 @@ const WATCH: WatchOptions = {
   noDelete: false,
 };
 
-describe('member.door', () => {
+describe("a member's callback API", () => {
   it('reports invalid arguments to the callback, or throws if the call has no callback', async () => {
     const put = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.from('1')), limits: undefined });
     const range = { operation: rangeOf('a', undefined) };

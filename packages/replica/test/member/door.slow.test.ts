@@ -58,8 +58,8 @@ function closable(member: Member): Pick<Member, 'kv' | 'door' | 'close'> {
   return { kv: member.kv, door: member.door, close: () => member.close() };
 }
 
-describe('member.door', () => {
-  it('passes errors thrown by callbacks to onFault and keeps running', async () => {
+describe("a member's callback API", () => {
+  it('an error thrown by a callback is passed to `onFault` and does not stop the member', async () => {
     const faults: string[] = [];
     const onFault = (error: unknown): void => void faults.push((error as Error).message);
     const member = await openMember({ onFault });
@@ -77,7 +77,7 @@ describe('member.door', () => {
     assert.deepEqual(faults.toSorted(), ['execute', 'put', 'read', 'stop']);
   });
 
-  it('completes a put even if a watcher throws, with or without Raft', async () => {
+  it('a put completes even if a watcher throws', async () => {
     const faults: unknown[] = [];
     const onFault = (error: unknown): void => void faults.push(error);
     for (const { kv, door, close } of [await openMember({ onFault }), openStandalone({ onFault })].map(closable)) {
@@ -94,7 +94,7 @@ describe('member.door', () => {
     }
   });
 
-  it('accepts a transaction with the maximum number of operations, and rejects a larger one', async () => {
+  it('a transaction is rejected only if it exceeds the maximum number of operations', async () => {
     const member = await openMember();
     await member.ready();
     assert.deepEqual(await execute(member.door, puts(TXN_OPERATIONS_MAX + 1)), {
@@ -106,7 +106,7 @@ describe('member.door', () => {
     await member.close();
   });
 
-  it('calls onStop() listeners and reports no leader once the member is closed', async () => {
+  it('closing the member calls the onStop() listeners and clears the reported leader', async () => {
     const member = await openMember();
     const { door } = member;
     await member.ready();
@@ -121,7 +121,7 @@ describe('member.door', () => {
     door.read('serializable', (result) => assert.equal(result.ok ? 'served' : result.code, 'stopped'));
   });
 
-  it('accepts an encoded put and returns its revision', async () => {
+  it('a pre-encoded put is applied and returns its revision', async () => {
     const member = await openMember();
     await member.ready();
     for (const { door } of [member, openStandalone()]) {
@@ -145,7 +145,7 @@ describe('member.door', () => {
     await member.close();
   });
 
-  it('delivers a large deletion to the affected watchers without stalling the others', async () => {
+  it('a large deletion does not stall the watchers of unrelated keys', async () => {
     const member = await openMember();
     await member.ready();
     for (const { door } of [member, openStandalone()]) {
@@ -171,7 +171,7 @@ describe('member.door', () => {
     await member.close();
   });
 
-  it('hashes the store at the current or a past revision', async () => {
+  it('the store can be hashed at the current revision or a past revision', async () => {
     const member = await openMember();
     for (const { door } of [member, openStandalone()]) {
       for (let n = 0; n < 20; n++) await put(door, `key${n}`, 'v'.repeat(50_000));
@@ -187,7 +187,7 @@ describe('member.door', () => {
     assert.ok(['served', 'stopped'].includes(String(await cut)));
   });
 
-  it('notifies the old leader of its successor after a leadership transfer', async () => {
+  it('onLeaderChange() reports the new leader after a leadership transfer', async () => {
     const both = { electionMs: STEADY_ELECTION_MS, peer: { listen: '127.0.0.1:0' } };
     const first = await openMember({ ...both, name: 'a' });
     const second = await openMember({ ...both, name: 'b', join: (request) => first.cluster.join(request) });
@@ -199,7 +199,7 @@ describe('member.door', () => {
     await Promise.all([first.close({ timeoutMs: 500 }), second.close({ timeoutMs: 500 })]);
   });
 
-  it('refuses writes beyond the quota, like member.kv', async () => {
+  it('writes that exceed the quota are rejected', async () => {
     const member = await openMember({ quotaBytes: 50_000 });
     const { door, kv } = member;
     const value = Buffer.alloc(1_000);
@@ -221,7 +221,7 @@ describe('member.door', () => {
     await member.close();
   });
 
-  it('retains the configured amount of history', async () => {
+  it('the configured amount of history is retained', async () => {
     const member = await openMember({ historyMode: 'revision', historyRetentionRevisions: 10 });
     for (let n = 0; n < 50; n++) await member.kv.put('key', String(n));
     await waitUntil(() => member.cluster.status().compactRevision >= 39);
@@ -241,7 +241,7 @@ const doors: readonly (readonly [string, () => Promise<Member>])[] = [
 ];
 
 for (const [name, make] of doors) {
-  describe(`member.door on ${name}`, () => {
+  describe(`the callback API of ${name}`, () => {
     it('executes commands, serves reads and reports the current revision', async () => {
       const member = await make();
       const { door } = member;

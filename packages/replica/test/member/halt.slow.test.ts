@@ -58,8 +58,8 @@ describe('a member whose data directory was replaced with an older copy', () => 
   });
 });
 
-describe("an internal error in the member's event loop", () => {
-  it('stops the member, traces the reason and fails pending requests', async () => {
+describe('internal errors', () => {
+  it('an internal error stops the member and fails its pending requests', async () => {
     const events: [string, unknown][] = [];
     const options = {
       ...optionsOf('alone'),
@@ -83,7 +83,7 @@ describe("an internal error in the member's event loop", () => {
     await again.close();
   });
 
-  it('causes the other members to elect a new leader if it occurs on the leader', async () => {
+  it('the remaining members elect a new leader after an internal error stops the leader', async () => {
     const first = await open(optionsOf('node1'));
     const join: OpenOptions['join'] = (request) => first.cluster.join(request);
     const others = [
@@ -102,14 +102,14 @@ describe("an internal error in the member's event loop", () => {
   });
 });
 
-describe('a trace callback that throws', () => {
+describe('errors thrown by the trace callback', () => {
   const trace = {
     event: (name: string): void => {
       throw new Error(`no event is liked, ${name} neither`);
     },
   };
 
-  it('has its error passed to onFault while the member keeps running', async () => {
+  it('the error is passed to `onFault` and the member keeps running', async () => {
     const faults: unknown[] = [];
     const member = await open({ ...optionsOf('alone'), trace, onFault: (error) => faults.push(error) });
     await member.kv.put('a', 'b');
@@ -119,7 +119,7 @@ describe('a trace callback that throws', () => {
     for (const fault of faults) assert.match((fault as Error).message, /no event is liked/);
   });
 
-  it('causes one process warning if there is no onFault', async () => {
+  it('a single process warning is emitted if `onFault` is not set', async () => {
     const warnings: Error[] = [];
     const onWarning = (warning: Error): void => {
       if (warning.name === 'QuorateWarning') warnings.push(warning);

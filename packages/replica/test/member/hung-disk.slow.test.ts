@@ -60,12 +60,12 @@ async function openLater(dir: string): Promise<Awaited<ReturnType<typeof open>>>
   }
 }
 
-describe('a disk that hangs', () => {
+describe('disk stalls', () => {
   for (const [method, operation, file] of [
     ['write', 'write', /^wal\//],
     ['fsync', 'sync', /^lock-/],
   ] as const) {
-    it(`is reported when a ${operation} stalls on ${method === 'write' ? 'a busy' : 'an idle'} member, and again when the disk recovers`, async (t) => {
+    it(`${method === 'write' ? 'a busy' : 'an idle'} member reports a stalled ${operation} and the disk's recovery`, async (t) => {
       const dir = folder();
       const events = new Map<string, Readonly<Record<string, unknown>>>();
       const member = await open({
@@ -91,7 +91,7 @@ describe('a disk that hangs', () => {
     });
   }
 
-  it('is not confused with a process pause, and is reported once per minute', () => {
+  it('a stalled disk is reported once per minute, and a process pause is not reported as a stall', () => {
     let nowMs = 0;
     const events: string[] = [];
     const watch = new DiskHangDetector({ nowMs: () => nowMs });
@@ -113,7 +113,7 @@ describe('a disk that hangs', () => {
     assert.deepEqual(events, ['disk-hangs 6000', 'disk-hangs 66000', 'disk-recovered 70000']);
   });
 
-  it('[D2] does not block close() indefinitely, but keeps the data directory locked', { timeout: 30_000 }, async () => {
+  it('[D2] close() stops waiting for a stalled disk, but leaves the data directory locked', { timeout: 30_000 }, async () => {
     const dir = folder();
     const member = await open({ dir });
     await member.kv.put('a', '1');
@@ -132,7 +132,7 @@ describe('a disk that hangs', () => {
     await next.close();
   });
 
-  it('[D2] does not prevent open() from reporting a startup failure', { timeout: 30_000 }, async () => {
+  it('[D2] open() reports a startup failure even if the disk is stalled', { timeout: 30_000 }, async () => {
     const dir = folder();
     await (await open({ dir })).close();
     const taken = createServer();

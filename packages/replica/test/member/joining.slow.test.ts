@@ -42,8 +42,8 @@ function rejecting(): Promise<never> {
   return Promise.reject(new Error('nobody there'));
 }
 
-describe('a joining member', () => {
-  it('fails to start if its `join` callback adds it to a cluster but returns nothing', async () => {
+describe('the `join` callback', () => {
+  it('open() fails if the callback adds the member to a cluster but returns nothing', async () => {
     const first = await start({ name: 'a' });
     const join: OpenOptions['join'] = async (request) => {
       await first.cluster.join(request);
@@ -59,7 +59,7 @@ describe('a joining member', () => {
     });
   });
 
-  it('does not bootstrap a second cluster after losing its disk, even if it created the original cluster', async () => {
+  it('the member that created a cluster does not bootstrap a second cluster after losing its disk', async () => {
     const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
     const alone = { name: 'a', peer: { listen } };
     const first = await start(alone);
@@ -76,13 +76,13 @@ describe('a joining member', () => {
     }
   });
 
-  it('bootstraps a cluster if `join` returns nothing and no cluster knows the member', async () => {
+  it('a new member bootstraps a cluster if the callback returns nothing', async () => {
     const member = await start({ join: answering(undefined) });
     await member.ready();
     assert.equal(member.cluster.status().members.length, 1);
   });
 
-  it('bootstraps a cluster alone or from a member list, depending on the result of `join`', async () => {
+  it("the callback's result determines whether the member bootstraps alone or with other members", async () => {
     const alone = await start({ join: answering({ found: 'alone' }) });
     await alone.ready();
 
@@ -102,7 +102,7 @@ describe('a joining member', () => {
     );
   });
 
-  it('rejects an invalid result from `join` and leaves its data directory usable', async () => {
+  it('an invalid result is rejected, and the data directory remains usable', async () => {
     const dir = mkdtempSync(path.join(root, 'refused-'));
     const answers: readonly (readonly [unknown, RegExp])[] = [
       [null, /^the result of join is null; allowed: an object with clusterId, memberId, members$/],
@@ -123,7 +123,7 @@ describe('a joining member', () => {
     await member.ready();
   });
 
-  it('gives up when its signal is aborted, however long `join` takes', async () => {
+  it('open() can be aborted while the callback is still running', async () => {
     const controller = new AbortController();
     const join: OpenOptions['join'] = () => {
       controller.abort(new Error('no more time'));

@@ -34,8 +34,8 @@ class Scripted {
   }
 }
 
-describe('request phase timings', () => {
-  it("split a write's latency into queueing, disk, replication and apply time", () => {
+describe('request latency breakdown', () => {
+  it("a write's latency is split into queueing, disk, replication and apply time", () => {
     const member = new Scripted();
     member.turn(110, { lastIndex: 6 });
     member.turn(130, { persistedIndex: 6 });
@@ -45,7 +45,7 @@ describe('request phase timings', () => {
     assert.deepEqual(member.phases('write', 470), [10, 20, 300, 40]);
   });
 
-  it('do not blame the disk for time that a write spent queued behind others', () => {
+  it('time spent queued behind other writes is not counted as disk time', () => {
     const member = new Scripted();
     for (let index = 6; index < 50; index += 1) {
       member.turn(50 + 10 * index, { lastIndex: index, persistedIndex: index - 1, commit: index - 1 });
@@ -55,14 +55,14 @@ describe('request phase timings', () => {
     assert.deepEqual(member.phases('write', 561), [450, 10, 0, 1]);
   });
 
-  it('stop counting disk time when a write commits before the local disk has stored it', () => {
+  it('disk time is counted only until the write commits, even if the local disk is still writing', () => {
     const member = new Scripted();
     member.turn(100, { lastIndex: 6 });
     member.begin(500, { commit: 6 });
     assert.deepEqual(member.phases('write', 500), [0, 400, 0, 0]);
   });
 
-  it('show where a timed-out write was stuck', () => {
+  it('a timed-out write shows the phase in which it was stuck', () => {
     const member = new Scripted();
     assert.deepEqual(member.phases('write', 200, false), [100, 0, 0, 0]);
     member.turn(200, { lastIndex: 6 });
@@ -71,7 +71,7 @@ describe('request phase timings', () => {
     assert.deepEqual(member.phases('write', 900, false), [100, 100, 600, 0]);
   });
 
-  it('distinguish a read waiting for a leader from one waiting for a majority', () => {
+  it('a read reports time spent waiting for a leader separately from time spent waiting for a quorum', () => {
     const member = new Scripted();
     member.turn(50, { leader: 0 });
     member.turn(400, { leader: 2 });
@@ -79,7 +79,7 @@ describe('request phase timings', () => {
     assert.deepEqual(member.phases('read', 460), [300, 0, 50, 10]);
   });
 
-  it("attribute all of a serializable read's time to reading, and all of a login's time to waiting", () => {
+  it('serializable reads and logins each report all their latency in a single phase', () => {
     assert.deepEqual(new Scripted().phases('read', 500), [0, 0, 0, 400]);
     assert.deepEqual(new Scripted().phases('other', 500), [400, 0, 0, 0]);
   });

@@ -71,7 +71,7 @@ const QUICK_DISK = '/dev/shm';
 const noQuickDisk = existsSync(QUICK_DISK) ? false : `there is no ${QUICK_DISK} here`;
 
 describe('a single-member cluster', () => {
-  it('performs small sequential writes to a fast disk synchronously, unless awaitDisk is `never`', {
+  it('writes small entries synchronously when the disk is fast, unless `awaitDisk` is "never"', {
     skip: WITHOUT_SYNCED_WRITES || noQuickDisk,
   }, async () => {
     const dir = mkdtempSync(path.join(QUICK_DISK, 'quorate-member-'));
@@ -243,8 +243,8 @@ describe('a single-member cluster', () => {
   });
 });
 
-describe('a data directory', () => {
-  it('[D2] can be used by only one member at a time', async () => {
+describe('data directory checks', () => {
+  it('[D2] only one member at a time can use a data directory', async () => {
     const dir = folder();
     await withMember({ dir }, async () => {
       const message = /already open in this process.*; stop the member that uses it, or choose another directory/;
@@ -253,7 +253,7 @@ describe('a data directory', () => {
     await withMember({ dir }, () => Promise.resolve());
   });
 
-  it('[D3] cannot be opened under a different member name', async () => {
+  it('[D3] open() rejects a directory that was created under a different member name', async () => {
     const dir = folder();
     await withMember({ dir, name: 'node1' }, () => Promise.resolve());
     await assert.rejects(open({ dir, name: 'node2' }), {
@@ -262,7 +262,7 @@ describe('a data directory', () => {
     });
   });
 
-  it('[D4] is rejected if its log is missing', async () => {
+  it('[D4] open() rejects a directory whose log is missing', async () => {
     const dir = folder();
     await withMember({ dir }, ({ kv }) => kv.put('a', 'b'));
     rmSync(path.join(dir, 'wal'), { recursive: true });
@@ -270,7 +270,7 @@ describe('a data directory', () => {
     await assert.rejects(open({ dir }), { code: 'data-folder', message: advice });
   });
 
-  it('[D4] is rejected if damaged, and the error gives the location of the damage and recovery advice', async () => {
+  it('[D4] the error for a damaged directory says where the damage is and how to recover', async () => {
     const dir = folder();
     await withMember({ dir }, ({ kv }) => kv.put('a', 'b'.repeat(1_000)));
     const segment = path.join(dir, 'wal', readdirSync(path.join(dir, 'wal')).toSorted()[0] as string);
@@ -283,14 +283,14 @@ describe('a data directory', () => {
     await assert.rejects(open({ dir }), { code: 'data-folder', message });
   });
 
-  it('[D4] is rejected if its identity file is missing', async () => {
+  it('[D4] open() rejects a directory whose identity file is missing', async () => {
     const dir = folder();
     await withMember({ dir }, ({ kv }) => kv.put('a', 'b'));
     rmSync(path.join(dir, 'identity.json'));
     await assert.rejects(open({ dir }), { code: 'data-folder', message: /no identity/ });
   });
 
-  it('keeps the same instance id when a failed join is retried', async () => {
+  it('a directory keeps its instance id when a failed join is retried', async () => {
     const dir = folder();
     const instances: (string | undefined)[] = [];
     const join = (request: { instance?: string }): Promise<never> => {
@@ -304,7 +304,7 @@ describe('a data directory', () => {
     assert.equal(instances[0], instances[1]);
   });
 
-  it('is not opened if the peer port is in use, the host is unknown, or the signal is aborted', async () => {
+  it('open() fails if the peer address is unusable or the call is aborted', async () => {
     const taken = createServer();
     await new Promise<void>((resolve) => {
       taken.listen(0, '127.0.0.1', resolve);
@@ -340,7 +340,7 @@ describe('a data directory', () => {
     ['segmentBytes', 1],
     ['name', ''],
   ] as const) {
-    it(`is not opened if the option "${setting}" is ${JSON.stringify(value)}`, async () => {
+    it(`open() fails if the option "${setting}" is ${JSON.stringify(value)}`, async () => {
       await assert.rejects(open({ dir: folder(), [setting]: value }), {
         code: 'invalid-argument',
         message: new RegExp(`${setting} is .*allowed: `),
@@ -349,8 +349,8 @@ describe('a data directory', () => {
   }
 });
 
-describe('a cluster in one process', () => {
-  it('replicates a write made on any member to all members', async () => {
+describe('in-process cluster', () => {
+  it('a write made on any member is replicated to all members', async () => {
     await withCluster(3, async (members) => {
       for (const [n, { kv }] of members.entries()) await kv.put(`key${n}`, `value${n}`);
       for (const { kv } of members) {
@@ -359,7 +359,7 @@ describe('a cluster in one process', () => {
     });
   });
 
-  it('hands over leadership on request and when the leader closes, without losing a write', async () => {
+  it('no writes are lost when leadership is transferred or the leader is closed', async () => {
     await withCluster(3, async (members) => {
       const leader = leaderOf(members);
       const target = members.find((member) => member !== leader) as Member;
@@ -375,7 +375,7 @@ describe('a cluster in one process', () => {
     });
   });
 
-  it('removes a follower, which then stops', async () => {
+  it('a follower stops after it is removed', async () => {
     await withCluster(3, async (members) => {
       const leader = leaderOf(members);
       const follower = members.find((member) => member !== leader) as Member;
@@ -386,7 +386,7 @@ describe('a cluster in one process', () => {
     });
   });
 
-  it("removes its leader at the leader's own request", async () => {
+  it('the leader can remove itself from the cluster', async () => {
     await withCluster(3, async (members) => {
       const leader = leaderOf(members);
       const others = members.filter((member) => member !== leader);
@@ -398,7 +398,7 @@ describe('a cluster in one process', () => {
     });
   });
 
-  it('sends a snapshot to a follower that is far behind', async () => {
+  it('a follower that is far behind receives a snapshot', async () => {
     await withCluster(1, async (members) => {
       const [first] = members as [Member];
       const value = Buffer.alloc(100_000, 7);

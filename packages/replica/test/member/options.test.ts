@@ -9,7 +9,7 @@ function settingsOf(options: Partial<OpenOptions>): ReturnType<typeof memberSett
 }
 
 describe('open() options', () => {
-  it('convert the heartbeat interval and election timeout to ticks of whole milliseconds', () => {
+  it('the heartbeat interval and election timeout are converted to Raft ticks', () => {
     for (let heartbeatMs = 5; heartbeatMs <= 120; heartbeatMs += 1) {
       const electionMs = 5 * heartbeatMs + 3;
       const { tickMs, heartbeatTicks, electionTicks } = settingsOf({ heartbeatMs, electionMs });
@@ -20,7 +20,7 @@ describe('open() options', () => {
     }
   });
 
-  it('reject fractional, negative and non-finite numbers', () => {
+  it('fractional, negative and non-finite numbers are rejected', () => {
     const numbers = ['heartbeatMs', 'electionMs', 'requestTimeoutMs', 'priority', 'historyRetentionRevisions'] as const;
     for (const name of numbers) {
       for (const value of [1000.5, Number.NaN, Number.POSITIVE_INFINITY, -1]) {
@@ -36,7 +36,7 @@ describe('open() options', () => {
     }
   });
 
-  it('are type-checked', () => {
+  it('values of the wrong type are rejected', () => {
     const dir = 'unused';
     const listen = '127.0.0.1:0';
     const cluster = { token: 't', members: [{ name: 'a', peerUrls: ['http://a:1'] }], state: 'new' };
@@ -83,7 +83,7 @@ describe('open() options', () => {
     memberSettings({ dir, peer: { listen, advertise: '[::1]:1', alsoListen: ['a:1'] }, signal: AbortSignal.abort() });
   });
 
-  it('reject unknown values for `reads` and `historyMode`', () => {
+  it('unknown values for `reads` and `historyMode` are rejected', () => {
     const wrong = [{ reads: 'fast' }, { historyMode: 'never' }] as unknown as readonly Partial<OpenOptions>[];
     for (const options of wrong) {
       assert.throws(() => settingsOf(options), { name: 'QuorateError', code: 'invalid-argument' });

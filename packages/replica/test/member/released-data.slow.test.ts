@@ -145,7 +145,7 @@ test('keys written by version 0.4.0 keep their TTL after an upgrade', () =>
  * This fixture's snapshot has format 6, two versions of `key`, and the key `leased`. Its log adds `session` with a TTL
  * of a second, and `logged` at revision 8. The release recorded no dates of revisions.
  */
-test('data from version 0.5.0 opens intact, and only later changes get timestamps', () =>
+test('data from version 0.5.0 opens intact, and only changes made after the upgrade have timestamps', () =>
   withFolder('member-0.5.0.json.gz', async (dir) => {
     let member = await open({ dir, name: 'm' });
     try {

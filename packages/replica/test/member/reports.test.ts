@@ -28,7 +28,7 @@ test('frequent snapshots do not evict other events from the journal', () => {
   assert.deepEqual(kept, ['1 role', `${EVENTS_MAX + 1} snapshot-end`]);
 });
 
-test('the journal stores no paths or addresses, and forwards every event', () => {
+test('the event journal omits paths and addresses from the events it stores', () => {
   const passed: string[] = [];
   const journal = new Journal(clockAt({ ms: 0 }), { event: (name) => void passed.push(name) });
   journal.event('tls-refused', { remote: '10.0.0.1:1', reason: 'unknown CA' });
@@ -37,7 +37,7 @@ test('the journal stores no paths or addresses, and forwards every event', () =>
   assert.deepEqual(passed, ['tls-refused', 'certificates-refused']);
 });
 
-test('the journal records a leadership as ending when contact with that leader was last lost', () => {
+test('the event journal uses the last loss of contact with a leader as the end time of its leadership', () => {
   const time = { ms: 0 };
   const journal = new Journal(clockAt(time), noTrace);
   for (const [term, leader] of [

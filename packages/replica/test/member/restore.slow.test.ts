@@ -63,9 +63,9 @@ function digest(pieces: readonly Uint8Array[]): Uint8Array {
   return hash.digest();
 }
 
-describe('a snapshot', () => {
+describe('snapshots', () => {
   for (const bumpRevision of [0, 1_000]) {
-    it(`has its CORRUPT alarm cleared when it is restored (bumpRevision: ${bumpRevision})`, async () => {
+    it(`restoring a snapshot clears the CORRUPT alarm (bumpRevision: ${bumpRevision})`, async () => {
       const source = await withFilled(async (member) => {
         const operation = { kind: 'alarm', action: 'activate', alarm: 'corrupt', member: 0 } as const;
         await member.kv.execute({ operation, limits: undefined });
@@ -85,7 +85,7 @@ describe('a snapshot', () => {
     });
   }
 
-  it('stays consistent when writes occur while it is being read', async () => {
+  it('a snapshot stays consistent during concurrent writes', async () => {
     await withFilled(async (member) => {
       const snapshot = member.door.snapshot();
       const pieces: Uint8Array[] = [];
@@ -101,7 +101,7 @@ describe('a snapshot', () => {
     });
   });
 
-  it('can be read in arbitrary chunks, with or without a trailing SHA-256', async () => {
+  it('a snapshot can be read in chunks of any size, with or without a trailing SHA-256', async () => {
     await withFilled(async (member) => {
       const pieces = save(member);
       const plain = await inspectSnapshot(pieces);
@@ -115,7 +115,7 @@ describe('a snapshot', () => {
     });
   });
 
-  it('is read correctly from a source that reuses one Buffer for every chunk', async () => {
+  it('a snapshot is read correctly from a stream that reuses its buffer', async () => {
     const whole = Buffer.concat(await withFilled((member) => Promise.resolve(save(member))));
     function* refilled(): Generator<Uint8Array> {
       const buffer = Buffer.alloc(997);
@@ -124,7 +124,7 @@ describe('a snapshot', () => {
     assert.deepEqual(await inspectSnapshot(refilled()), await inspectSnapshot([whole]));
   });
 
-  it("is not restored if another machine takes over the directory's lock during the restore", async (t) => {
+  it("a restore fails if another machine takes over the data directory's lock", async (t) => {
     const source = await withFilled((member) => Promise.resolve(save(member)));
     t.mock.getter(LockRenewer.prototype, 'mayBeLost', () => true);
     t.mock.method(LockRenewer.prototype, 'confirm', (done: (error: Error) => void) =>
@@ -135,7 +135,7 @@ describe('a snapshot', () => {
     assert.deepEqual(readdirSync(dir), []);
   });
 
-  it('is refused if any part is missing or damaged', async () => {
+  it('an incomplete or damaged snapshot is rejected', async () => {
     await withFilled(async (member) => {
       const pieces = save(member);
       const whole = Buffer.concat([...pieces, digest(pieces)]);
@@ -151,7 +151,7 @@ describe('a snapshot', () => {
     });
   });
 
-  it('can be taken from a standalone store', async () => {
+  it('a snapshot can be taken from a standalone store', async () => {
     const member = openStandalone();
     await member.kv.put('a', 'b');
     assert.equal((await inspectSnapshot(save(member))).keys, 1);

@@ -5,7 +5,7 @@ import { setImmediate as nextPass } from 'node:timers/promises';
 import { openStandalone } from '../../src/index.js';
 import { slicedWork } from '../../src/internal.js';
 
-test("time slices rotate between clients, and between each client's tasks", async () => {
+test('long-running tasks are scheduled round-robin across clients and within each client', async () => {
   const done: string[] = [];
   const add = (client: string, name: string, slices: number): void => {
     let left = slices;

@@ -168,20 +168,20 @@ describe('unusual names and addresses', () => {
     }));
 });
 
-describe('the ids of a static cluster', () => {
+describe('static cluster ids', () => {
   const members = [
     { name: 'a', peerUrls: ['http://10.0.0.1:2380', 'http://10.0.0.1:7001'] },
     { name: 'b', peerUrls: ['http://10.0.0.2:2380'] },
   ];
   const ids = staticIds({ token: 't', members });
 
-  it('[M5] do not depend on the order of the member list, and never change between releases', () => {
+  it('[M5] the ids are stable across releases and independent of the order of the member list', () => {
     const turned = members.map((one) => ({ ...one, peerUrls: one.peerUrls.toReversed() })).toReversed();
     assert.deepEqual(staticIds({ token: 't', members: turned }), ids);
     assert.deepEqual([ids.clusterId, ...ids.members.map(({ id }) => id)], [CLUSTER_ID, ...MEMBER_IDS]);
   });
 
-  it('depend on the token, the names and the URLs', () => {
+  it('the ids depend on the cluster token, the member names and the peer URLs', () => {
     assert.notEqual(staticIds({ token: 'u', members }).clusterId, ids.clusterId);
     const renamed = staticIds({ token: 't', members: members.map((one) => ({ ...one, name: `${one.name}x` })) });
     assert.notEqual(renamed.clusterId, ids.clusterId);
@@ -191,15 +191,15 @@ describe('the ids of a static cluster', () => {
     );
   });
 
-  it('cannot be derived from invalid or duplicate peer URLs', () => {
+  it('invalid or duplicate peer URLs are rejected', () => {
     assert.throws(() => staticIds({ token: 't', members: [{ name: 'a', peerUrls: ['unix://x:1'] }] }), QuorateError);
     const twice = ['a', 'b'].map((name) => ({ name, peerUrls: ['http://x:1'] }));
     assert.throws(() => staticIds({ token: 't', members: twice }), /same peer URLs/);
   });
 });
 
-describe('a static cluster', () => {
-  it('bootstraps when all its members start at the same time', () =>
+describe('static clusters', () => {
+  it('the cluster bootstraps when all members start at the same time', () =>
     StaticMembers.use(3, async (cluster) => {
       const members = await cluster.startAll();
       await members[0]?.kv.put('key', 'value');
@@ -222,7 +222,7 @@ describe('a static cluster', () => {
       );
     }));
 
-  it('elects its first leader without waiting for an election timeout', () =>
+  it('the first leader is elected without waiting for an election timeout', () =>
     StaticMembers.use(3, async (cluster) => {
       // The members campaign one heartbeat apart. If a slow sync took longer than that, they could split their votes.
       const options = { heartbeatMs: 500, electionMs: 60_000 };
@@ -230,7 +230,7 @@ describe('a static cluster', () => {
       await waitUntil(() => members.every((member) => member.cluster.status().leaderId !== 0), 'all know a leader');
     }));
 
-  it('bootstraps with a majority of its members, and lets the last member join later', () =>
+  it('a member can join late after a majority has bootstrapped the cluster', () =>
     StaticMembers.use(3, async (cluster) => {
       const [first] = await Promise.all([cluster.start('node1'), cluster.start('node2')]);
       await first.ready();
@@ -241,7 +241,7 @@ describe('a static cluster', () => {
       await published(third, 3);
     }));
 
-  it('lets the server distinguish a removed member from a learner', () =>
+  it('isRemoved() distinguishes a removed member from a learner', () =>
     StaticMembers.use(3, async (cluster) => {
       const members = await cluster.startAll();
       const follower = members.find((member) => member.cluster.status().role === 'follower') as Member;
@@ -253,7 +253,7 @@ describe('a static cluster', () => {
       assert.equal(door.isRemoved?.(), door.isLearner());
     }));
 
-  it('may have a single member', () =>
+  it('a static cluster can consist of a single member', () =>
     StaticMembers.use(1, async (cluster) => {
       const [member] = await cluster.startAll();
       await member?.kv.put('key', 'value');
@@ -262,7 +262,7 @@ describe('a static cluster', () => {
       assert.equal((await again.kv.get('key'))?.value.toString(), 'value');
     }));
 
-  it('[M9] records in its first log entry the data directory ids of the members that bootstrapped it', () =>
+  it('[M9] the first log entry records the data directory ids of the founding members', () =>
     StaticMembers.use(3, async (cluster) => {
       const majority = await Promise.all([cluster.start('node1'), cluster.start('node2')]);
       await majority[0].kv.put('key', 'value');
@@ -272,7 +272,7 @@ describe('a static cluster', () => {
       assert.deepEqual(new Set(recorded.map(({ id }) => id)), new Set(ids));
     }));
 
-  it('[M9] isolates the surviving member after the other members are wiped and bootstrap again', () =>
+  it('[M9] an old member is isolated after the other members are wiped and form a new cluster', () =>
     StaticMembers.use(3, async (cluster) => {
       const all = await cluster.startAll();
       await all[2]?.kv.put('old', 'value');
@@ -290,7 +290,7 @@ describe('a static cluster', () => {
       assert.equal((await again[1].kv.get('new'))?.value.toString(), 'value');
     }));
 
-  it('[M4] stops a member that was wiped and bootstrapped again when a former peer connects to it', () =>
+  it('[M4] a wiped and re-bootstrapped member stops when a former peer connects to it', () =>
     StaticMembers.use(3, async (cluster) => {
       await published((await cluster.startAll())[2] as Member, 3);
       for (const name of ['node3', 'node1', 'node2']) await cluster.stop(name);
@@ -309,7 +309,7 @@ describe('a static cluster', () => {
       assert.match(String(await first.stopped), /already been bootstrapped, from another data directory/);
     }));
 
-  it('[M9] does not let a newly added member connect to a member left over from an earlier bootstrap', () =>
+  it('[M9] a newly added member does not connect to a member of the previous cluster', () =>
     StaticMembers.use(4, async (cluster) => {
       const list = cluster.list.slice(0, 3);
       const start = (...names: string[]): Promise<Member[]> =>
@@ -332,7 +332,7 @@ describe('a static cluster', () => {
       await waitUntil(isApart, 'node4 is connected to node1 and node2 only');
     }));
 
-  it('[M9] isolates a member left over from an earlier bootstrap, even if that member had removed its peers', () =>
+  it('[M9] a member of the previous cluster stays isolated even if it had removed its peers', () =>
     StaticMembers.use(3, async (cluster) => {
       const [, old] = await Promise.all([cluster.start('node1'), cluster.start('node3')]);
       await published(old, 2);
@@ -351,7 +351,7 @@ describe('a static cluster', () => {
       await waitUntil(() => cluster.events.has('node3 network.other-cluster'), 'node2 is refused as another history');
     }));
 
-  it('[M9] stops a wiped member that bootstrapped a cluster alone when a former peer connects to it', () =>
+  it('[M9] a wiped member that formed its own cluster stops when a former peer connects to it', () =>
     StaticMembers.use(2, async (cluster) => {
       const [one, two] = cluster.list as [StaticMember, StaticMember];
       const first = await cluster.start('node1', { list: [one] });
@@ -369,7 +369,7 @@ describe('a static cluster', () => {
       assert.match(String(reason), /belongs to this cluster and is unknown to member/);
     }));
 
-  it('[M4] rejects a member that lost its data directory until the member is removed and added again', () =>
+  it('[M4] a member that lost its data directory is rejected until it is removed and added again', () =>
     StaticMembers.use(3, async (cluster) => {
       const [first] = (await cluster.startAll()) as [Member, Member, Member];
       await first.kv.put('key', 'value');
@@ -393,7 +393,7 @@ describe('a static cluster', () => {
       assert.equal(restarted.cluster.status().id, added.memberId);
     }));
 
-  it('rejects a joining member whose peer URLs are not in the member list', () =>
+  it('a joining member is rejected if its peer URLs are not in the member list', () =>
     StaticMembers.use(2, async (cluster) => {
       const [one] = cluster.list as [StaticMember];
       const first = await cluster.start('node1', { list: [one] });
@@ -402,7 +402,7 @@ describe('a static cluster', () => {
       assert.equal(first.cluster.status().members.length, 1);
     }));
 
-  it('can be forced into a single-member cluster that keeps all data', () =>
+  it('forceNewCluster creates a single-member cluster that keeps all data', () =>
     StaticMembers.use(3, async (cluster) => {
       const members = await cluster.startAll();
       for (let i = 0; i < 20; i += 1) await members[i % 3]?.kv.put(`key${i}`, 'value');
@@ -432,7 +432,7 @@ describe('a static cluster', () => {
       assert.equal(reason instanceof QuorateError && reason.code, 'removed');
     }));
 
-  it('[M7] keeps running after one member splits off with forceNewCluster', () =>
+  it('[M7] the remaining members keep running after one member restarts with forceNewCluster', () =>
     StaticMembers.use(3, async (cluster) => {
       const [, second, third] = (await cluster.startAll()) as [Member, Member, Member];
       await published(second, 3);
@@ -453,7 +453,7 @@ describe('a static cluster', () => {
       assert.equal((await severed.kv.get('of'))?.value.toString(), 'node1');
     }));
 
-  it('reconnects to a member whose peer URLs have changed', () =>
+  it('members reconnect to a peer whose URLs have changed', () =>
     StaticMembers.use(3, async (cluster) => {
       const [first] = (await cluster.startAll()) as [Member];
       await published(first, 3);

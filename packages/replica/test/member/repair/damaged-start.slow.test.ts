@@ -60,7 +60,7 @@ describe('a member with damaged files', () => {
     assert.equal(contentsOf(dir).get(path.join('former-data', 'identity.json')), before.get('identity.json'));
   });
 
-  it('[D6] refuses to start and keeps its files, unless a majority of the cluster recognizes it', async (t) => {
+  it('[D6] refuses to start and leaves its files untouched if no majority confirms its membership', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);
     await damage(members, 2);
@@ -97,7 +97,7 @@ describe('a member with damaged files', () => {
     await members.returned(2, formerId);
   });
 
-  it('requests its repair from another peer if the first peer has not caught up', async (t) => {
+  it('asks another peer to repair it if the first peer is still catching up', async (t) => {
     const members = await Members.start(t, 3);
     const formerId = await damage(members, 2);
     // This member of the cluster has received nothing, because its recorded address is wrong.
@@ -150,7 +150,7 @@ describe('a member with damaged files', () => {
     await assert.rejects(members.open(2), { message: /a repair needs cluster version 6, and the cluster is at 5$/ });
   });
 
-  it('is not repaired if it was removed, or if its files have a newer format or belong to another member', async (t) => {
+  it('is not repaired if it was removed from the cluster or its files are incompatible', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);
     const { id } = members.at(2).cluster.status();
@@ -183,7 +183,7 @@ describe('a member with damaged files', () => {
     await members.returned(2, formerId);
   });
 
-  it('[D6] completes its repair with a single new id, even if it crashes at any step', async (t) => {
+  it('[D6] gets exactly one new member id, even if it crashes during the repair', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);
     const formerId = await damage(members, 2);

@@ -57,8 +57,8 @@ async function fill(member: MemberStore, writes: number, bytes: number): Promise
   for (let write = 0; write < writes; write += 1) await member.kv.put('filler', Buffer.alloc(bytes, 'f'));
 }
 
-describe("[D7] a single member's file integrity check", () => {
-  it('reports no false positives while log segments and snapshots are being rotated', async (t) => {
+describe('[D7] file integrity checks in a single-member cluster', () => {
+  it('rotating log segments and snapshots causes no false positives', async (t) => {
     const { member, events } = await alone(t, { fileCheckMs: 1, snapshotLogBytesMin: 100_000, historyBytesMax: 0 });
     await fill(member, 60, 20_000);
     await fill(member, 1, 1_200_000);
@@ -67,18 +67,18 @@ describe("[D7] a single member's file integrity check", () => {
     assert.deepEqual(events, []);
   });
 
-  it('replaces the active log segment if it is damaged while the member is idle', async (t) => {
+  it('a damaged active log segment is replaced while the member is idle', async (t) => {
     const { dir, replaces } = await alone(t);
     await replaces(flipBitOf(VALUE, dir, 'wal'));
   });
 
-  it('replaces a damaged older segment', async (t) => {
+  it('a damaged older log segment is replaced', async (t) => {
     const { dir, member, replaces } = await alone(t);
     await waitUntil(() => fill(member, 1, 20_000).then(() => readdirSync(path.join(dir, 'wal')).length > 2));
     await replaces(flipBitOf(VALUE, dir, 'wal'));
   });
 
-  it('replaces a damaged snapshot, even if nothing has been written since', async (t) => {
+  it('a damaged snapshot is replaced even if there have been no new writes', async (t) => {
     const { dir, events, replaces } = await alone(t);
     flipBitOf(VALUE, dir, 'wal');
     await waitUntil(() => events.length === 2);
@@ -86,7 +86,7 @@ describe("[D7] a single member's file integrity check", () => {
     await replaces(flipBitOf(VALUE, dir, 'snapshots'), 2);
   });
 
-  it('detects a flipped bit in the unused space at the end of a log segment', async (t) => {
+  it('a flipped bit in the unused space at the end of a log segment is detected', async (t) => {
     const { dir, member, events, replaces } = await alone(t);
     const file = path.join(dir, SEGMENT);
     // A late write of the member may cover the bits, so they are flipped until the member reports them.
@@ -99,7 +99,7 @@ describe("[D7] a single member's file integrity check", () => {
     await replaces(SEGMENT);
   });
 
-  it('replaces a truncated or deleted segment', async (t) => {
+  it('a truncated or deleted log segment is replaced', async (t) => {
     for (const harm of [(file: string) => truncateSync(file, 30_000), rmSync]) {
       const { dir, replaces } = await alone(t);
       harm(path.join(dir, SEGMENT));
@@ -107,7 +107,7 @@ describe("[D7] a single member's file integrity check", () => {
     }
   });
 
-  it('keeps the member serving from memory while the disk is too full to replace a damaged file', async (t) => {
+  it('the member keeps serving from memory while the disk is too full to replace a damaged file', async (t) => {
     const { dir, member, events, replaces } = await alone(t);
     const full = t.mock.method(FileDisk.prototype, 'rename', (from: string, _to: string, done: DiskDone) => {
       setImmediate(done, new DiskError('full', 'rename', from, 'no space left'));
@@ -124,7 +124,7 @@ describe("[D7] a single member's file integrity check", () => {
     await replaces(file);
   });
 
-  it('does not report recovery while a second file, deleted during the repair, is still missing', async (t) => {
+  it('a repair is not reported as complete while another file is still missing', async (t) => {
     const hadIdentity: boolean[] = [];
     const event = (name: string, { file }: { readonly file?: unknown }): void => {
       if (!name.startsWith('file-')) return;
@@ -138,7 +138,7 @@ describe("[D7] a single member's file integrity check", () => {
     assert.deepEqual(hadIdentity, [true]);
   });
 
-  it('rewrites a damaged identity file', async (t) => {
+  it('a damaged identity file is rewritten', async (t) => {
     const { dir, replaces } = await alone(t);
     flipBitAt(path.join(dir, 'identity.json'), 40);
     await replaces('identity.json');

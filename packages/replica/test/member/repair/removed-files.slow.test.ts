@@ -67,9 +67,9 @@ const HARMS: Record<string, (dir: string) => void> = {
   'the directory of the log is deleted': (dir) => fs.rmSync(path.join(dir, 'wal'), { recursive: true }),
 };
 
-describe('[D7] a single member keeps every write', { concurrency: 4 }, () => {
+describe('[D7] file loss in a single-member cluster', { concurrency: 4 }, () => {
   for (const [name, harm] of Object.entries(HARMS)) {
-    it(`if ${name} just before a clean stop`, async (t) => {
+    it(`no writes are lost if ${name} just before a clean shutdown`, async (t) => {
       const { dir, member } = await filled(t);
       harm(dir);
       await member.kv.put('after', 'x');
@@ -79,7 +79,7 @@ describe('[D7] a single member keeps every write', { concurrency: 4 }, () => {
       assert.equal(await keysIn(dir), 'after,before,large');
     });
 
-    it(`if ${name} during ongoing writes and snapshots`, async (t) => {
+    it(`no writes are lost if ${name} while the member is busy writing`, async (t) => {
       const { dir, member } = await filled(t);
       harm(dir);
       for (let write = 0; write < 10; write++) await member.kv.put('after', Buffer.alloc(100_000));
@@ -89,7 +89,7 @@ describe('[D7] a single member keeps every write', { concurrency: 4 }, () => {
     });
   }
 
-  it('if its files are overwritten with an older copy', async (t) => {
+  it('no writes are lost if the data files are overwritten with an older copy', async (t) => {
     const { dir, member } = await filled(t);
     for (const file of filesIn(dir)) fs.writeFileSync(file, fs.readFileSync(file.replace(dir, `${dir}.older`)));
     await replaced(member);
@@ -98,14 +98,14 @@ describe('[D7] a single member keeps every write', { concurrency: 4 }, () => {
   });
 });
 
-describe('[D2] a member that has lost its lock stops and writes nothing', { concurrency: 3 }, () => {
+describe('[D2] losing the data directory lock', { concurrency: 3 }, () => {
   const SUCCESSORS: Record<string, (dir: string) => void> = {
     emptied: () => {},
     claimed: (dir) => fs.writeFileSync(path.join(dir, 'lock-1-1'), ''),
     'used and left': (dir) => fs.cpSync(`${dir}.older`, dir, { recursive: true }),
   };
   for (const [name, succeed] of Object.entries(SUCCESSORS)) {
-    it(`if another process has ${name} the directory`, async (t) => {
+    it(`the member stops without writing if another process has ${name} the directory`, async (t) => {
       const { dir, member } = await filled(t);
       fs.rmSync(dir, { recursive: true });
       fs.mkdirSync(dir);
@@ -117,7 +117,7 @@ describe('[D2] a member that has lost its lock stops and writes nothing', { conc
     });
   }
 
-  it('if the directory was moved with all its data', async (t) => {
+  it('the member stops without writing if its directory is moved', async (t) => {
     const { dir, member } = await filled(t);
     fs.renameSync(dir, `${dir}.moved`);
     assert.match(String(await member.stopped), /lost the directory/);
@@ -135,8 +135,8 @@ async function rescued(t: TestContext, member: MemberStore): Promise<{ folder: s
   return { folder: path.dirname(file), keys: await keysIn(dir) };
 }
 
-describe('a single member that has lost its files saves a backup', { concurrency: 3 }, () => {
-  it('before it rejects any call, since a rejection may make the program exit', async (t) => {
+describe('emergency backup after file loss', { concurrency: 3 }, () => {
+  it('the member saves the backup before it starts rejecting calls', async (t) => {
     const { dir, member } = await filled(t);
     fs.rmSync(dir, { recursive: true });
     await assert.rejects(async () => {
@@ -147,7 +147,7 @@ describe('a single member that has lost its files saves a backup', { concurrency
     assert.equal(fs.existsSync(dir), false);
   });
 
-  it('in the temporary directory, if the parent directory is removed just before close()', async (t) => {
+  it("the backup is saved in the temporary directory if the data directory's parent was deleted", async (t) => {
     const { dir, member } = await filled(t);
     fs.rmSync(path.dirname(dir), { recursive: true });
     await member.close({ timeoutMs: 0 });
@@ -155,7 +155,7 @@ describe('a single member that has lost its files saves a backup', { concurrency
     assert.equal(fs.existsSync(path.dirname(dir)), false);
   });
 
-  it('if rewriting the files stalls during shutdown', async (t) => {
+  it('the member saves a backup if rewriting its lost files stalls during shutdown', async (t) => {
     const { dir, member } = await filled(t);
     fs.rmSync(path.join(dir, 'identity.json'));
     fs.mkdirSync(path.join(dir, 'identity.json.tmp'));
