@@ -10,7 +10,7 @@ import { type ServedDoor, UserDoor } from '../member/user-door.js';
 const REVISION_UNAVAILABLE = failure(
   'outcome-unknown',
   'unknown',
-  'the put was applied, but its revision is not available on this member',
+  'the put was applied, but this member cannot determine the revision at which it was written',
 );
 
 /**

@@ -63,7 +63,7 @@ export class MemberStore extends Store implements Member {
   configure(options: LiveOptions): void {
     const given = Object.entries(checks.record(LIVE_OPTIONS)('', options)).filter(([, value]) => value !== undefined);
     const door = servedDoor(this.door);
-    if (door.configure === undefined) throw invalidArgument('a standalone store has no limits to configure');
+    if (door.configure === undefined) throw invalidArgument('configure() is not supported on a standalone store');
     door.configure(Object.fromEntries(given));
   }
 

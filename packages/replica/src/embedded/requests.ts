@@ -180,5 +180,5 @@ export function resultOf(response: Response): OperationResult {
   if (response.kind === 'txn') {
     return { kind: 'txn', succeeded: response.succeeded, results: response.responses.map(resultOf) };
   }
-  throw new Error(`assertion failed: a transaction was answered with a ${response.kind}`);
+  throw new Error(`assertion failed: unexpected ${response.kind} response in a transaction`);
 }

@@ -11,7 +11,7 @@ export function expectResponse<K extends Response['kind']>(
   kind: K,
 ): Extract<Response, { kind: K }> {
   if (response.kind === 'error') throw storeError(response);
-  if (response.kind !== kind) throw new Error(`assertion failed: a ${kind} was answered as a ${response.kind}`);
+  if (response.kind !== kind) throw new Error(`assertion failed: expected a ${kind} response, got ${response.kind}`);
   return response as Extract<Response, { kind: K }>;
 }
 

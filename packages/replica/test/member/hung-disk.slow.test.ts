@@ -113,7 +113,9 @@ describe('disk stalls', () => {
     assert.deepEqual(events, ['disk-hangs 6000', 'disk-hangs 66000', 'disk-recovered 70000']);
   });
 
-  it('[D2] close() stops waiting for a stalled disk, but leaves the data directory locked', { timeout: 30_000 }, async () => {
+  it('[D2] close() stops waiting for a stalled disk, but leaves the data directory locked', {
+    timeout: 30_000,
+  }, async () => {
     const dir = folder();
     const member = await open({ dir });
     await member.kv.put('a', '1');

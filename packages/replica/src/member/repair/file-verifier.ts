@@ -151,14 +151,14 @@ export class FileVerifier {
       const damage = reading.kind === 'damaged' ? reading.detail : undefined;
       if (offset >= endBytes) {
         if (chain !== lastChain) {
-          throw new WalError('corrupt', path, offset, 'the frames differ from those that were written');
+          throw new WalError('corrupt', path, offset, 'the log contents have changed since they were written');
         }
         // A start would take stray bits after the last frame for a damaged frame.
         if (damage !== undefined && isLast()) throw new WalError('corrupt', path, offset, damage);
         return;
       }
 
-      if (reading.kind !== 'frame') throw new WalError('corrupt', path, offset, damage ?? 'a frame is missing');
+      if (reading.kind !== 'frame') throw new WalError('corrupt', path, offset, damage ?? 'a log frame is missing');
       memory.release(0);
       offset = reading.end;
       chain = reading.header.chain;

@@ -31,9 +31,9 @@ const REPLACE_TIMEOUT_MS = 5_000;
 const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 1_000;
 
-export const NO_OTHER_MEMBER: Failure = failure('invalid-argument', 'invalid', 'no other member is known');
+export const NO_OTHER_MEMBER: Failure = failure('invalid-argument', 'invalid', 'no other cluster members are known');
 const OTHER_CLUSTER = failure('no-leader', 'rejected', 'the responding member belongs to a different cluster');
-const NOT_CAUGHT_UP = failure('no-leader', 'rejected', 'a member has not caught up with its cluster');
+const NOT_CAUGHT_UP = failure('no-leader', 'rejected', 'another member has not caught up with the cluster yet');
 const OLD_RELEASE = failure('invalid-argument', 'invalid', 'a member runs a release that does not support repair');
 
 export interface NewIdOptions extends Pick<MemberSettings, 'name' | 'cluster' | 'locate' | 'signal'> {

@@ -134,7 +134,7 @@ class Repair {
     const refusal = await this.#run(pendingOf(this.#record, owner, 'damaged', damage.message), requestTimeoutMs);
     if (refusal === NO_OTHER_MEMBER.message) throw damage;
     if (refusal !== undefined) {
-      throw unusableDirectoryError(damage, `${DAMAGE_ADVICE}. No automatic repair, because ${refusal}`);
+      throw unusableDirectoryError(damage, `${DAMAGE_ADVICE}. No automatic repair is possible because ${refusal}`);
     }
   }
 

@@ -75,10 +75,10 @@ describe('a member with damaged files', () => {
     await refuses({ forceNewCluster: true }, /checksum does not match; nothing was changed: .* restore a snapshot$/);
     await refuses({ name: 'node1' }, /belongs to member "node2"/);
     const peer = { listen: members.optionsOf(2).peer?.listen ?? '', token: 'the token of another cluster' };
-    await refuses({ peer }, /No automatic repair, because no other member responds/);
+    await refuses({ peer }, /No automatic repair is possible because no other member responds/);
     assert.ok(!existsSync(path.join(dir, 'repair.json')));
     await members.at(1).close();
-    await refuses({}, /checksum does not match; nothing was changed: .* No automatic repair, because /);
+    await refuses({}, /checksum does not match; nothing was changed: .* No automatic repair is possible because /);
   });
 
   it('is repaired even if identity.json and repair.json are both unreadable', async (t) => {
