@@ -61,7 +61,7 @@ export class AppendixReader {
     );
     const order = readVarint(bytes, 0, bytes.length);
     if (order < 0 || order >= 2 ** 32) {
-      throw corruptionError(this.#position, 'the Quorate metadata appendix is malformed');
+      throw corruptionError(this.#position, 'the Quorate metadata at the end of the file is malformed');
     }
     this.#position += varintBytes(order);
     return order;

@@ -30,7 +30,7 @@ export function readAuth(bolt: BoltReader, lockedHash: string): Omit<AuthState, 
     const value = bolt.valueOf(row);
     if (row.key === 'authEnabled') {
       if (value.length !== 1 || (value[0] as number) > 1) {
-        throw corruptionError(row.position, 'authEnabled is not 0 or 1');
+        throw corruptionError(row.position, 'the "authEnabled" value must be 0 or 1');
       }
       isEnabled = value[0] === 1;
     } else if (row.key === 'authRevision') {

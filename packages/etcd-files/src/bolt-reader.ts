@@ -91,10 +91,10 @@ export class BoltReader {
         path.pop();
       } else if (typeof item === 'number') {
         if (path.push(this.#items(this.#node(item))) > DEPTH_MAX) {
-          throw corruptionError(root.start, 'its tree is too deep');
+          throw corruptionError(root.start, 'the B+tree exceeds the maximum depth');
         }
       } else {
-        if (item.key <= last) throw corruptionError(item.position, 'its keys are out of order');
+        if (item.key <= last) throw corruptionError(item.position, 'the B+tree keys are out of order');
         last = item.key;
         yield item;
       }
@@ -124,7 +124,7 @@ export class BoltReader {
 
   /** Yields the rows of a leaf, or the child pages of a branch. */
   *#items({ start, end }: Extent): Generator<BoltRow | number> {
-    if (start + NODE_HEADER_BYTES > end) throw corruptionError(start, 'a node has no header');
+    if (start + NODE_HEADER_BYTES > end) throw corruptionError(start, 'a B+tree node has no header');
     const header = this.#file.read(start, NODE_HEADER_BYTES);
     const [kind, count] = [header.readUInt16LE(8), header.readUInt16LE(10)];
     if (kind !== KIND.leaf && kind !== KIND.branch) {
