@@ -122,7 +122,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
         incoming.on('data', (chunk: Buffer) => {
           chunks.push(chunk);
           bytes += chunk.length;
-          if (bytes > RESPONSE_BYTES_MAX) incoming.destroy(new Error('the response is too long'));
+          if (bytes > RESPONSE_BYTES_MAX) incoming.destroy(new Error('the response body exceeds the size limit'));
         });
         incoming.once('error', fail);
 

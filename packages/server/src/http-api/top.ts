@@ -38,7 +38,7 @@ export async function top(reports: LoadSource | undefined, query: string): Promi
     return responses.jsonError(
       503,
       'busy',
-      `too many load measurements: this member is already running ${MEASUREMENTS_MAX}`,
+      `too many load measurements: a member can run at most ${MEASUREMENTS_MAX} at a time`,
     );
   }
 

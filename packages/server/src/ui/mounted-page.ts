@@ -18,12 +18,12 @@ import { Relay } from './relay.js';
 
 const READ_ONLY_BY_APPLICATION = 'this page is read-only: the application does not allow changes';
 const READ_ONLY_BY_DEFAULT =
-  'this page is read-only: to allow changes, pass the option `authorize` or open the store with users';
+  'this page is read-only: to allow changes, pass the option `authorize` or enable authentication on the store';
 const REFUSED = new CallError(403, 'permission-denied', 'the application has denied you access to this page');
 const ACCESS_NOT_CONFIGURED = new CallError(
   403,
   'permission-denied',
-  'access to this page is not configured: pass the option `authorize`, or open the store with users',
+  'access to this page is not configured: pass the option `authorize`, or enable authentication on the store',
 );
 const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.*|x-real-ip)$/;
 

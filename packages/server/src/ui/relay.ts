@@ -232,7 +232,7 @@ function parseResponse(status: number, body: string): unknown {
   throw new CallError(
     503,
     'unavailable',
-    'the server has no web page: QUORATE_UI is off, or the server is not Quorate 0.5 or later',
+    'the server does not provide the web UI: either QUORATE_UI is off, or the server is not Quorate 0.5 or later',
   );
 }
 

@@ -23,7 +23,7 @@ const FOR_ANYBODY = { needs: 'nobody', purpose: 'status' } as const;
 /** An error does not repeat the value, which may be a password. */
 function secretArgument(name: string, value: unknown): string {
   if (typeof value === 'string') return value;
-  throw invalid(`${name} is not a string`);
+  throw invalid(`${name} must be a string`);
 }
 
 export const SESSION_CALLS: PageCallTable<SessionCalls, SessionContext> = {

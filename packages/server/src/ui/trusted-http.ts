@@ -21,7 +21,7 @@ const LIMITS = { keyBytesMax: COMMAND_BYTES_MAX, valueBytesMax: COMMAND_BYTES_MA
 const NO_CLUSTER_ERROR = jsonError(
   501,
   'no-cluster',
-  'this command requires a server: a shared directory is not part of a cluster',
+  'this command requires a server and cannot be run against a shared directory',
 );
 
 export class TrustedHttpServer {

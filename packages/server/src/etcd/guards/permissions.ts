@@ -141,6 +141,6 @@ const METHOD_POLICIES: Readonly<Record<string, MethodPolicy>> = {
 /** Throws if the method is missing from METHOD_POLICIES. */
 export function methodPolicyOf(path: string): MethodPolicy {
   const policy = METHOD_POLICIES[path];
-  if (policy === undefined) throw new Error(`cannot serve ${path}: it has no row in the permission table`);
+  if (policy === undefined) throw new Error(`cannot serve ${path}: the method is missing from the permission table`);
   return policy;
 }

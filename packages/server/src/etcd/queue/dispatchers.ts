@@ -24,7 +24,7 @@ const RECORD_BYTES = 256;
 /** Max events in one batch. After a larger deletion, reading the queue again costs less than copying the events. */
 const EVENTS_MAX = 10_000;
 
-const HEAP_SHARE_EXCEEDED = new Error("queue dispatchers have used up their share of this member's heap");
+const HEAP_SHARE_EXCEEDED = new Error('this member has reached its memory limit for dispatching queue jobs');
 
 export class Dispatchers {
   readonly #door: ServedDoor;

@@ -92,7 +92,7 @@ function unaryOf(
 function withRequestId(serve: Serve): (call: UnaryCall, bytes: Uint8Array) => void {
   return (call, bytes) => {
     const requestId = readRequestId(bytes);
-    if (requestId === undefined) call.fail(GrpcStatus.invalidArgument, 'etcdserver: the ticket is malformed');
+    if (requestId === undefined) call.fail(GrpcStatus.invalidArgument, 'etcdserver: malformed request id');
     else serve(call, bytes.subarray(REQUEST_ID_BYTES), requestId);
   };
 }

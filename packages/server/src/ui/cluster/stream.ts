@@ -47,7 +47,7 @@ export async function streamOverview(
     for (let position = 0; !signal.aborted; ) {
       // A repair has replaced the member's report source. End the stream, so that the page reconnects to the new one.
       if (door.reports !== reports) {
-        throw new CallError(503, 'stopped', 'the stream was closed because this member was repaired');
+        throw new CallError(503, 'stopped', "the stream was closed because this member's data was repaired");
       }
 
       const round = unsent;

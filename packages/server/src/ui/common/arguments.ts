@@ -13,7 +13,7 @@ export const bytesArgument: Check<Buffer> = (name, value) => {
   // Buffer.from() skips wrong characters.
   if (bytes !== undefined && bytes.toString('base64') === base64) return bytes;
   const problem = value === undefined ? 'missing' : 'malformed';
-  throw invalid(`${name} is ${problem}: expected a valid Unicode string, or an object with a padded "base64" field`);
+  throw invalid(`${name} is ${problem}: expected a valid Unicode string, or {"base64": "..."} with padded base64 data`);
 };
 
 /** A BytesArgument of at least one byte. */

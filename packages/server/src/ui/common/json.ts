@@ -7,7 +7,9 @@ import { invalid } from './errors.js';
  */
 export function parsedJson(what: string, text: string, partsMax: number, advice = ''): unknown {
   if (text.length > partsMax && outlineOf(text, '').parts > partsMax) {
-    throw invalid(`${what} is too complex: the limit is ${partsMax} arrays, objects and commas in total`);
+    throw invalid(
+      `${what} is too complex: the limit is ${partsMax} JSON elements (counting arrays, objects and commas)`,
+    );
   }
   try {
     return JSON.parse(text) as unknown;

@@ -85,7 +85,7 @@ export class PageDoor extends UserDoor {
   }
 
   override put(): never {
-    throw new Error('web page calls must write through execute(), so that the audit log can record them');
+    throw new Error('web UI handlers must use execute() instead of put(), so that writes appear in the audit log');
   }
 
   override snapshot(): never {

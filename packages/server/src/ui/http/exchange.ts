@@ -38,7 +38,7 @@ const STREAM_HEADERS = {
 } as const;
 
 export const STOPPING: CallError = new CallError(503, 'stopped', 'this server is stopping');
-const CALL_ENDED = new CallError(503, 'cancelled', 'the call has already ended');
+const CALL_ENDED = new CallError(503, 'cancelled', 'the request has already finished or been cancelled');
 const INTERNAL = new CallError(500, 'internal', 'internal error: see the server log for details');
 
 /** Parses a request's body as JSON. Until then, the body stays off the heap. */

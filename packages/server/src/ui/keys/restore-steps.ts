@@ -54,7 +54,7 @@ export class RestoreSteps {
     throw new CallError(
       409,
       'history-full',
-      `the history is nearly full, so revision ${revision} could be compacted before all keys are restored; ` +
+      `revision ${revision} could be compacted during the restore because the history is near its size limit; ` +
         `use "quorate undo --prefix PREFIX --revision ${revision}", which reads all old values first`,
     );
   }

@@ -19,7 +19,7 @@ const KV = SERVICES['etcdserverpb.KV'];
 test('GHSA-q8m4-xhhv-38mg: a method that is missing from the permission table is not served', async (t) => {
   const { etcd } = await runEtcd(t);
   for (const { method } of etcd.services) assert.ok(methodPolicyOf(method.path));
-  assert.throws(() => methodPolicyOf('/etcdserverpb.KV/Steal'), /no row in the permission table/u);
+  assert.throws(() => methodPolicyOf('/etcdserverpb.KV/Steal'), /missing from the permission table/u);
   const tested = new Set(ROWS.map(({ method }) => method.path));
   const untested = etcd.services.filter(({ method }) => !tested.has(method.path));
   // Logging in requires no permission. The table also runs against etcd, which lacks Dispatch: api's
