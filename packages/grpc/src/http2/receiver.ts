@@ -73,7 +73,9 @@ export class Receiver implements FrameSink {
     if (this.#partialBlock !== undefined && type !== FrameType.continuation) {
       throw protocolError('a header block was interrupted by another frame');
     }
-    if (!this.hasSettings && type !== FrameType.settings) throw protocolError('the first frame is not SETTINGS');
+    if (!this.hasSettings && type !== FrameType.settings) {
+      throw protocolError('the first frame must be a SETTINGS frame');
+    }
 
     switch (type) {
       case FrameType.data:
@@ -91,7 +93,7 @@ export class Receiver implements FrameSink {
       case FrameType.ping:
         return this.#ping(flags, streamId, bytes, start, end);
       case FrameType.goAway:
-        if (streamId !== 0) throw protocolError('GOAWAY with a non-zero stream id');
+        if (streamId !== 0) throw protocolError('GOAWAY frame must be sent on stream 0');
         if (end - start < 8) throw frameSizeError('GOAWAY');
         return this.#deps.countControlFrame();
       case FrameType.windowUpdate:
@@ -110,7 +112,7 @@ export class Receiver implements FrameSink {
     const frameBytes = end - start;
     this.#windowBytes -= frameBytes;
     if (this.#windowBytes < 0) {
-      throw new ConnectionError(ErrorCode.flowControlError, 'DATA exceeds the connection window');
+      throw new ConnectionError(ErrorCode.flowControlError, 'DATA frame exceeds the connection flow-control window');
     }
     this.#creditConnection(frameBytes);
 
@@ -217,7 +219,7 @@ export class Receiver implements FrameSink {
     // skipped.
     throw ending === StreamEnding.complete
       ? streamClosed()
-      : protocolError(`HEADERS with out-of-order stream id ${streamId}`);
+      : protocolError(`HEADERS frame has out-of-order stream id ${streamId}`);
   }
 
   #trailers(call: ServerCall, isLast: boolean, fields: readonly string[]): void {
@@ -252,9 +254,9 @@ export class Receiver implements FrameSink {
   }
 
   #settings(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
-    if (streamId !== 0) throw protocolError('SETTINGS with a non-zero stream id');
+    if (streamId !== 0) throw protocolError('SETTINGS frame must be sent on stream 0');
     if ((flags & Flag.ack) !== 0) {
-      if (!this.hasSettings) throw protocolError('the first frame is not SETTINGS');
+      if (!this.hasSettings) throw protocolError('the first frame must be a SETTINGS frame');
       if (end !== start) throw frameSizeError('SETTINGS acknowledgement');
       return this.#deps.countControlFrame();
     }
@@ -264,7 +266,7 @@ export class Receiver implements FrameSink {
   }
 
   #ping(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
-    if (streamId !== 0) throw protocolError('PING with a non-zero stream id');
+    if (streamId !== 0) throw protocolError('PING frame must be sent on stream 0');
     if (end - start !== PING_BYTES) throw frameSizeError('PING');
     this.#deps.countControlFrame();
     const payload = bytes.subarray(start, end);
@@ -277,7 +279,7 @@ export class Receiver implements FrameSink {
     this.#deps.countControlFrame();
     const increment = readU31(bytes, start);
     if (streamId === 0) {
-      if (increment === 0) throw protocolError('WINDOW_UPDATE with an increment of 0');
+      if (increment === 0) throw protocolError('WINDOW_UPDATE increment must not be 0');
       return this.#deps.sender.addConnectionWindow(increment);
     }
     const call = this.#deps.calls.get(streamId);

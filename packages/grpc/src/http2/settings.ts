@@ -61,7 +61,7 @@ export function parsePeerSettings(bytes: Uint8Array, start: number, end: number)
     if (id === Setting.headerTableSize) {
       headerTableBytes = Math.min(value, headerTableBytes ?? value);
     } else if (id === Setting.enablePush) {
-      if (value > 1) throw new ConnectionError(ErrorCode.protocolError, 'ENABLE_PUSH is neither 0 nor 1');
+      if (value > 1) throw new ConnectionError(ErrorCode.protocolError, 'SETTINGS_ENABLE_PUSH must be 0 or 1');
     } else if (id === Setting.maxConcurrentStreams) {
       streamsMax = value;
     } else if (id === Setting.initialWindowSize) {
