@@ -78,7 +78,7 @@ describe('protection against abusive clients', () => {
     await server.close();
   });
 
-  it('limits rapid resets (calls that are cancelled immediately)', async () => {
+  it('the server limits rapid resets (calls that are cancelled immediately)', async () => {
     await start();
     const one = await client();
     for (let id = 1; id < 2 * 1500; id += 2) one.send(headers(id, requestFields('Hold')), resetStream(id, 8));
@@ -87,21 +87,21 @@ describe('protection against abusive clients', () => {
     assert.equal(server.grpc.stats().calls, 0);
   });
 
-  it('counts streams that are reset for a client error towards the rapid reset limit', async () => {
+  it('stream resets caused by client errors count towards the rapid reset limit', async () => {
     await start();
     const one = await client();
     for (let id = 1; id < 2 * 1500; id += 2) one.send(headers(id, requestFields('Hold')), windowUpdate(id, 0));
     await endsCalmly(one);
   });
 
-  it('counts malformed requests towards the rapid reset limit', async () => {
+  it('malformed requests count towards the rapid reset limit', async () => {
     await start();
     const one = await client();
     for (let id = 1; id < 2 * 1500; id += 2) one.send(headers(id, [['a', 'b']]));
     await endsCalmly(one);
   });
 
-  it('limits the total size of CONTINUATION frames', async () => {
+  it('the server limits the total size of CONTINUATION frames', async () => {
     await start();
     const one = await client();
     one.send(frame(FrameType.headers, 0, 1, literalFields(requestFields())));
@@ -109,7 +109,7 @@ describe('protection against abusive clients', () => {
     await endsCalmly(one);
   });
 
-  it('limits the number of CONTINUATION frames', async () => {
+  it('the server limits the number of CONTINUATION frames', async () => {
     await start();
     const one = await client();
     one.send(frame(FrameType.headers, 0, 1, literalFields(requestFields())));
@@ -117,7 +117,7 @@ describe('protection against abusive clients', () => {
     await endsCalmly(one);
   });
 
-  it('rejects a header compression bomb without keeping its headers in memory', async () => {
+  it('the server rejects a header compression bomb without keeping its headers in memory', async () => {
     await start();
     const one = await client();
     const large = Buffer.from(literalFields([['x-bomb', 'b'.repeat(3000)]]));
@@ -133,7 +133,7 @@ describe('protection against abusive clients', () => {
     assert.equal(await one.outcome(201), '200 "hi" 0');
   });
 
-  it('rejects a gzip bomb', async () => {
+  it('the server rejects a gzip bomb', async () => {
     await start();
     const one = await client();
     const bomb = gzipSync(Buffer.alloc(50_000_000));
@@ -145,7 +145,7 @@ describe('protection against abusive clients', () => {
     assert.equal(await one.outcome(1), '200 8 grpc: received message after decompression larger than max 2097152');
   });
 
-  it('closes a connection that pings too often', async () => {
+  it('a client that pings too often is disconnected', async () => {
     await start();
     const one = await client();
     for (let count = 0; count < 5; count++) one.send(ping());
@@ -154,7 +154,7 @@ describe('protection against abusive clients', () => {
     await endsCalmly(one);
   });
 
-  it('allows pings between stream messages', async () => {
+  it('a client is allowed to send a ping after each stream message', async () => {
     await start();
     const one = await client();
     one.send(headers(1, requestFields('Open')));
@@ -168,7 +168,7 @@ describe('protection against abusive clients', () => {
     assert.equal(one.isClosed, false);
   });
 
-  it('allows pings between responses', async () => {
+  it('a client is allowed to send a ping after each response', async () => {
     await start();
     const one = await client();
     for (let id = 1; id < 40; id += 2) {
@@ -192,7 +192,7 @@ describe('protection against abusive clients', () => {
     ['GOAWAY', frame(FrameType.goAway, 0, 0, Buffer.alloc(8))],
   ];
   for (const [name, bytes] of floods) {
-    it(`closes the connection on a flood of ${name}`, async () => {
+    it(`the server closes the connection on a flood of ${name}`, async () => {
       await start();
       const one = await client();
       one.send(headers(1, requestFields('Hold')), unaryCall(3));
@@ -201,7 +201,7 @@ describe('protection against abusive clients', () => {
     });
   }
 
-  it('stops reading from a client that does not read its responses', async () => {
+  it('the server stops reading from a client that does not read its responses', async () => {
     await start({ socketQueueBytesMax: 100_000, socketQueueBytesHigh: 50_000, keepAliveTimeoutMs: 200 });
     const one = await client([4, 0x7fffffff]);
     one.send(windowUpdate(0, 0x7fff0000 - 65_535));
@@ -221,7 +221,7 @@ describe('protection against abusive clients', () => {
     assert.ok(server.grpc.stats().callsStarted < 10_000);
   });
 
-  it('limits the total size of partially received messages on a connection', async () => {
+  it('the server limits the total size of partially received messages on a connection', async () => {
     await start({ heldBytesMax: 4_194_304, callWindowBytes: 2_000_000, connectionWindowBytes: 1_000_000 });
     const one = await client();
     const begin = Buffer.concat([Buffer.of(0), u32(2_000_000), Buffer.alloc(16_000)]);
@@ -238,7 +238,7 @@ describe('protection against abusive clients', () => {
     await Promise.all(outcomes);
   });
 
-  it('buffers at most one flow-control window for a paused call', async () => {
+  it('the server buffers at most one flow-control window for a paused call', async () => {
     await start({ callWindowBytes: 50_000 });
     const one = await client();
     one.send(headers(1, requestFields('Open')));
@@ -251,7 +251,7 @@ describe('protection against abusive clients', () => {
     assert.deepEqual(server.events, ['cancel protocol']);
   });
 
-  it('replenishes the connection window as DATA arrives, even if no handler consumes it', async () => {
+  it('the connection window is replenished even if no handler reads the received data', async () => {
     await start({ connectionWindowBytes: 65_535, callWindowBytes: 1_000_000 });
     const one = await client();
     one.send(headers(1, requestFields('Open')));
@@ -260,7 +260,7 @@ describe('protection against abusive clients', () => {
     one.close();
   });
 
-  it('refuses calls over the concurrency limit without affecting other calls', async () => {
+  it('calls over the concurrency limit are refused without affecting other calls', async () => {
     await start({ callsPerConnectionMax: 3 });
     const one = await client();
     for (let id = 1; id <= 7; id += 2) one.send(headers(id, requestFields('Hold')), data(id, message('')));
@@ -271,7 +271,7 @@ describe('protection against abusive clients', () => {
     assert.equal(await one.outcome(9), '200 "hi" 0');
   });
 
-  it('closes connections over the connection limit', async () => {
+  it('the server closes connections over the connection limit', async () => {
     await start({ connectionsMax: 2 });
     const [one, two, three] = [await client(), await client(), await client()];
     await three.closed();
@@ -282,7 +282,7 @@ describe('protection against abusive clients', () => {
     assert.equal(server.grpc.stats().connectionsRefused, 1);
   });
 
-  it('closes a connection that never completes the HTTP/2 handshake', async () => {
+  it('the server closes a connection that never completes the HTTP/2 handshake', async () => {
     await start({ handshakeMs: HANDSHAKE_MS });
     const one = await RawClient.bare(server.port);
     clients.push(one);
@@ -291,7 +291,7 @@ describe('protection against abusive clients', () => {
     await one.closed();
   });
 
-  it('closes a completed call even if the client keeps sending', async () => {
+  it('the server closes a completed call even if the client keeps sending', async () => {
     await start();
     const one = await client();
     one.send(headers(1), data(1, message('hi'), 0));

@@ -85,7 +85,7 @@ describe('backpressure on responses', () => {
     assert.equal(received(client, 1), 200_005);
   });
 
-  it('no response is built for a call that is cancelled while waiting for send queue space', async () => {
+  it('no response is built for a call that is cancelled while the send queue is full', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect(NO_WINDOW);
     client.send(large(1, 200_000));
@@ -95,7 +95,7 @@ describe('backpressure on responses', () => {
     assert.deepEqual(server.events, ['made', 'gave up']);
   });
 
-  it('a handler waiting for send queue space is notified only once, even if its call later times out', async () => {
+  it('a handler that waited for space in the send queue is not notified again when its call times out', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect(NO_WINDOW);
     client.send(large(1, 200_000));
@@ -149,7 +149,7 @@ describe('backpressure on responses', () => {
     assert.deepEqual([...new Set(server.events)], ['made']);
   });
 
-  it('when the send queue overflows, the longest-stalled calls are aborted', async () => {
+  it('the calls that have been stalled the longest are aborted when the send queue overflows', async () => {
     await start({ serverQueueBytesMax: 1_000_000, queueBytesMax: 10_000_000 });
     const first = await connect(NO_WINDOW);
     first.send(large(1, 600_000));

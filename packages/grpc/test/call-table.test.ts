@@ -47,7 +47,7 @@ describe('the call table', () => {
 });
 
 describe('the call queue', () => {
-  it('behaves like an insertion-ordered Set, and unlinks removed calls', () => {
+  it('keeps calls in insertion order as they are added and removed', () => {
     const step = fc.record({ isEnd: fc.boolean(), at: fc.integer({ min: 0, max: 7 }) });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {

@@ -41,7 +41,7 @@ describe('flow control', () => {
     await until(() => client.frames.filter((one) => one.type === FrameType.ping).length > answered);
   }
 
-  it('respects the stream window, and sends the rest as the window grows', async () => {
+  it('a response larger than the stream window is sent in parts as the window grows', async () => {
     client = await RawClient.connect(server.port, [4, 3]);
     client.send(unaryCall(1, 'hello'));
     await settled();
@@ -55,7 +55,7 @@ describe('flow control', () => {
     await until(() => client.frames.filter((one) => one.type === FrameType.headers).length === 2);
   });
 
-  it('respects the connection window, and shares it fairly between streams', async () => {
+  it('streams share the connection window fairly and never exceed it', async () => {
     client = await RawClient.connect(server.port, [4, 1_000_000]);
     for (const id of [1, 3, 5]) client.send(headers(id, requestFields('Open')));
     await until(() => server.open.length === 3);
@@ -68,7 +68,7 @@ describe('flow control', () => {
     assert.ok(Math.max(...counts) - Math.min(...counts) <= 16_384);
   });
 
-  it('pauses a stream whose window becomes negative when the client lowers the initial window size', async () => {
+  it('a stream pauses when a SETTINGS frame makes its window negative', async () => {
     client = await RawClient.connect(server.port, [4, 20]);
     client.send(headers(1, requestFields('Open')));
     await until(() => server.open.length === 1);
@@ -90,7 +90,7 @@ describe('flow control', () => {
     assert.equal(received(1), 100);
   });
 
-  it('does not let a stalled call block other calls', async () => {
+  it('a stalled call does not block other calls', async () => {
     client = await RawClient.connect(server.port, [4, 0]);
     client.send(unaryCall(1, 'waits'));
     client.send(headers(3), windowUpdate(3, 100), data(3, message('goes')));
@@ -98,7 +98,7 @@ describe('flow control', () => {
     assert.equal(received(1), 0);
   });
 
-  it('signals a handler to pause and resume sending', async () => {
+  it('a handler is told when to pause and when to resume sending', async () => {
     client = await RawClient.connect(server.port, [4, 100_000]);
     client.send(headers(1, requestFields('Open')));
     await until(() => server.open.length === 1);
@@ -121,7 +121,7 @@ describe('flow control', () => {
     assert.equal(call.bytesQueued, 0);
   });
 
-  it("lets a handler overwrite a message's prefix buffer as soon as send() returns", async () => {
+  it('a handler can reuse the buffer holding a message prefix as soon as send() returns', async () => {
     client = await RawClient.connect(server.port, [4, 0]);
     client.send(headers(1, requestFields('Open')), headers(3, requestFields('Open')), windowUpdate(3, 100_000));
     await until(() => server.open.length === 2);
@@ -146,7 +146,7 @@ describe('flow control', () => {
     for (const call of server.open) assert.equal(call.bytesQueued, 0);
   });
 
-  it('accepts messages that are larger than the flow-control windows', async () => {
+  it('the server accepts messages that are larger than the flow-control windows', async () => {
     client = await RawClient.connect(server.port);
     const large = message(Buffer.alloc(1_500_000, 'm'));
     client.send(headers(1, requestFields('Sum')));
@@ -164,7 +164,7 @@ describe('flow control', () => {
     assert.equal(await client.outcome(1), '200 "1500000" 0');
   });
 
-  it('pauses and resumes incoming messages', async () => {
+  it('a handler can pause and resume the delivery of incoming messages', async () => {
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Open')));
     await until(() => server.open.length === 1);

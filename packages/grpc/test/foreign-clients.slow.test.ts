@@ -75,7 +75,7 @@ async function over(url: string, options: Parameters<typeof connect>[1]): Promis
   }
 }
 
-describe('the server with third-party clients', () => {
+describe('compatibility with third-party clients', () => {
   let server: EchoServer;
   let folder: string;
   let bodyFile: string;
@@ -90,17 +90,17 @@ describe('the server with third-party clients', () => {
     await rm(folder, { recursive: true, force: true });
   });
 
-  it('serves a node:http2 client', () => over(`http://127.0.0.1:${server.port}`, {}));
+  it('a node:http2 client can make calls', () => over(`http://127.0.0.1:${server.port}`, {}));
 
-  it('serves a node:http2 client that disables the HPACK table and uses small flow-control windows', () =>
+  it('a node:http2 client can make calls with no HPACK table and small flow-control windows', () =>
     over(`http://127.0.0.1:${server.port}`, {
       settings: { headerTableSize: 0, initialWindowSize: 1000, maxFrameSize: 16_384 },
     }));
 
-  it('serves a node:http2 client that reduces the HPACK table size', () =>
+  it('a node:http2 client can reduce the HPACK table size', () =>
     over(`http://127.0.0.1:${server.port}`, { settings: { headerTableSize: 1000 } }));
 
-  it('serves calls over TLS', async () => {
+  it('a client can make calls over TLS', async () => {
     const listener = createServer(
       { key: TEST_KEY, cert: TEST_CERTIFICATE, ALPNProtocols: ['h2'] },
       (socket: TLSSocket) => server.grpc.accept(socket),
@@ -111,7 +111,7 @@ describe('the server with third-party clients', () => {
     listener.close();
   });
 
-  it('serves the nghttp command-line client', async (t) => {
+  it('the nghttp command-line client can make calls', async (t) => {
     if (!optionalTool(t, 'nghttp')) return;
     const url = `http://127.0.0.1:${server.port}/test.Echo/Unary`;
     const { stdout } = await run('nghttp', [
@@ -132,7 +132,7 @@ describe('the server with third-party clients', () => {
     assert.match(text, /hello/);
   });
 
-  it('serves thousands of h2load calls without a failure', async (t) => {
+  it('thousands of calls from h2load all succeed', async (t) => {
     if (!optionalTool(t, 'h2load')) return;
     const url = `http://127.0.0.1:${server.port}/test.Echo/Unary`;
     const before = server.grpc.stats().callsStarted;
@@ -156,7 +156,7 @@ describe('the server with third-party clients', () => {
     assert.equal(server.grpc.stats().callsStarted - before, 20_000);
   });
 
-  it('serves etcdctl, a grpc-go client', async (t) => {
+  it('etcdctl, which uses grpc-go, can make calls', async (t) => {
     if (!optionalTool(t, 'etcdctl')) return;
     const grpc = new GrpcServer();
     // The hex string encodes RangeResponse { kvs: [{ key: "k", value: "v" }], count: 1 }.

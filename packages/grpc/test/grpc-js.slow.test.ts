@@ -13,7 +13,7 @@ interface Outcome {
   readonly reply: Buffer | undefined;
 }
 
-describe('the server with @grpc/grpc-js', () => {
+describe('compatibility with @grpc/grpc-js', () => {
   let server: EchoServer;
   let client: Client;
 
@@ -35,7 +35,7 @@ describe('the server with @grpc/grpc-js', () => {
     });
   }
 
-  it('serves unary calls of every size', async () => {
+  it('unary calls succeed with both small and large messages', async () => {
     for (const bytes of [0, 1, 100, 16_379, 16_380, 70_000, 1_000_000]) {
       const request = Buffer.alloc(bytes, 'x');
       const { error, reply } = await unary('Unary', request);
@@ -44,7 +44,7 @@ describe('the server with @grpc/grpc-js', () => {
     }
   });
 
-  it('serves many concurrent calls', async () => {
+  it('the server handles many concurrent calls', async () => {
     const outcomes = await Promise.all(
       Array.from({ length: 500 }, (_, index) => unary('Unary', Buffer.from(`${index}`))),
     );
@@ -54,14 +54,14 @@ describe('the server with @grpc/grpc-js', () => {
     );
   });
 
-  it('accepts large metadata', async () => {
+  it('the server accepts large metadata', async () => {
     const metadata = new Metadata();
     metadata.set('first', 'x'.repeat(60_000));
     const { error, reply } = await unary('Metadata', Buffer.alloc(0), metadata);
     assert.deepEqual([error, String(reply)], [null, '/test.Echo/Metadata']);
   });
 
-  it('returns a status with its message and trailing metadata', async () => {
+  it('the client receives the status code, status message and trailing metadata', async () => {
     const { error } = await unary('Fail', Buffer.from('9|grün % "quoted"\nline'));
     assert.equal(error?.code, status.FAILED_PRECONDITION);
     assert.equal(error.details, 'grün % "quoted"\nline');
@@ -69,7 +69,7 @@ describe('the server with @grpc/grpc-js', () => {
     assert.deepEqual(error.metadata.get('detail-bin'), [Buffer.from([0, 1, 2, 255])]);
   });
 
-  it('passes text and binary metadata in both directions', async () => {
+  it('text and binary metadata can be sent in both directions', async () => {
     const metadata = new Metadata();
     metadata.set('first', 'hello');
     metadata.set('bytes-bin', Buffer.from([250, 0, 1]));
@@ -86,7 +86,7 @@ describe('the server with @grpc/grpc-js', () => {
     assert.deepEqual(trailers.get('last'), ['trailer']);
   });
 
-  it('names an unknown method or service in the error, as grpc-go does', async () => {
+  it('the error for an unknown method or service includes its name, as in grpc-go', async () => {
     const method = await unary('Nothing', Buffer.alloc(0));
     assert.equal(method.error?.code, status.UNIMPLEMENTED);
     assert.equal(method.error.details, 'unknown method Nothing for service test.Echo');
@@ -96,13 +96,13 @@ describe('the server with @grpc/grpc-js', () => {
     assert.equal(service?.details, 'unknown service other.Thing');
   });
 
-  it('refuses a message that is larger than the maximum', async () => {
+  it('a message that exceeds the size limit is rejected', async () => {
     const { error } = await unary('Unary', Buffer.alloc(2_097_153));
     assert.equal(error?.code, status.RESOURCE_EXHAUSTED);
     assert.equal(error.details, 'grpc: received message larger than max (2097153 vs. 2097152)');
   });
 
-  it('ends a call at its deadline and notifies the handler', async () => {
+  it('the server ends a call at its deadline and notifies the handler', async () => {
     server.events.length = 0;
     const { error } = await unary('Hold', Buffer.alloc(0), new Metadata(), 60);
     assert.equal(error?.code, status.DEADLINE_EXCEEDED);
@@ -111,7 +111,7 @@ describe('the server with @grpc/grpc-js', () => {
     assert.equal(server.held.at(-1)?.isCancelled, true);
   });
 
-  it('notifies the handler when the client cancels', async () => {
+  it('the server notifies the handler when the client cancels', async () => {
     server.events.length = 0;
     const before = server.held.length;
     const call = client.makeUnaryRequest('/test.Echo/Hold', same, asIs, Buffer.alloc(0), () => undefined);
@@ -121,7 +121,7 @@ describe('the server with @grpc/grpc-js', () => {
     assert.deepEqual(server.events, ['cancel client']);
   });
 
-  it('supports server streaming', async () => {
+  it('the server supports server streaming', async () => {
     const call = client.makeServerStreamRequest('/test.Echo/Repeat', same, asIs, Buffer.from('again'));
     const replies: string[] = [];
     for await (const reply of call) replies.push(String(reply));
@@ -131,7 +131,7 @@ describe('the server with @grpc/grpc-js', () => {
     );
   });
 
-  it('supports client streaming', async () => {
+  it('the server supports client streaming', async () => {
     const reply = await new Promise<Buffer | undefined>((resolve, reject) => {
       const call = client.makeClientStreamRequest('/test.Echo/Sum', same, asIs, (error, value) => {
         if (error === null) resolve(value);
@@ -143,7 +143,7 @@ describe('the server with @grpc/grpc-js', () => {
     assert.equal(String(reply), '500000');
   });
 
-  it('supports bidirectional streaming', async () => {
+  it('the server supports bidirectional streaming', async () => {
     const call = client.makeBidiStreamRequest('/test.Echo/Chat', same, asIs);
     const replies: string[] = [];
     const ended = new Promise<void>((resolve) => call.on('end', resolve));
@@ -157,7 +157,7 @@ describe('the server with @grpc/grpc-js', () => {
     assert.deepEqual(replies, ['0', '1', '2']);
   });
 
-  it('fails a call whose handler throws, and keeps serving', async () => {
+  it('an exception in a handler fails the call without stopping the server', async () => {
     server.events.length = 0;
     const { error } = await unary('Throw', Buffer.alloc(0));
     assert.equal(error?.code, status.INTERNAL);
@@ -165,7 +165,7 @@ describe('the server with @grpc/grpc-js', () => {
     assert.equal((await unary('Unary', Buffer.from('on'))).error, null);
   });
 
-  it('decompresses gzip', async () => {
+  it('the server accepts gzip-compressed requests', async () => {
     const zipping = new Client(`127.0.0.1:${server.port}`, credentials.createInsecure(), {
       'grpc.default_compression_algorithm': compressionAlgorithms.gzip,
     });

@@ -41,7 +41,7 @@ const THIRD = [
 ];
 
 describe('HPACK', () => {
-  it('decodes the example requests in RFC 7541 C.3', () => {
+  it('the example requests in RFC 7541 C.3 are decoded correctly', () => {
     const decoder = new HpackDecoder(10_000);
     assert.deepEqual(decode(decoder, '8286 8441 0f77 7777 2e65 7861 6d70 6c65 2e63 6f6d'), REQUEST);
     assert.deepEqual(decode(decoder, '8286 84be 5808 6e6f 2d63 6163 6865'), SECOND);
@@ -51,14 +51,14 @@ describe('HPACK', () => {
     );
   });
 
-  it('decodes the Huffman-coded example requests in RFC 7541 C.4', () => {
+  it('the Huffman-coded example requests in RFC 7541 C.4 are decoded correctly', () => {
     const decoder = new HpackDecoder(10_000);
     assert.deepEqual(decode(decoder, '8286 8441 8cf1 e3c2 e5f2 3a6b a0ab 90f4 ff'), REQUEST);
     assert.deepEqual(decode(decoder, '8286 84be 5886 a8eb 1064 9cbf'), SECOND);
     assert.deepEqual(decode(decoder, '8287 85bf 4088 25a8 49e9 5ba9 7d7f 8925 a849 e95b b8e8 b4bf'), THIRD);
   });
 
-  it('decodes Huffman strings', () => {
+  it('Huffman-coded strings are decoded correctly', () => {
     assert.equal(huffman(''), '');
     assert.equal(huffman('f1e3c2e5f23a6ba0ab90f4ff'), 'www.example.com');
     assert.equal(
@@ -67,7 +67,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('evicts the oldest table entries to make room, and clears the table when an entry is too large', () => {
+  it('the dynamic table evicts its oldest entries to stay within its size limit', () => {
     const decoder = new HpackDecoder(100_000);
     const bytes = 2000;
     decode(decoder, added('a', 'x'.repeat(bytes)) + added('b', 'y'.repeat(bytes)));
@@ -79,7 +79,7 @@ describe('HPACK', () => {
     assert.throws(() => decode(decoder, 'be'), /not in the table/);
   });
 
-  it('keeps the dynamic table in sync when a header list exceeds the size limit', () => {
+  it('the decoder keeps the dynamic table in sync when a header list exceeds the size limit', () => {
     const decoder = new HpackDecoder(100);
     assert.deepEqual(decode(decoder, '8286 8441 0f77 7777 2e65 7861 6d70 6c65 2e63 6f6d'), REQUEST.slice(0, 4));
     assert.equal(decoder.isTooLarge, true);
@@ -88,7 +88,7 @@ describe('HPACK', () => {
     assert.equal(decoder.isTooLarge, false);
   });
 
-  it('throws only compression errors on arbitrary input', () => {
+  it('arbitrary input either decodes or causes a compression error', () => {
     fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ minLength: 1, maxLength: 60 }), { minLength: 1, maxLength: 4 }),
@@ -109,7 +109,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('round-trips fields encoded as literals', () => {
+  it('fields encoded as literals decode to their original values', () => {
     const text = fc.string({
       unit: fc.integer({ min: 0, max: 255 }).map((code) => String.fromCharCode(code)),
       maxLength: 300,
@@ -122,7 +122,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('encodes responses that can be decoded in any order', () => {
+  it('encoded response headers can be decoded in any order', () => {
     const step = fc.constantFrom('head', 'ok', 'both', 'fields', 'shrink');
     fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
@@ -144,7 +144,7 @@ describe('HPACK', () => {
     );
   });
 
-  it('reuses a cached header block only while the dynamic table is unchanged', () => {
+  it('a cached header block is reused only while the dynamic table is unchanged', () => {
     const cache = new BlockCache<string>();
     const block = Buffer.from('xxabcyy');
     assert.equal(cache.find(block, 2, 5, 0), undefined);

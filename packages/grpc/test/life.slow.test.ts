@@ -35,7 +35,7 @@ describe('connection lifecycle', () => {
     await server.close();
   });
 
-  it('keeps an idle connection open if the client responds to pings', async (t) => {
+  it('the server keeps an idle connection open if the client responds to pings', async (t) => {
     const clock = new TestClock(t);
     server = await startEchoServer({ keepAliveIntervalMs: 1000, keepAliveTimeoutMs: 1000 });
     client = await RawClient.connect(server.port);
@@ -53,7 +53,7 @@ describe('connection lifecycle', () => {
     assert.equal(await client.outcome(1), '200 "hi" 0');
   });
 
-  it('disconnects an unresponsive client', async (t) => {
+  it('the server disconnects an unresponsive client', async (t) => {
     const clock = new TestClock(t);
     server = await startEchoServer({ keepAliveIntervalMs: 1000, keepAliveTimeoutMs: 1000 });
     client = await RawClient.connect(server.port);
@@ -66,7 +66,7 @@ describe('connection lifecycle', () => {
     assert.deepEqual(server.events, ['cancel connection']);
   });
 
-  it('shuts down gracefully: refuses new calls, finishes active ones, then closes', async () => {
+  it('a graceful shutdown refuses new calls and lets active calls finish', async () => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Hold')), data(1, message('')));
@@ -88,7 +88,7 @@ describe('connection lifecycle', () => {
     await closed;
   });
 
-  it('ends calls that are still running when the shutdown grace period expires', async (t) => {
+  it('the server ends calls that are still running when the shutdown grace period expires', async (t) => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Hold')), data(1, message('')));
@@ -105,7 +105,7 @@ describe('connection lifecycle', () => {
     await client.closed();
   });
 
-  it('refuses new connections during shutdown', async () => {
+  it('the server refuses new connections during shutdown', async () => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     await client.next(FrameType.settings);
@@ -114,7 +114,7 @@ describe('connection lifecycle', () => {
     await late.closed();
   });
 
-  it('notifies handlers when their connection closes', async () => {
+  it('the server notifies handlers when their connection closes', async () => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Hold')), data(1, message('')), headers(3, requestFields('Open')));
@@ -127,7 +127,7 @@ describe('connection lifecycle', () => {
     assert.equal(server.open[0]?.send(Buffer.from('x')), false);
   });
 
-  it('throws if a handler responds to a call twice', async () => {
+  it('responding to the same call twice throws an error', async () => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Hold')), data(1, message('')));
@@ -136,7 +136,7 @@ describe('connection lifecycle', () => {
     assert.throws(() => server.held[0]?.reply(Buffer.from('x')), /has already ended/);
   });
 
-  it('accepts a socket together with bytes that were already read from it', async () => {
+  it('the server can take over a socket from which some bytes have already been read', async () => {
     server = await startEchoServer();
     const grpc = new GrpcServer();
     registerEcho(grpc);
@@ -154,7 +154,7 @@ describe('connection lifecycle', () => {
     await grpc.close(0);
   });
 
-  it('accepts a paused socket', async () => {
+  it('the server accepts a paused socket', async () => {
     server = await startEchoServer();
     const listener = createServer({ pauseOnConnect: true }, (socket: Socket) => server.grpc.accept(socket));
     await listening(listener);
@@ -164,7 +164,7 @@ describe('connection lifecycle', () => {
     listener.close();
   });
 
-  it('gives a client time to read its responses during shutdown', async (t) => {
+  it('the server gives a client time to read its responses during shutdown', async (t) => {
     const clock = new TestClock(t);
     server = await startEchoServer({ lingerMs: 40 });
     client = await RawClient.connect(server.port, [4, 0x7fffffff]);
@@ -185,7 +185,7 @@ describe('connection lifecycle', () => {
     await closed;
   });
 
-  it('batches all responses from one event loop iteration into a single write', async () => {
+  it('the server batches all responses from one event loop iteration into a single write', async () => {
     server = await startEchoServer();
     const grpc = new GrpcServer();
     registerEcho(grpc);
@@ -210,7 +210,7 @@ describe('connection lifecycle', () => {
     await grpc.close(0);
   });
 
-  it('notifies health watchers when the serving status changes', async () => {
+  it('Health.Watch clients are notified when the serving status changes', async () => {
     server = await startEchoServer();
     const grpc = new GrpcServer();
     const health = new HealthService(grpc);

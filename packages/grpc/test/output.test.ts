@@ -21,7 +21,7 @@ class SpoilingPool extends OutputPool {
   }
 }
 
-test('output buffers return to the pool without corrupting the data sent to a slow reader', async (t) => {
+test('reusing output buffers does not corrupt the data sent to a slow reader', async (t) => {
   const server = createServer({ pauseOnConnect: true }).listen(0, '127.0.0.1');
   t.after(() => server.close());
   await once(server, 'listening');

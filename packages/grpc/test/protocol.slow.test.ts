@@ -36,7 +36,7 @@ async function expect(client: RawClient, expected: Expectation): Promise<void> {
   }
 }
 
-describe('the protocol', () => {
+describe('protocol conformance', () => {
   let server: EchoServer;
   before(async () => {
     server = await startEchoServer();
@@ -57,21 +57,21 @@ describe('the protocol', () => {
   describe('header blocks', () => HEADER_CASES.forEach((one) => run(one)));
   describe('gRPC', () => GRPC_CASES.forEach((one) => run(one)));
 
-  it('refuses a connection that does not begin with the HTTP/2 preface', async () => {
+  it('the server refuses a connection that does not begin with the HTTP/2 preface', async () => {
     const client = await RawClient.bare(server.port);
     client.send(Buffer.from('GET / HTTP/1.1\r\nHost: test\r\n\r\n'));
     assert.equal(await client.error(FrameType.goAway), 'protocolError');
     await client.closed();
   });
 
-  it('refuses a connection that does not begin with SETTINGS', async () => {
+  it('the server refuses a connection that does not begin with SETTINGS', async () => {
     const client = await RawClient.bare(server.port);
     client.send(CLIENT_PREFACE, ping());
     assert.equal(await client.error(FrameType.goAway), 'protocolError');
     await client.closed();
   });
 
-  it('accepts input that arrives one byte at a time', async () => {
+  it('the server accepts input that arrives one byte at a time', async () => {
     const client = await RawClient.bare(server.port);
     client.socket.setNoDelay(true);
     for (const byte of Buffer.concat([CLIENT_PREFACE, settings(), headers(1), data(1, message('hi'))])) {
@@ -82,7 +82,7 @@ describe('the protocol', () => {
     client.close();
   });
 
-  it("sends its own SETTINGS before acknowledging the client's", async () => {
+  it("the server sends its SETTINGS frame before it acknowledges the client's settings", async () => {
     const client = await RawClient.connect(server.port, [4, 1000]);
     client.send(ping());
     await client.next(FrameType.ping);

@@ -34,7 +34,7 @@ async function clientOf(t: TestContext, grpc: GrpcServer): Promise<RawClient> {
 }
 
 for (const [name, frames] of Object.entries(BURSTS)) {
-  test(`the server yields to the event loop between ${name} and preserves their order`, async (t) => {
+  test(`the server processes ${name} in order and yields to the event loop between them`, async (t) => {
     const events: unknown[] = [];
     const work = (request: Uint8Array): void => {
       events.push(request.at(-1));
@@ -54,7 +54,7 @@ for (const [name, frames] of Object.entries(BURSTS)) {
   });
 }
 
-test('each connection can process only a few more bytes once the time slice is used up', () => {
+test('the server processes only a few bytes per connection once it is due to yield to the event loop', () => {
   const line = new Turns();
   const [flood, probe] = [{}, {}];
   assert.ok(line.admits(flood, 65_536));
@@ -80,7 +80,7 @@ test('the server yields to the event loop between calls that arrive in one-byte 
   assert.equal(events.join(), 'call,other work,'.repeat(3).slice(0, -1));
 });
 
-test('the server yields to the event loop when a stream of small messages uses up its time slice', async (t) => {
+test('a long stream of small messages does not block the event loop', async (t) => {
   const events: string[] = [];
   const grpc = new GrpcServer({});
   grpc.bidi('/test.Echo/Chat', (call) =>

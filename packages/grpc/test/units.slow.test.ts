@@ -11,7 +11,7 @@ import { GrpcServer } from '../src/index.js';
 import { until } from './support/until.js';
 
 describe('limits', () => {
-  it('rejects invalid limits', () => {
+  it('invalid limit values are rejected', () => {
     assert.throws(() => new GrpcServer({ messageBytesMax: 0 }), RangeError);
     assert.throws(() => new GrpcServer({ callWindowBytes: 2 ** 31 }), RangeError);
     assert.throws(() => new GrpcServer({ connectionWindowBytes: 1000 }), RangeError);
@@ -20,7 +20,7 @@ describe('limits', () => {
 });
 
 describe('grpc-timeout', () => {
-  it('accepts at most eight digits followed by a unit', () => {
+  it('a timeout must consist of at most eight digits and a unit', () => {
     const values = ['1H', '2M', '3S', '4m', '5000u', '6000000n', '99999999m', '0S'];
     assert.deepEqual(values.map(parseTimeoutMs), [3_600_000, 120_000, 3000, 4, 5, 6, 99_999_999, 0]);
     for (const bad of ['', 'S', '1', '-1S', '1.5S', '123456789S', '1s', ' 1S']) {
@@ -30,7 +30,7 @@ describe('grpc-timeout', () => {
 });
 
 describe('metadata', () => {
-  it('exposes text and binary values but hides reserved headers', () => {
+  it('received metadata includes text and binary values but not reserved headers', () => {
     const metadata = new Metadata([
       ':path',
       '/x',
@@ -61,7 +61,7 @@ describe('metadata', () => {
     );
   });
 
-  it('encodes binary values as base64, and rejects invalid metadata', () => {
+  it('outgoing metadata is validated, and binary values are base64-encoded', () => {
     assert.deepEqual(
       toHeaderFields([
         ['a', 'x'],
@@ -85,7 +85,7 @@ describe('metadata', () => {
     }
   });
 
-  it('encodes status messages, and truncates long ones', () => {
+  it('status messages are percent-encoded and limited in length', () => {
     assert.equal(encodeStatusMessage('plain, "quoted" (text)'), 'plain, "quoted" (text)');
     assert.equal(encodeStatusMessage('100 %\né'), '100 %25%0A%C3%A9');
     assert.ok(encodeStatusMessage('x'.repeat(10_000)).length <= 4096);
@@ -93,7 +93,7 @@ describe('metadata', () => {
 });
 
 describe('methods', () => {
-  it('must each have a unique path of the form /service/method', () => {
+  it('each method must have a unique path of the form /service/method', () => {
     const table = new MethodTable();
     table.add('/a.B/C', { kind: 'unary', handler: () => undefined });
     assert.throws(() => table.add('/a.B/C', { kind: 'unary', handler: () => undefined }), TypeError);
@@ -108,7 +108,7 @@ function entry(deadlineMs: number, expire: () => void): DeadlineEntry {
 }
 
 describe('deadlines', () => {
-  it('fire in order, and never fire early or after being removed', async () => {
+  it('deadlines expire in order and never early', async () => {
     const wheel = new DeadlineWheel(() => performance.now());
     const expired: number[] = [];
     let early = 0;
@@ -139,7 +139,7 @@ describe('deadlines', () => {
     assert.equal(wheel.size, 0);
   });
 
-  it('fire even when they are more than one timer wheel rotation in the future', async () => {
+  it('a deadline beyond the range of the timer wheel still expires', async () => {
     let now = 0;
     const wheel = new DeadlineWheel(() => now);
     const expired: number[] = [];
@@ -158,7 +158,7 @@ describe('deadlines', () => {
 });
 
 describe('rate limiters', () => {
-  it('refill over time up to their burst size', () => {
+  it('a token bucket refills over time up to its burst size', () => {
     const budget = new TokenBucket(10, 1000, 0);
     assert.equal(budget.take(0, 10), true);
     assert.equal(budget.take(0, 1), false);
@@ -170,7 +170,7 @@ describe('rate limiters', () => {
     assert.equal(budget.take(1000, 3), true);
   });
 
-  it('reject the third ping that arrives too soon after the previous ping', () => {
+  it('the ping policy tolerates two early pings and rejects the third', () => {
     const rule = new PingPolicy(100);
     assert.deepEqual(
       [0, 10, 20, 30].map((ms) => rule.ping(ms, true)),
