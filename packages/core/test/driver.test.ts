@@ -52,8 +52,8 @@ describe('input batching', () => {
   });
 });
 
-describe('ticks', () => {
-  it('fire only once after a long pause, then resume their schedule', () => {
+describe('tick scheduling', () => {
+  it('only one tick fires after a long pause, and then the normal schedule resumes', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;
     const before = ticksOf(member);
@@ -66,7 +66,7 @@ describe('ticks', () => {
     assert.equal(ticksOf(member) - before, 11);
   });
 
-  it('are batched, but not dropped, while the member is idle', () => {
+  it('an idle member processes ticks in batches without dropping any', () => {
     const cluster = new VirtualCluster(3);
     cluster.run(4 * ELECTION_MS);
     const term = cluster.theLeader.replica?.raft.term;
@@ -87,7 +87,7 @@ describe('ticks', () => {
     assert.equal(cluster.theLeader.replica?.raft.term, term);
   });
 
-  it('are caught up before an idle follower handles an incoming frame', () => {
+  it('an idle follower processes overdue ticks before it handles an incoming message', () => {
     const cluster = new VirtualCluster(3);
     cluster.run(4 * ELECTION_MS);
     const follower = cluster.followers[0] ?? assert.fail();
@@ -111,7 +111,7 @@ describe('ticks', () => {
     assert.ok(Math.max(...lagsMs) - Math.min(...lagsMs) < TICK_MS, `lags: ${lagsMs.join()}`);
   });
 
-  it('do not drift when they are due at fractional milliseconds', () => {
+  it('ticks do not drift when they are due at fractional milliseconds', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;
     const [before, begunMs] = [ticksOf(member), cluster.nowMs];
@@ -148,9 +148,9 @@ function reasonAfter(breakIt: (member: VirtualMember) => void): HaltReason | und
   return reasons[0];
 }
 
-describe('an uncaught error', () => {
+describe('uncaught errors', () => {
   for (const name of ['turn', 'tick', 'frame', 'introduced'] as const) {
-    it(`in ${name}() halts the member`, () => {
+    it(`an error in ${name}() halts the member`, () => {
       const reason = reasonAfter(({ replica, driver }) => {
         Object.assign(replica as object, { [name]: fail });
         if (name === 'introduced') driver?.introduced({ peer: { id: 2, address: 'a:1' }, version: 1, mark: undefined });

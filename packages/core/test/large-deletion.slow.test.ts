@@ -54,8 +54,8 @@ function checkEqual(cluster: VirtualCluster): void {
   for (const { store } of cluster.members) assert.equal(store.stateHash(), hash);
 }
 
-describe('a large deletion', () => {
-  it('does not block small writes, reaches watchers in order and leaves all members consistent', () => {
+describe('large deletions', () => {
+  it('a large deletion does not block small writes', () => {
     const cluster = new VirtualCluster(3);
     const { theLeader: leader, followers } = cluster;
     const [follower, other] = followers as [VirtualMember, VirtualMember];
@@ -91,7 +91,7 @@ describe('a large deletion', () => {
     }
   });
 
-  it('is reflected in a snapshot sent before the deleted keys are cleaned up', () => {
+  it('a snapshot omits deleted keys that have not been cleaned up yet', () => {
     const cluster = new VirtualCluster(3, { limits: { logMemoryStepBytes: 16 } });
     const { theLeader: leader, followers } = cluster;
     const [follower] = followers as [VirtualMember];
@@ -108,7 +108,7 @@ describe('a large deletion', () => {
     assert.equal(follower.store.keyCount, 50);
   });
 
-  it('also works when it is triggered by revoking a lease', () => {
+  it('revoking a lease with many keys deletes all of them', () => {
     const cluster = new VirtualCluster(3);
     const { theLeader: leader } = cluster;
     leader.grant(5n, 60);
@@ -130,7 +130,7 @@ describe('a large deletion', () => {
 const lists = (limit: number): Operation[] => [rangeOf('k', 'l', { limit: 500 }), rangeOf('k', 'l', { limit })];
 const txn = (...success: Operation[]) => ({ kind: 'txn', compares: [], success, failure: [] }) as const;
 
-describe("the heap limit on a command's output", () => {
+describe('memory limit for command results', () => {
   /** A memory quota that is large enough for the stored keys, but limits a command to 1,000 results or events. */
   const SMALL_HEAP = { heapQuotaBytes: 1_000 * RESULT_HEAP_BYTES };
   const put = putOf('a', Buffer.from('x'));
@@ -139,7 +139,7 @@ describe("the heap limit on a command's output", () => {
     ['a deletion that returns the keys', { ...EVERYTHING, returnPrevious: true }, 0],
     ['a transaction with ranges', txn(put, ...lists(501)), KEYS + 1],
   ] as const) {
-    it(`turns an oversized response into an error, although the command is applied: ${what}`, () => {
+    it(`a command whose response is too large is applied but returns an error: ${what}`, () => {
       for (const isForwarded of [false, true]) {
         const cluster = new VirtualCluster(3, SMALL_HEAP);
         fill(cluster.theLeader);
@@ -154,7 +154,7 @@ describe("the heap limit on a command's output", () => {
     });
   }
 
-  it('allows a response that is exactly at the limit', () => {
+  it('a response that is exactly at the limit is allowed', () => {
     const cluster = new VirtualCluster(3, SMALL_HEAP);
     fill(cluster.theLeader);
     for (const member of cluster.members) {
@@ -165,7 +165,7 @@ describe("the heap limit on a command's output", () => {
     }
   });
 
-  it('is not exceeded by a batch of commands, because watch events are delivered during the batch', () => {
+  it('watch events are delivered during a batch of commands to stay within the limit', () => {
     const cluster = new VirtualCluster(1);
     const leader = cluster.theLeader;
     const { store, replica } = leader;
@@ -178,7 +178,7 @@ describe("the heap limit on a command's output", () => {
     assert.deepEqual(storeRevisions, [3, 3, 5, 5]);
   });
 
-  it('cancels only the watchers that would receive too many events', () => {
+  it('only watchers that would receive too many events are cancelled', () => {
     const cluster = new VirtualCluster(3, SMALL_HEAP);
     const leader = cluster.theLeader;
     fill(leader);
@@ -216,9 +216,9 @@ describe("the heap limit on a command's output", () => {
   });
 });
 
-describe('a deletion that returns the previous key-values', () => {
+describe('deletions that return previous values', () => {
   for (const role of ['leader', 'follower'] as const) {
-    it(`streams them from a point-in-time view on the ${role} that received the request`, () => {
+    it(`the ${role} that received the request streams the deleted values`, () => {
       const cluster = new VirtualCluster(3);
       fill(cluster.theLeader);
       const member = role === 'leader' ? cluster.theLeader : (cluster.followers[0] as VirtualMember);

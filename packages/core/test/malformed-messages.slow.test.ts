@@ -92,8 +92,8 @@ function context(bytes: Uint8Array): Uint8Array {
   return encodeConfigChange({ changes: [{ type: 'add-learner', member: 77 }], transition: 'auto', context: bytes });
 }
 
-describe('[N5] a member keeps running', () => {
-  it('when another member forwards malformed requests', () => {
+describe('[N5] malformed messages', () => {
+  it('a member keeps running when another member forwards malformed requests', () => {
     const cluster = new VirtualCluster(3);
     const [from] = cluster.followers as [VirtualMember];
     let requestId = Number.MAX_SAFE_INTEGER - 1_000;
@@ -111,7 +111,7 @@ describe('[N5] a member keeps running', () => {
     assert.equal(other.put('key', 'value').kind, 'put');
   });
 
-  it('when the leader sends a malformed response to a forwarded request', () => {
+  it('a member keeps running when the leader sends a malformed response to a forwarded request', () => {
     for (const [status, reason, body] of REPLIES) {
       for (const kind of ['command', 'admin'] as const) {
         const cluster = new VirtualCluster(3);
@@ -133,7 +133,7 @@ describe('[N5] a member keeps running', () => {
     }
   });
 
-  it('when the leader appends a malformed configuration entry', () => {
+  it('a member keeps running when the leader appends a malformed configuration entry', () => {
     const cases: readonly (readonly ['taken' | 'refused', Uint8Array])[] = [
       ['refused', NOTHING],
       ['refused', GARBAGE],
@@ -169,7 +169,7 @@ describe('[N5] a member keeps running', () => {
     }
   });
 
-  it('when a snapshot is malformed', () => {
+  it('a member keeps running when a snapshot is malformed', () => {
     const cluster = new VirtualCluster(3);
     const [follower] = cluster.followers as [VirtualMember];
     const leader = cluster.theLeader;
@@ -187,7 +187,7 @@ describe('[N5] a member keeps running', () => {
     assertServes(cluster);
   });
 
-  it('when a snapshot has an impossible term or configuration', () => {
+  it('a member keeps running when a snapshot has an impossible term or configuration', () => {
     const cluster = new VirtualCluster(3);
     const [follower] = cluster.followers as [VirtualMember];
     const leader = cluster.theLeader;
@@ -206,7 +206,7 @@ describe('[N5] a member keeps running', () => {
     assertServes(cluster);
   });
 
-  it('when a message has an impossible term', () => {
+  it('a member keeps running when a message has an impossible term', () => {
     const cluster = new VirtualCluster(3);
     const [from] = cluster.followers as [VirtualMember];
     const to = cluster.theLeader;

@@ -55,23 +55,23 @@ function isStopped(voters: readonly number[], reporters: readonly number[], lead
   return isRemovalConfirmed(configOf(voters), new Set(reporters), leaderlessTicks, 10);
 }
 
-describe('a member that was removed', () => {
-  it('stops only once it is no longer the leader', () => {
+describe('removal from the cluster', () => {
+  it('a removed leader does not stop until it has given up leadership', () => {
     const state = stateOf(configOf([2, 3]), [1, 2, 3]);
     assert.equal(reasonToStop(self, state, { ...leading, role: 'follower' }, [])?.code, 'removed');
     assert.equal(reasonToStop(self, state, leading, []), undefined);
   });
 });
 
-describe('a member that its peers reject as removed', () => {
-  it('[M7] keeps running while it can still form a quorum with the voters that accept it', () => {
+describe('removal reported by peers', () => {
+  it('[M7] a member keeps running as long as a quorum of voters still accepts it', () => {
     assert.equal(isStopped([1, 2, 3], []), false);
     assert.equal(isStopped([1, 2, 3], [2]), false);
     assert.equal(isStopped([1, 2, 3, 4, 5], [2, 3]), false);
     assert.equal(isStopped([1, 2, 3], [2], 599), false);
   });
 
-  it('stops when it cannot form a quorum, or has been without a leader for too long', () => {
+  it('a member reported as removed stops if it has no quorum or cannot find a leader', () => {
     assert.equal(isStopped([1, 2, 3], [2, 3]), true);
     assert.equal(isStopped([1, 2], [2]), true);
     assert.equal(isStopped([], [2]), true);
@@ -80,8 +80,8 @@ describe('a member that its peers reject as removed', () => {
   });
 });
 
-describe('the check for a reused member id', () => {
-  it('[M4] stops a member when another data directory has claimed its id', () => {
+describe('member id reuse', () => {
+  it('[M4] a member stops when its id is registered to another data directory', () => {
     assert.equal(reusedIdFailure(self, stateOf(configOf([1])).directory), undefined);
     assert.equal(reusedIdFailure(self, stateOf(configOf([1]), [1], '').directory), undefined);
     assert.equal(reusedIdFailure(self, new MemberList()), undefined);
@@ -90,16 +90,16 @@ describe('the check for a reused member id', () => {
     assert.match(found?.message ?? '', /member 1 has already been bootstrapped/);
   });
 
-  it('is skipped for a member that joined the cluster by itself', () => {
+  it('a member that joined automatically is not checked for id reuse', () => {
     const state = stateOf(configOf([1]), [1], 'another');
     assert.equal(reusedIdFailure({ memberId: 1, directoryOfGivenId: undefined }, state.directory), undefined);
   });
 });
 
-describe('a member that is alone in its cluster', () => {
+describe('single-member cluster', () => {
   const alone = stateOf(configOf([1]));
 
-  it('[M6] stops when an unknown member with the same cluster id connects', () => {
+  it('[M6] the member stops when an unknown member with the same cluster id connects', () => {
     const found = reasonToStop(self, alone, leading, [2]);
     assert.equal(found?.code, 'data-folder');
     assert.match(found?.message ?? '', /member 2 belongs to this cluster and is unknown to member 1/);
@@ -107,7 +107,7 @@ describe('a member that is alone in its cluster', () => {
     assert.equal(reasonToStop(self, withLearner, leading, [2, 3])?.code, 'data-folder');
   });
 
-  it('keeps running when an unknown member connects after --force-new-cluster was used', () => {
+  it('the member keeps running when an unknown member connects after --force-new-cluster was used', () => {
     const severed = stateOf(configOf([1]), [1, 2]);
     const change = { changes: [], transition: 'auto', context: FORCED_REMOVAL_CONTEXT } as const;
     severed.directory.applyConfigChange(change, severed.config);
@@ -117,13 +117,13 @@ describe('a member that is alone in its cluster', () => {
     assert.equal(isUnknownPeer(3, 1, kept), true);
   });
 
-  it('keeps running when known or removed members connect', () => {
+  it('the member keeps running when known or removed members connect', () => {
     assert.equal(reasonToStop(self, alone, leading, []), undefined);
     assert.equal(reasonToStop(self, stateOf(configOf([1], [2]), [1, 2]), leading, [2]), undefined);
     assert.equal(reasonToStop(self, stateOf(configOf([1]), [1, 2]), leading, [2]), undefined);
   });
 
-  it('[M6] ignores Raft messages from an unknown member, even right after startup', () => {
+  it('[M6] the member ignores Raft messages from an unknown member, even right after startup', () => {
     const cluster = new VirtualCluster(1);
     const [member] = cluster.members as [VirtualMember];
     member.kill();
@@ -153,7 +153,7 @@ describe('a member that is alone in its cluster', () => {
     );
   });
 
-  it('applies all pending configuration changes before it treats a peer as unknown', () => {
+  it('the member applies all pending configuration changes before it treats a peer as unknown', () => {
     assert.equal(reasonToStop(self, alone, { ...leading, role: 'candidate' }, [2]), undefined);
     assert.equal(reasonToStop(self, alone, { ...leading, term: 4 }, [2]), undefined);
     assert.equal(reasonToStop(self, alone, { ...leading, core: { pendingConfigIndex: 10 } }, [2]), undefined);

@@ -37,8 +37,8 @@ function disarm(member: VirtualMember): void {
   }
 }
 
-describe('the quota', () => {
-  it('rejects puts and keeps the NOSPACE alarm raised until space is freed', () => {
+describe('storage quota', () => {
+  it('puts are rejected and the NOSPACE alarm stays active until space is freed', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     const [follower] = cluster.followers as [VirtualMember];
@@ -63,7 +63,7 @@ describe('the quota', () => {
     assert.equal(follower.put('a', 'b').kind, 'put');
   });
 
-  it('raises a manually cleared alarm again when the next put does not fit', () => {
+  it('a manually cleared alarm is raised again when the next put exceeds the quota', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES });
     const { theLeader: member } = cluster;
     fill(member);
@@ -75,7 +75,7 @@ describe('the quota', () => {
     cluster.until(() => alarms(member).length === 1);
   });
 
-  it('clears its alarm once space is freed, even after a leader change', () => {
+  it('the alarm is cleared once space is freed, even after a leader change', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     fill(leader);
@@ -90,7 +90,7 @@ describe('the quota', () => {
     assert.equal(next.put('a', 'b').kind, 'put');
   });
 
-  it('does not clear an alarm that an operator raised while there was room', () => {
+  it('an alarm that an operator raises while there is free space is not cleared automatically', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES });
     const { theLeader: member } = cluster;
     cluster.run(100);
@@ -133,7 +133,7 @@ function watchAll(member: VirtualMember, startRevision: number): Collector {
 }
 
 describe('automatic compaction', () => {
-  it('honours the retention period on all members', () => {
+  it('compaction honours the retention period on all members', () => {
     const cluster = new VirtualCluster(3, { historyMode: 'periodic', historyRetentionMs: 3_000 });
     const leader = cluster.theLeader;
     for (let n = 0; n < 50; n++) {
@@ -147,7 +147,7 @@ describe('automatic compaction', () => {
     for (const { store } of cluster.members) assert.equal(store.compactRevision, revision);
   });
 
-  it('continues after a leader change', () => {
+  it('compaction continues after a leader change', () => {
     const cluster = new VirtualCluster(3, { historyMode: 'periodic', historyRetentionMs: 3_000 });
     cluster.theLeader.put('a', '1');
     const revision = cluster.theLeader.put('a', '2').kind === 'put' ? cluster.theLeader.store.revision : 0;
@@ -157,7 +157,7 @@ describe('automatic compaction', () => {
     assert.ok(tookMs < 4_000, `took ${tookMs} ms`);
   });
 
-  it('waits for a watcher that is catching up on another member', () => {
+  it('compaction waits for a watcher that is catching up on another member', () => {
     const cluster = new VirtualCluster(3, { historyMode: 'periodic', historyRetentionMs: 10_000 });
     const leader = cluster.theLeader;
     history(leader, 200);
@@ -187,8 +187,8 @@ describe('automatic compaction', () => {
   });
 });
 
-describe('a watch', () => {
-  it('[W1] continues across a snapshot install without gaps or duplicates', () => {
+describe('watches', () => {
+  it('[W1] a watch continues across a snapshot install without gaps or duplicates', () => {
     const cluster = new VirtualCluster(3, { limits: { logMemoryStepBytes: 512 } });
     const [follower] = cluster.followers as [VirtualMember];
     cluster.theLeader.put('before', 'x');
@@ -216,7 +216,7 @@ describe('a watch', () => {
     );
   });
 
-  it('misses no events when its client pauses and the history moderately exceeds its size limit', () => {
+  it('a paused watch misses no events while the history is only moderately over its size limit', () => {
     const cluster = new VirtualCluster(3, { historyMode: 'off', historyBytesMax: 200_000 });
     for (const member of [cluster.theLeader, cluster.followers[0] as VirtualMember]) {
       const sink = watchAll(member, 0);
@@ -239,7 +239,7 @@ describe('a watch', () => {
     }
   });
 
-  it('is cancelled with a compaction error before its unread events fill the quota', () => {
+  it('a watch is cancelled with a compaction error before its unread events fill the quota', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES, historyBytesMax: QUOTA_BYTES / 4 });
     const leader = cluster.theLeader;
     const sink = watchAll(leader, 0);

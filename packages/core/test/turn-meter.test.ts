@@ -21,8 +21,8 @@ class Setting {
   }
 }
 
-describe('turn meter', () => {
-  test('measures every turn, but does not report fast turns as slow', () => {
+describe('event loop turn metrics', () => {
+  test('fast turns are measured but not reported as slow', () => {
     const setting = new Setting();
     setting.turn(0.25);
     setting.turn(SLOW_TURN_MS);
@@ -31,7 +31,7 @@ describe('turn meter', () => {
     assert.equal(setting.meter.slowTotal, 0);
   });
 
-  test('reports a slow turn with counters that exclude the work of earlier turns', () => {
+  test('the report for a slow turn counts only the work done in that turn', () => {
     const setting = new Setting();
     setting.turn(1, (meter) => {
       meter.entriesAppended += 99;
@@ -65,7 +65,7 @@ describe('turn meter', () => {
     ]);
   });
 
-  test('reports low load after several consecutive turns with only one entry or read each', () => {
+  test('the load is reported as low after several turns with little work', () => {
     const setting = new Setting();
     const { meter } = setting;
     const turns = (count: number, entries: number): void => {

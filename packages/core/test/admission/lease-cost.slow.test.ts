@@ -20,9 +20,9 @@ function grant(lease: LeaseId): Command['operation'] {
 
 const leased = (key: string): PutOperation => putOf(key, Buffer.alloc(1), { lease: 1n });
 
-describe('the leases of keys with a TTL', () => {
+describe('leases of keys with a TTL', () => {
   for (const count of [10, 1_500]) {
-    it(`are removed on all members after a range delete of ${count} keys`, () => {
+    it(`deleting a range of ${count} keys removes their leases on all members`, () => {
       const cluster = new VirtualCluster(3);
       const leader = cluster.theLeader;
       leader.grant(1n, 1_000);
@@ -44,7 +44,7 @@ describe('the leases of keys with a TTL', () => {
     });
   }
 
-  it('are cleaned up even while other leases keep expiring', () => {
+  it('unused leases are cleaned up even while other leases keep expiring', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     cluster.network.setLatency(5, 5);
@@ -61,7 +61,7 @@ describe('the leases of keys with a TTL', () => {
     assert.equal(leader.store.leaseCount, leader.store.keyCount);
   });
 
-  it('do not keep the store full after their keys are deleted', () => {
+  it('the leases of deleted keys do not keep the store full', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: 100_000 });
     const member = cluster.theLeader;
     const kinds = timed(900).map((put) => member.ask(put).kind);
@@ -72,7 +72,7 @@ describe('the leases of keys with a TTL', () => {
     assert.equal(member.put('a', 'b').kind, 'put');
   });
 
-  it('can expire during an unfinished range delete, from cluster version 4 on', () => {
+  it('from cluster version 4 on, a lease can expire while a range delete is in progress', () => {
     const leases = timed(3_000).map(({ lease }) => lease);
     for (const [version, left] of [
       [3, 3_000],
@@ -90,7 +90,7 @@ describe('the leases of keys with a TTL', () => {
   });
 });
 
-it("a lease's permission check skips keys that were deleted but are still attached to the lease", () => {
+it('the permission check for a lease skips its deleted keys', () => {
   const store = new Store(platform);
   apply(store, grant(1n));
   const puts = [...timed(3_000).map(({ key }) => key), 'x'].map((key) => putOf(key, Buffer.alloc(1), { lease: 1n }));
@@ -133,8 +133,8 @@ const grants = (from: number, count: number) => Array.from({ length: count }, (_
 const REFUSED =
   'this user has 5 leases and the limit is 5: revoke unused leases, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)';
 
-describe('leases owned by a user', () => {
-  it('cannot exceed the per-user limit, even with concurrent grants or a new leader', () => {
+describe('per-user leases', () => {
+  it('a user cannot exceed the lease limit, even with concurrent grants or after a leader change', () => {
     const cluster = guarded();
     assert.deepEqual(as(cluster, 'anna', grants(1, 8)), [...Array(5).fill('lease'), ...Array(3).fill(REFUSED)]);
     cluster.theLeader.kill();
@@ -143,7 +143,7 @@ describe('leases owned by a user', () => {
     assert.deepEqual(as(cluster, 'anna', grants(20, 2)), ['lease', REFUSED]);
   });
 
-  it('do not delay other writes when a user near the lease limit sends a flood of grants', () => {
+  it('a flood of lease grants from one user does not delay other writes', () => {
     const cluster = guarded();
     as(cluster, 'ben', grants(1, 4));
     const { replica, store } = cluster.theLeader;
@@ -162,7 +162,7 @@ describe('leases owned by a user', () => {
     assert.deepEqual(outcomes, ['put', ...Array(5).fill('lease')]);
   });
 
-  it("add the cost of checking their keys' permissions to the state machine's work counter", () => {
+  it("checking the permissions on a lease's keys counts towards the cost of a command", () => {
     const cluster = guarded();
     const change = { kind: 'auth', change: 'grant-permission', role: 'writer', type: 'write' } as const;
     as(cluster, 'root', [{ ...change, key: 'x', rangeEnd: 'y' }]);
@@ -180,7 +180,7 @@ describe('leases owned by a user', () => {
     assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['lease']);
   });
 
-  it("have their keys' permissions checked once per transaction, not once per put", () => {
+  it("the permissions on a lease's keys are checked only once per transaction", () => {
     const puts = timed(1_000).map(({ key }) => leased(key));
     // The first permission covers the lease's span, so its first key decides. With the second, the keys of one block
     // need a check.
@@ -200,7 +200,7 @@ describe('leases owned by a user', () => {
     }
   });
 
-  it('are limited separately for each user, with an exemption for root and for keys with a TTL', () => {
+  it('the lease limit applies to each user separately, and root is exempt', () => {
     const cluster = guarded();
     as(cluster, 'anna', grants(1, 5));
     assert.deepEqual(as(cluster, 'ben', grants(10, 5)), Array(5).fill('lease'));
@@ -208,7 +208,7 @@ describe('leases owned by a user', () => {
     assert.deepEqual(as(cluster, 'anna', timed(9)), Array(9).fill('put'));
   });
 
-  it('keep their owner after a renewal and after loading a snapshot', () => {
+  it('a lease keeps its owner when it is renewed or loaded from a snapshot', () => {
     const cluster = guarded();
     as(cluster, 'anna', [...grants(1, 3), ...timed(2), { kind: 'lease-renew', lease: 1n, timeMs: 0 }]);
     const { store } = cluster.theLeader;
@@ -219,7 +219,7 @@ describe('leases owned by a user', () => {
     }
   });
 
-  it('have a default limit that scales with the storage quota or heap quota, whichever is smaller', () => {
+  it('the default lease limit scales with the smaller of the storage quota and the heap quota', () => {
     const quotas = [
       { quotaBytes: 2048 * MiB },
       { quotaBytes: -1 },
@@ -233,8 +233,8 @@ describe('leases owned by a user', () => {
 const record = (id: number, bytes: number, options: Partial<PutOperation> = { lease: 1n }): PutOperation =>
   putOf(`quorate/once/k#${id}`, Buffer.alloc(bytes), options);
 
-describe('the records written by once()', () => {
-  it('require a short-lived lease owned by the user who writes them', () => {
+describe('once() records', () => {
+  it('a record must have a short-lived lease that belongs to the writer', () => {
     const cluster = guarded();
     as(cluster, 'anna', [grant(1n), { kind: 'lease-grant', lease: 2n, ttlSeconds: 100_000, timeMs: 0 }]);
     as(cluster, 'ben', [grant(3n)]);
@@ -251,7 +251,7 @@ describe('the records written by once()', () => {
     assert.match(outcomes.join(), /are reserved for "once" records/);
   });
 
-  it('cannot exceed the per-user size limit, even with concurrent writes or a new leader', () => {
+  it("a user's records cannot exceed the size limit, even with concurrent writes", () => {
     const cluster = guarded({ quotaBytes: 2 * MiB });
     as(cluster, 'anna', [grant(1n)]);
     const outcomes = as(
@@ -267,7 +267,7 @@ describe('the records written by once()', () => {
     assert.deepEqual(as(cluster, 'anna', [record(99, 1, { lease: 2n })]), ['put']);
   });
 
-  it("are counted correctly in the user's usage after overwrites and deletions", () => {
+  it("a user's storage usage stays correct when records are overwritten or deleted", () => {
     const cluster = guarded();
     as(cluster, 'anna', [grant(1n), grant(2n)]);
     as(cluster, 'anna', [record(1, 500), record(2, 900), record(3, 5), record(4, 700)]);

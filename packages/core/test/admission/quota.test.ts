@@ -36,8 +36,8 @@ function verdict(options: QuotaOptions, store: Store): QuotaVerdict {
   return new Quota(options, store).check(store, costOfPut(1), new Cost());
 }
 
-describe('the quota', () => {
-  it('counts keys, but not values, towards the JavaScript heap limit', () => {
+describe('storage quota', () => {
+  it('keys count towards the JavaScript heap limit, but values do not', () => {
     const options = { quotaBytes: GiB, heapQuotaBytes: 500 * KiB };
     assert.equal(verdict(options, filled(400, true)), 'fits');
     assert.equal(verdict(options, filled(500, true)), 'full');
@@ -45,7 +45,7 @@ describe('the quota', () => {
     assert.equal(verdict({ ...options, quotaBytes: -1 }, filled(500, true)), 'fits');
   });
 
-  it('accepts `useReserve` writes during the NOSPACE alarm until the reserved space is used up', () => {
+  it('during a NOSPACE alarm, writes with `useReserve` succeed until the reserved space runs out', () => {
     const store = filled(1_000, false);
     const quota = new Quota({ quotaBytes: store.bytes }, store);
     store.apply({ operation: { kind: 'alarm', action: 'activate', member: 1, alarm: 'no-space' }, limits: undefined });
@@ -71,14 +71,14 @@ describe('the quota', () => {
     assert.deepEqual(seen, ['txn', 'txn', 'txn low', 'txn low', 'refused low']);
   });
 
-  it('rejects an oversized `useReserve` write without reporting the reserved space as low', () => {
+  it('rejecting an oversized write does not cause the reserved space to be reported as low', () => {
     const store = filled(1_000, false);
     const quota = new Quota({ quotaBytes: 8_192 * KiB }, store);
     const huge = { bytes: 16_384 * KiB, heapBytes: 0, workBytes: 0, usesReserve: true };
     assert.deepEqual([quota.check(store, huge, new Cost()), quota.isReserveLow(store)], ['refused', false]);
   });
 
-  it('grows up to `quotaGrownBytes` when the existing store is already too large', () => {
+  it('the quota grows up to `quotaGrownBytes` when the existing store is already too large', () => {
     const store = filled(1_000, false);
     const grown = (quotaGrownBytes: number): number =>
       new Quota({ quotaBytes: 100 * KiB, quotaGrownBytes }, store).bytesMax;
@@ -91,12 +91,12 @@ describe('the quota', () => {
     assert.equal(verdict(heap, filled(500, true)), 'full');
   });
 
-  it('does not raise the heap limit when the store is only slightly over that limit', () => {
+  it('the heap quota does not grow for a store that exceeds it only slightly', () => {
     const options = { quotaBytes: GiB, heapQuotaBytes: 500 * KiB, heapQuotaGrownBytes: MiB };
     assert.equal(verdict(options, filled(500, true)), 'full');
   });
 
-  it('clears an alarm raised by one large write once there is room for that write', () => {
+  it('an alarm caused by a large write is cleared once that write would fit', () => {
     const store = filled(870, false);
     const options = { quotaBytes: Math.round(store.bytes / 0.87) };
     const quota = new Quota(options, store);
@@ -112,7 +112,7 @@ describe('the quota', () => {
     assert.deepEqual(quota.review(store, false), alarm);
   });
 
-  it('raises the NOSPACE alarm before the client sees the first rejected write', () => {
+  it('the NOSPACE alarm is raised before a client sees the first rejected write', () => {
     for (const isLeader of [true, false]) {
       const cluster = new VirtualCluster(3, { quotaBytes: 100_000 });
       const { id } = cluster.theLeader;
@@ -129,8 +129,8 @@ function unset(totalBytes: number): QuotaOptions {
   return quotaOptions(0, { totalBytes, heapBytes: 4 * GiB });
 }
 
-describe('the default quota', () => {
-  it('is 2 GiB on large machines and scales down on machines with less memory', () => {
+describe('default quota', () => {
+  it('the default is 2 GiB, or less on machines with little memory', () => {
     assert.equal(unset(64 * GiB).quotaBytes, 2 * GiB);
     assert.equal(unset(512 * MiB).quotaBytes, 128 * MiB);
     assert.equal(unset(64 * MiB).quotaBytes, 32 * MiB);
@@ -140,7 +140,7 @@ describe('the default quota', () => {
     }
   });
 
-  it('does not override an explicitly configured quota', () => {
+  it('an explicitly configured quota overrides the default', () => {
     const memory: MachineMemory = { totalBytes: GiB, heapBytes: 464 * MiB };
     assert.deepEqual(quotaOptions(5 * GiB, memory), {
       quotaBytes: 5 * GiB,
@@ -149,7 +149,7 @@ describe('the default quota', () => {
     });
   });
 
-  it('limits history to a quarter of the quota, and to 64 MiB at most', () => {
+  it('history is limited to a quarter of the quota or 64 MiB, whichever is smaller', () => {
     assert.equal(historyBytesWithin(2 * GiB), 64 * MiB);
     assert.equal(historyBytesWithin(-1), 64 * MiB);
     assert.equal(historyBytesWithin(160 * MiB), 40 * MiB);

@@ -25,7 +25,7 @@ function fill(store: Store, name: string, kind: 'slots' | 'tokens', author: Auth
   }
 }
 
-test('window rate limiters can fill the heap to 50% of its limit, and token buckets to 55%', () => {
+test('window-based rate limiters may use 50% of the heap limit, and token buckets may use 55%', () => {
   for (const length of [10, 900]) {
     const store = newStore();
     fill(store, 'x'.repeat(length), 'slots');

@@ -62,7 +62,7 @@ function takeToken(ttlMs: number): PutOperation {
   return putOf('quorate/limits/a/bucket', new Uint8Array(0), { lease: BigInt(ttlMs), update });
 }
 
-test('concurrent rate-limit checks with different periods use separate keys on all members', () => {
+test('rate limiters with the same name but different periods are stored under separate keys', () => {
   const cluster = new VirtualCluster(3);
   cluster.run(2_000);
   const [follower] = cluster.followers;

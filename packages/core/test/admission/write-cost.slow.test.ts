@@ -55,7 +55,7 @@ describe('concurrent writes under a quota', () => {
   };
 
   for (const [name, write] of Object.entries(SMALL)) {
-    it(`are rejected once the quota is reached: ${name}`, () => {
+    it(`writes are rejected once the quota is reached: ${name}`, () => {
       const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
       const [follower] = cluster.followers as [VirtualMember];
       follower.ask(putOf('key', DOCUMENT));
@@ -65,19 +65,19 @@ describe('concurrent writes under a quota', () => {
     });
   }
 
-  it('stay within the quota when they copy a value whose put is not applied yet', () => {
+  it('the quota is enforced when writes copy a value that has not been applied yet', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     burst(cluster, cluster.theLeader, [putOf('key', DOCUMENT), ...times(100, KEEP)]);
     assertFull(cluster);
   });
 
-  it('stay within the quota when they all append to the same key', () => {
+  it('the quota is enforced when all writes append to the same key', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     burst(cluster, cluster.theLeader, times(300, computed('append', 'x'.repeat(200))));
     assertFull(cluster);
   });
 
-  it('stay within the quota when a new leader inherits unapplied entries', () => {
+  it('the quota is enforced when a new leader inherits unapplied entries', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const former = cluster.theLeader;
     const { followers } = cluster;
@@ -95,7 +95,7 @@ describe('concurrent writes under a quota', () => {
     assertFull(cluster);
   });
 
-  it('raise no alarm when they are large transactions whose conditions fail', () => {
+  it('large transactions raise no alarm if their conditions fail', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     const lost = txn([putOf('key', DOCUMENT)], [], 1);
@@ -105,7 +105,7 @@ describe('concurrent writes under a quota', () => {
     assert.deepEqual([leader.store.alarms(), leader.store.keyCount], [[], 0]);
   });
 
-  it('are not delayed by a pending large write to another key', () => {
+  it('a pending large write does not delay writes to other keys', () => {
     for (const large of [putOf('other', Buffer.alloc(MiB)), txn([putOf('other', Buffer.alloc(MiB))])]) {
       const member = new VirtualCluster(1, { quotaBytes: 16 * MiB }).theLeader;
       const { raft } = member.replica ?? assert.fail();
@@ -115,13 +115,13 @@ describe('concurrent writes under a quota', () => {
     }
   });
 
-  it('are rejected as busy once the queued writes reach the uncommitted log limit', () => {
+  it('writes fail with a busy error when too much data is waiting to be committed', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES, limits: { uncommittedBytesMax: 2_000_000 } });
     const outcomes = burst(cluster, cluster.theLeader, times(100, txn([putOf('key', DOCUMENT)], [], 1)));
     assert.deepEqual(outcomes, [...Array(19 + 40).fill('txn'), ...Array(41).fill('busy')]);
   });
 
-  it('still succeed after one transaction is rejected for needing more than the free space', () => {
+  it('a transaction that exceeds the free space does not cause other writes to fail', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: 16 * MiB });
     const member = cluster.theLeader;
     const keys = Array.from({ length: 9 }, (_, n) => `k${n}`);
@@ -131,7 +131,7 @@ describe('concurrent writes under a quota', () => {
     assert.deepEqual(member.store.alarms(), []);
   });
 
-  it('do not delay a lease renewal', () => {
+  it('queued writes do not delay a lease renewal', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     leader.grant(1n, 10);
@@ -140,7 +140,7 @@ describe('concurrent writes under a quota', () => {
     assert.equal(writes.at(-1)?.result, undefined);
   });
 
-  it('do not block later operations that free space in a full store', () => {
+  it('queued writes do not block operations that free space in a full store', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;
     leader.grant(1n, 100);
@@ -191,12 +191,12 @@ describe('small but expensive requests', () => {
   }
 
   for (const [name, write] of Object.entries(COSTLY)) {
-    it(`are applied in batches of only one or two: ${name}`, () => {
+    it(`at most two requests are applied per batch: ${name}`, () => {
       const perTurn = name.startsWith('merges') ? 1 : 2;
       assert.deepEqual(turnsOf(filled(32 * MiB), times(10, write)), Array(10 / perTurn).fill(perTurn));
     });
 
-    it(`trigger snapshots only while they keep arriving: ${name}`, () => {
+    it(`a burst of requests triggers a snapshot, but a later ordinary put does not: ${name}`, () => {
       const cluster = filled(MiB);
       const { snapshots } = cluster.theLeader.replica ?? assert.fail();
       burst(cluster, cluster.theLeader, times(25, write));
@@ -209,7 +209,7 @@ describe('small but expensive requests', () => {
     });
   }
 
-  it('are applied in batches of two: range deletes', () => {
+  it('large range deletes are applied two at a time', () => {
     const cluster = filled(32 * MiB);
     const prefixes = ['a', 'b', 'c', 'd'];
     for (const prefix of prefixes) cluster.theLeader.ask(txn(many.map((put) => ({ ...put, key: prefix + put.key }))));
@@ -217,7 +217,7 @@ describe('small but expensive requests', () => {
     assert.deepEqual(turnsOf(cluster, writes), [2, 2]);
   });
 
-  it('are queued while the log has too much pending work, even without a quota', () => {
+  it('new requests wait while too much work is pending, even if no quota is set', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;
     const { raft } = member.replica ?? assert.fail();
@@ -228,7 +228,7 @@ describe('small but expensive requests', () => {
     cluster.until(() => answers.every(({ result }) => result?.ok));
   });
 
-  it('are replayed at startup in batches, so that memory use stays low', () => {
+  it('requests are replayed in batches at startup to keep memory use low', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;
     member.ask(putOf('key', DOCUMENT));

@@ -43,7 +43,7 @@ it('[M9] a member that has belonged to a cluster never bootstraps a new one', ()
   assert.equal(mayBootstrap({ kind: 'join-only' }, false).kind, 'refuse');
 });
 
-describe('a member that bootstraps alone', () => {
+describe('single-member bootstrap', () => {
   const cases: readonly (readonly [readonly ProbeResult['kind'][], 'immediately' | 'after a timeout' | 'never'])[] = [
     [[], 'immediately'],
     [['self'], 'immediately'],
@@ -56,7 +56,7 @@ describe('a member that bootstraps alone', () => {
     [['self', 'member', 'empty'], 'never'],
   ];
   for (const [kinds, expected] of cases) {
-    it(`uses the probe results [${kinds.join(', ')}] to decide when to start: ${expected}`, () => {
+    it(`the start time is "${expected}" when probing the peers returns [${kinds.join(', ')}]`, () => {
       const findings = kinds.map((kind) => ({ kind }));
       const [early, late] = [false, true].map((isLastCall) =>
         mayBootstrap({ kind: 'alone', findings, isLastCall }, false),
@@ -68,43 +68,43 @@ describe('a member that bootstraps alone', () => {
   }
 });
 
-describe('members that bootstrap together', () => {
-  it('wait until each has reported an empty data directory', () => {
+describe('multi-member bootstrap', () => {
+  it('the bootstrap waits until every member has reported an empty data directory', () => {
     assert.equal(founders(one, [itself, absent, absent]), undefined);
     assert.equal(founders(one, [itself, empty(two), silent]), undefined);
     assert.deepEqual(founders(one, [itself, empty(two), empty(three)]), [one, two, three]);
   });
 
-  it('still count a peer that has stopped responding, unless that peer has joined a cluster', () => {
+  it('a peer that reported an empty data directory is still included after it stops responding', () => {
     const first = [itself, empty(two), absent];
     assert.deepEqual(founders(one, first, [itself, absent, empty(three)]), [one, two, three]);
     assert.equal(founders(one, first, [itself, member, empty(three)]), undefined);
     assert.equal(founders(one, first, [itself, member, absent], [itself, absent, empty(three)]), undefined);
   });
 
-  it('may omit their own address from the join list', () => {
+  it('a member may omit its own address from the join list', () => {
     assert.deepEqual(founders(three, [empty(one), empty(two)]), [three, one, two]);
   });
 
-  it('are the members listed first in the join addresses', () => {
+  it('only the first members in the join list take part in the bootstrap', () => {
     assert.equal(founders(four, [empty(one), empty(two), empty(three), itself]), undefined);
     assert.equal(founders(four, [empty(one), empty(two), empty(three)]), undefined);
     assert.deepEqual(founders(one, [itself, empty(two), empty(three), empty(four)]), [one, two, three]);
   });
 
-  it('[M9] wait when a member of an existing cluster responds at any join address', () => {
+  it('[M9] no cluster is bootstrapped while a member of an existing cluster responds at a join address', () => {
     const all = [itself, empty(two), empty(three)];
     assert.equal(founders(one, [...all, member]), undefined);
     for (const last of [absent, silent, itself]) assert.deepEqual(founders(one, [...all, last]), [one, two, three]);
   });
 
-  it('adopt the member list of a peer that bootstrapped first, unless they have lost their data', () => {
+  it('a member adopts the member list of a peer that bootstrapped first', () => {
     const quicker: ProbeResult = { kind: 'member', founders: [one, two, three] };
     assert.deepEqual(founders(three, [quicker, absent, itself]), [one, two, three]);
     assert.equal(founders({ ...three, instance: 'another' }, [quicker, empty(two), itself]), undefined);
   });
 
-  it('derive the same token from the same data directories, in any order', () => {
+  it('the bootstrap token depends on the data directory ids but not on their order', () => {
     const token = bootstrapToken([one, two, three]);
     assert.equal(token, 'quorate directory of one directory of three directory of two');
     assert.equal(bootstrapToken([three, one, two]), token);

@@ -37,7 +37,7 @@ async function reportsOf(dir: string, sliceMs: number): Promise<readonly Readonl
   return reports;
 }
 
-test('only a slow startup reports its progress in loading the snapshot and the log', async (t) => {
+test('startup progress is reported only when loading the snapshot and the log is slow', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-progress-'));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   for (const snapshotLogBytesMin of [4e6, 1e9]) {

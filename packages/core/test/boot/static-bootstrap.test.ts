@@ -37,41 +37,41 @@ function known(id: number, isStarted: boolean): KnownMember {
   return { id, name: `node${id}`, peerUrls: [`http://host${id}:1`], isStarted };
 }
 
-describe('a member that bootstraps from a static member list', () => {
-  it('starts as soon as all listed members have responded', () => {
+describe('bootstrap from a static member list', () => {
+  it('a member starts as soon as all listed members have responded', () => {
     assert.equal(decideBootstrap(plan, [founder(2), founder(3)], false).kind, 'go');
     assert.equal(decideBootstrap(plan, [member(2), founder(3)], false).kind, 'go');
     assert.equal(decideBootstrap({ ...plan, size: 1 }, [], false).kind, 'go');
   });
 
-  it('starts with a majority of the members after it times out waiting for the rest', () => {
+  it('a member starts after a timeout if a majority of the listed members has responded', () => {
     assert.equal(decideBootstrap(plan, [founder(2)], false).kind, 'wait');
     assert.equal(decideBootstrap(plan, [founder(2)], true).kind, 'go');
     assert.equal(decideBootstrap({ ...plan, size: 4 }, [founder(2)], true).kind, 'wait');
   });
 
-  it('keeps waiting as long as no other member responds', () => {
+  it('a member keeps waiting as long as no other member responds', () => {
     const verdict = decideBootstrap(plan, [], true);
     assert.deepEqual(verdict, { kind: 'wait', reason: 'only 1 of 3 members are up, and a quorum requires 2' });
   });
 
-  it('can start for the first time after the other members have formed the cluster', () => {
+  it('a member can start for the first time after the other members have formed the cluster', () => {
     assert.equal(decideBootstrap(plan, [member(2, [2, 3]), member(3, [2, 3])], false).kind, 'go');
   });
 
-  it('[M4] is rejected when a peer reports that the same member id has already been started', () => {
+  it('[M4] a member refuses to start if a peer reports that its id has been used before', () => {
     const verdict = decideBootstrap(plan, [member(2), member(3, [1])], true);
     assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /member 1 has already been bootstrapped/);
   });
 
-  it('is rejected if it was removed or if its peers belong to another cluster', () => {
+  it('a member refuses to start if it was removed or if its peers belong to another cluster', () => {
     const removed = decideBootstrap(plan, [member(2, [], { isRemoved: true, members: [known(2, true)] })], true);
     assert.match(removed.kind === 'refuse' ? removed.reason : removed.kind, /permanently removed/);
     const foreign = decideBootstrap(plan, [member(2, [], { clusterId: 78 })], true);
     assert.match(foreign.kind === 'refuse' ? foreign.reason : foreign.kind, /cluster ID mismatch/);
   });
 
-  it('does not count duplicate responses, or responses from peers with a different cluster id', () => {
+  it('duplicate responses and responses from another cluster are not counted', () => {
     for (const view of [founder(2, 78), founder(2, 0), founder(1)]) {
       assert.equal(decideBootstrap(plan, [view], true).kind, 'wait');
     }
@@ -79,22 +79,22 @@ describe('a member that bootstraps from a static member list', () => {
   });
 });
 
-describe('a member that was added to an existing cluster', () => {
+describe('joining an existing cluster', () => {
   const listed = [1, 2, 3].map((id) => [`http://host${id}:1`]);
   const joining = { peerUrls: ['http://host1:1'], listed };
 
-  it('looks up its member id by its peer URLs', () => {
+  it('a new member looks up its member id by its peer URLs', () => {
     const verdict = decideJoin(joining, [member(2, [2, 3]), member(3, [2, 3])], false);
     assert.deepEqual(verdict.kind === 'go' && [verdict.value.clusterId, verdict.value.memberId], [CLUSTER, 1]);
   });
 
-  it('joins after a timeout when some members do not respond', () => {
+  it('a new member joins after a timeout when some members do not respond', () => {
     assert.equal(decideJoin(joining, [], true).kind, 'wait');
     assert.equal(decideJoin(joining, [member(2, [2, 3])], false).kind, 'wait');
     assert.equal(decideJoin(joining, [member(2, [2, 3])], true).kind, 'go');
   });
 
-  it("joins only if it appears in at least one peer's member list", () => {
+  it("a new member joins only if it appears in at least one peer's member list", () => {
     const behind = member(2, [2, 3], { members: [known(2, true), known(3, true)] });
     assert.equal(decideJoin(joining, [behind, member(3, [2, 3])], false).kind, 'go');
     assert.equal(decideJoin(joining, [behind], false).kind, 'wait');
@@ -102,12 +102,12 @@ describe('a member that was added to an existing cluster', () => {
     assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /error validating peerURLs: no member/);
   });
 
-  it('[M4] is refused if it has run before', () => {
+  it('[M4] a member that has run before cannot join as a new member', () => {
     const verdict = decideJoin(joining, [member(2, [1, 2, 3])], true);
     assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /already been bootstrapped/);
   });
 
-  it("is refused when its configured member list differs from the cluster's", () => {
+  it("a member cannot join if its configured member list differs from the cluster's", () => {
     const short = decideJoin({ ...joining, listed: listed.slice(0, 2) }, [member(2)], true);
     assert.match(short.kind === 'refuse' ? short.reason : short.kind, /member count is unequal/);
     const other = decideJoin({ ...joining, listed: [...listed.slice(0, 2), ['http://x:1']] }, [member(2)], true);
@@ -115,7 +115,7 @@ describe('a member that was added to an existing cluster', () => {
   });
 });
 
-describe('a list of bootstrap members', () => {
+describe('bootstrap timeout', () => {
   const members = [1, 2, 3].map((id) => ({ id, name: `node${id}`, peerUrls: [`http://host${id}:1`] }));
   const identity = { clusterId: 0, memberId: 0, name: 'node1', instance: 'x' };
 
@@ -142,20 +142,20 @@ describe('a list of bootstrap members', () => {
     return undefined;
   }
 
-  it('is abandoned after 10 s without a response, unless it comes from the configuration', () => {
+  it('a member waits 10 s for discovered peers, but indefinitely for configured peers', () => {
     assert.equal(waitAlone(true), 10);
     assert.equal(waitAlone(false), undefined);
   });
 });
 
-describe('the bootstrap log entries', () => {
+describe('bootstrap log entries', () => {
   const members = [
     { id: 9, name: 'b', peerUrls: ['http://b:2380'] },
     { id: 4, name: 'a', peerUrls: ['http://a:2380', 'http://a:7001'] },
   ];
   const batch = staticBootstrapBatch(members);
 
-  it('are identical regardless of the order of the member list', () => {
+  it('the entries are identical regardless of the order of the member list', () => {
     assert.deepEqual(staticBootstrapBatch(members.toReversed()), batch);
     assert.deepEqual(batch.hardState, { term: 1, vote: 0, commit: 2 });
     let config = EMPTY_CONFIG;
@@ -163,7 +163,7 @@ describe('the bootstrap log entries', () => {
     assert.deepEqual(config.voters, [4, 9]);
   });
 
-  it('[M5] never change between releases', () => {
+  it('[M5] the entries never change between releases', () => {
     const texts = batch.entries.map(({ data }) => Buffer.from(decodeConfigChange(data).context).toString());
     assert.deepEqual(texts, [
       '[{"id":4,"name":"a","peerAddress":"a:2380","clientAddress":"","instance":"","promoteWhenCaughtUp":false,' +
@@ -204,7 +204,7 @@ describe('forcing a single-member cluster', () => {
     ['a voter in a cluster with learners', config([1, 2], [3, 4])],
     ['a voter in a joint configuration', config([1, 2, 4], [], [1, 2, 3])],
   ] as const) {
-    it(`appends configuration changes that make ${what} the only member`, () => {
+    it(`configuration changes are appended to make ${what} the only member`, () => {
       const entries = [7, 8].map((index) => ({ index, term: 4, type: 'normal' as const, data: new Uint8Array(1) }));
       const made = planSoleMember(
         {
@@ -227,7 +227,7 @@ describe('forcing a single-member cluster', () => {
     });
   }
 
-  it('changes nothing for a sole member, and is rejected for a non-member', () => {
+  it('the operation is a no-op for the only member and fails for a non-member', () => {
     assert.equal(planSoleMember(quiet([1]), 1, START).kind, 'done');
     assert.equal(planSoleMember(quiet([2, 3]), 1, START).kind, 'stranger');
     assert.equal(planSoleMember(quiet([]), 1, START).kind, 'stranger');

@@ -13,7 +13,7 @@ import { ask, attempt, check, clusterOf, flip, latest, lead, pair, restart } fro
 /** Settings with which hashing takes several ticks. */
 const SLOW = { limits: { snapshotSliceBytes: 2 } };
 
-test('a consistency check requested by a follower passes and releases all its store views', () => {
+test('a consistency check requested by a follower passes and releases its resources', () => {
   const cluster = clusterOf(3);
   const status = check(cluster, pair(cluster)[0]);
   assert.deepEqual([status.result, status.revision, status.equalDateMs], ['equal', 2, status.dateMs]);
@@ -122,7 +122,7 @@ test('when two of five members diverge, the second halts only after the first is
   assert.equal(cluster.halts[1], `${second.id} corrupt`);
 });
 
-test('a second diverged member keeps running while the replacement for the first is catching up', () => {
+test('a diverged member does not halt while another diverged member is still being replaced', () => {
   const cluster = clusterOf(5);
   const [first, second] = pair(cluster);
   const leader = cluster.theLeader.replica ?? assert.fail('the leader is up');
@@ -265,7 +265,7 @@ test('checks are rejected below cluster version 6 and start automatically after 
   cluster.until(() => latest(cluster)?.result === 'equal', 65_000);
 });
 
-test('checkAtStart requests a check at startup', () => {
+test('the `checkAtStart` option triggers a consistency check at startup', () => {
   const cluster = clusterOf(3);
   const [member] = pair(cluster);
   member.settings = { ...member.settings, checkAtStart: true };
@@ -288,7 +288,7 @@ function hashOf(directory: MemberList): number | undefined {
   return hash.hash;
 }
 
-test('the hash covers the member list, except for fields that older releases recorded differently', () => {
+test('the state hash includes the member list, except for fields that vary between releases', () => {
   const expected = hashOf(MemberList.of([MEMBER]));
   assert.notEqual(hashOf(MemberList.of([{ ...MEMBER, peerAddress: 'a:3' }])), expected);
   const reordered = Object.fromEntries(Object.entries(MEMBER).toReversed()) as RecordedMember;
@@ -297,7 +297,7 @@ test('the hash covers the member list, except for fields that older releases rec
   assert.equal(hashOf(directory), expected);
 });
 
-test('forcing a new cluster from a diverged member clears its diverged status', () => {
+test('a diverged member is no longer marked as diverged after it forces a new cluster', () => {
   const check = { result: 'different', index: 5, revision: 2, dateMs: 0, members: [], clusterVersion: 6 } as const;
   const config = { ...new StateMachine(nodePlatform).config, voters: [3] };
   const { differing, stopped } = restrictToConfig({ ...check, differing: [3], stopped: 3 }, config, (id) => id === 3);

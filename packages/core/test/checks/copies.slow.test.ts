@@ -151,7 +151,7 @@ test("a lagging follower gets its snapshot even when the other follower's log wr
   assert.equal(leader.put('key', 'more').kind, 'put');
 });
 
-test("a snapshot receiver's hash counts as an independent vote again after a consistency check passes", () => {
+test('a member that received a snapshot counts towards the majority again once a check has passed', () => {
   const cluster = shortLogged(3);
   const [copy, other] = pair(cluster);
   outrun(cluster, copy);
@@ -178,7 +178,7 @@ test('a member repaired by a restart is not outvoted by members that copied its 
   assert.equal(storedAt(source), 'value');
 });
 
-test('a member that diverges after a passed check is stopped, even if all others copied its snapshot', () => {
+test('a member that diverges is stopped even if it once supplied the snapshots for all other members', () => {
   const cluster = allCopied();
   const source = cluster.theLeader;
   flip(source, 2);
@@ -217,7 +217,7 @@ test('a stalled snapshot transfer to one follower does not delay the snapshot fo
   assert.ok(waitedMs < 2 * ELECTION_MS, `${waitedMs} ms`);
 });
 
-test('a lagging member gets its snapshot even if it stalls during every consistency check', () => {
+test('a lagging member that stalls during every consistency check still receives a snapshot', () => {
   const cluster = shortLogged(3, { limits: { logMemoryStepBytes: 64, snapshotSliceBytes: 2 } });
   const leader = cluster.theLeader;
   const [lagging] = pair(cluster);
@@ -233,7 +233,7 @@ test('a lagging member gets its snapshot even if it stalls during every consiste
   assert.equal(copies(lagging, leader), 1);
 });
 
-test('the alarm stays on if members agree only because snapshots overwrote the differing state', () => {
+test('the CORRUPT alarm stays active if members agree only because they copied the same snapshot', () => {
   const cluster = shortLogged(3);
   const bad = cluster.theLeader;
   const [first, second] = pair(cluster);
@@ -321,7 +321,7 @@ const DAMAGES: Readonly<Record<string, (leader: VirtualMember) => void>> = {
 };
 
 for (const [what, damage] of Object.entries(DAMAGES)) {
-  test(`[V7] a member saves a copy of its own state when ${what} differs in the leader's snapshot`, () => {
+  test(`[V7] a member saves a copy of its state when it disagrees with the leader's snapshot about ${what}`, () => {
     const { cluster, last } = lastWitness(damage);
     startAll(cluster);
     assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');
@@ -331,7 +331,7 @@ for (const [what, damage] of Object.entries(DAMAGES)) {
   });
 }
 
-test('[V7] a member does not save its old state if the snapshot differs only by later writes', () => {
+test("[V7] a member saves no copy of its state when the leader's snapshot is merely newer", () => {
   for (const isCompacted of [false, true]) {
     const { cluster, last } = lastWitness(() => {});
     const leader = cluster.theLeader;
@@ -343,7 +343,7 @@ test('[V7] a member does not save its old state if the snapshot differs only by 
   }
 });
 
-test('[V7] a member with no disk space to save its conflicting state halts without losing data', () => {
+test('[V7] a member halts without losing data if it has no disk space to save a copy of its state', () => {
   const { cluster, last } = lastWitness((leader) => flip(leader));
   cluster.theLeader.ask({ kind: 'compact', revision: cluster.theLeader.store.revision });
   const { disk } = last;

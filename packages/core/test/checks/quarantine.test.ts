@@ -89,7 +89,7 @@ test('a pending write fails with an unknown outcome when the member is quarantin
   assert.equal(result?.ok === false && result.outcome, 'unknown', inspect(result, { depth: 4 }));
 });
 
-test('a quarantined member still forwards check and alarm requests, even after a restart', () => {
+test('a quarantined member still forwards consistency check requests and alarm requests', () => {
   const cluster = clusterOf(3);
   const [bad] = pair(cluster);
   convict(cluster, bad);
@@ -114,7 +114,7 @@ test('a quarantined member does not take over leadership, even if the leader off
 });
 
 for (const position of [0, 1]) {
-  test(`the healthy follower wins the election over quarantined follower ${position}`, () => {
+  test(`the healthy follower wins the election when follower ${position} is quarantined`, () => {
     const cluster = clusterOf(3);
     const bad = pair(cluster)[position] as VirtualMember;
     convict(cluster, bad);
@@ -124,7 +124,7 @@ for (const position of [0, 1]) {
   });
 }
 
-test('a quarantined member lets a healthy member catch up and take over when the leader dies', () => {
+test('when the leader dies, a healthy member catches up from a quarantined member and is elected', () => {
   const cluster = clusterOf(3);
   const leader = cluster.theLeader;
   const [bad, sound] = pair(cluster);

@@ -28,7 +28,7 @@ function weighing(historyBytes: number): HistoryView {
 }
 
 describe('size-based history compaction', () => {
-  it('drops about half of the history once the history exceeds its size limit', () => {
+  it('about half of the history is dropped when the size limit is exceeded', () => {
     const history = keeper({ historyBytesMax: 800 });
     let compacted: number | undefined;
     let revision = 1;
@@ -41,7 +41,7 @@ describe('size-based history compaction', () => {
     assert.ok(compacted !== undefined && compacted > 200 && compacted < 600, `compacts at ${compacted}`);
   });
 
-  it('never compacts the same revision twice', () => {
+  it('the same revision is never compacted twice', () => {
     const view = viewOf(5, 5, 100);
     const history = keeper({ historyBytesMax: 10 });
     history.sample(view, 0);
@@ -52,7 +52,7 @@ describe('size-based history compaction', () => {
     ['is catching up', needing(3)],
     ['waits for its client', pausedAt(3)],
   ] as const) {
-    it(`keeps revisions for a watch that ${who}, until the history is far over its size limit`, () => {
+    it(`revisions are kept beyond the size limit for a watch that ${who}`, () => {
       const history = keeper({ historyBytesMax: 10 });
       let compactRevision = 0;
       for (let revision = 1; revision <= 40; revision++) {
@@ -71,7 +71,7 @@ describe('size-based history compaction', () => {
     ['is not read', () => 3],
     ['is read at a tenth of the rate of writes', (revision: number) => Math.ceil(revision / 10)],
   ] as const) {
-    it(`keeps the history well within the quota despite a watch that ${who}`, () => {
+    it(`the history stays well within the quota despite a watch that ${who}`, () => {
       const history = keeper({ historyBytesMax: 250 });
       let compactRevision = 0;
       let peakBytes = 0;
@@ -88,14 +88,14 @@ describe('size-based history compaction', () => {
     });
   }
 
-  it('runs again when the store is full, even though the history has not grown', () => {
+  it('compaction runs again when the store is full, even though the history has not grown', () => {
     const history = keeper({ historyBytesMax: 250 });
     assert.equal(history.revisionToCompact(weighing(1_000), 0, pausedAt(3), 1_000), 3);
     assert.equal(history.revisionToCompact(viewOf(1_000, 3, 998), 0, pausedAt(3), 1_000), undefined);
     assert.equal(history.revisionToCompact({ ...viewOf(1_000, 3, 998), isSwept: true }, 0, pausedAt(3), 1_000), 1_000);
   });
 
-  it("waits for the previous compaction's memory to be freed before it runs again", () => {
+  it('a compaction does not start until the previous compaction has freed its memory', () => {
     const history = keeper({ historyBytesMax: 800 });
     history.sample(weighing(801), 0);
     assert.equal(history.revisionToCompact(weighing(801), 0, NOBODY), 1_000);
@@ -105,7 +105,7 @@ describe('size-based history compaction', () => {
 });
 
 describe('time-based history compaction', () => {
-  it('keeps a superseded revision for the retention period and compacts it soon after', () => {
+  it('an old revision is compacted soon after the retention period ends', () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
     let compactRevision = 0;
     for (let nowMs = 0; nowMs <= 5_000; nowMs += 10) {
@@ -121,7 +121,7 @@ describe('time-based history compaction', () => {
     assert.ok(compactRevision >= 38, `is at ${compactRevision} in the end`);
   });
 
-  it('runs even after writes have stopped', () => {
+  it('compaction runs even after writes have stopped', () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
     const view = viewOf(9, 0, 0);
     for (let nowMs = 0; nowMs < 1_000; nowMs += 10) {
@@ -132,7 +132,7 @@ describe('time-based history compaction', () => {
     assert.equal(history.revisionToCompact(view, 1_000, NOBODY), 9);
   });
 
-  it("waits for a watch that is catching up, unless the watch's client has stopped reading", () => {
+  it('compaction waits for a lagging watch as long as the client keeps reading', () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
     const view = viewOf(9, 0, 0);
     history.sample(view, 0);
@@ -143,7 +143,7 @@ describe('time-based history compaction', () => {
 });
 
 describe('count-based history compaction', () => {
-  it('keeps the configured number of revisions, and up to a tenth more', () => {
+  it('keeps at most 10% more revisions than configured, and never fewer', () => {
     const history = keeper({ historyMode: 'revision', historyRetentionRevisions: 100 });
     const at = (revision: number, compactRevision: number): number | undefined =>
       history.revisionToCompact(viewOf(revision, compactRevision, 0), 0, NOBODY);

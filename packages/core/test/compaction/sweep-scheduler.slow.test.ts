@@ -28,7 +28,7 @@ function stalledList({ store }: VirtualMember): RangeWalk {
   return walk;
 }
 
-test('a slow snapshot does not fill the quota', () => {
+test('a slow snapshot does not cause the store to exceed its quota', () => {
   const cluster = new VirtualCluster(1, QUOTA);
   overwrite(cluster);
   const { store } = cluster.theLeader;
@@ -83,7 +83,7 @@ test('compacted versions are freed fast enough to keep up with heavy writes', ()
   }
 });
 
-test('a full store frees compacted versions immediately instead of on the next tick', () => {
+test('the memory of compacted revisions is freed immediately when the store is full', () => {
   const cluster = new VirtualCluster(1, { quotaBytes: 2048 * KiB });
   const leader = cluster.theLeader;
   for (let batch = 0; batch < 200; batch++) {
@@ -128,7 +128,7 @@ for (const [limit, keyBytes, options] of [
   ['quota', 400, QUOTA],
   ['heap quota', 10, { ...QUOTA, heapQuotaBytes: 30 * KiB }],
 ] as const) {
-  test(`deleting all keys at once clears the alarm of a store whose keys fill the ${limit}`, () => {
+  test(`deleting all keys clears the alarm after the ${limit} was reached`, () => {
     const cluster = new VirtualCluster(3, options);
     const leader = cluster.theLeader;
     fillWithKeys(leader, keyBytes);
@@ -142,7 +142,7 @@ for (const [limit, keyBytes, options] of [
   });
 }
 
-test('the revision does not advance on its own when the store is full of live keys', () => {
+test('background cleanup creates no new revisions when the store is full of live keys', () => {
   const cluster = new VirtualCluster(1, QUOTA);
   const leader = cluster.theLeader;
   fillWithKeys(leader, 400);
@@ -153,7 +153,7 @@ test('the revision does not advance on its own when the store is full of live ke
   assert.deepEqual([leader.store.revision, leader.store.alarms().length], [revision, 1]);
 });
 
-test('an unread watch on short-lived keys does not fill the heap quota', () => {
+test('a watch whose client never reads does not exhaust the heap quota', () => {
   const cluster = new VirtualCluster(1, {
     quotaBytes: 1024 * KiB,
     historyBytesMax: 40 * KiB,

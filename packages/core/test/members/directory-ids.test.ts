@@ -88,7 +88,7 @@ class Node {
 const common = (id: number): Node => new Node(id, 'joined').publish(1, 2, 3);
 const differ = (one: Node, other: Node): boolean => isOtherHistory(one.judge.marks, other.judge.marks);
 
-it('data directory ids take effect as soon as they are in the log', () => {
+it('a data directory id in the log is used for fork detection before it is committed', () => {
   const knowing = (instance: string, published: string): Node =>
     new Node(2, instance).append(encodePublication({ id: 1, instance: published }));
   const first = new Node(1, 'restored-00000001');
@@ -99,7 +99,7 @@ it('data directory ids take effect as soon as they are in the log', () => {
   assert.equal(differ(new Node(1, '00000001'), knowing('joined', '00000002')), true);
 });
 
-it('[M9] members from two separate bootstraps are told apart by a single uncommitted entry', () => {
+it('[M9] one uncommitted entry is enough to distinguish two separately bootstrapped clusters', () => {
   const old = new Node(4, 'joined').append(new Node(1, '00000001').elected({ 3: 3 }));
   const again = new Node(5, 'joined').append(new Node(2, '00000002').elected({ 3: 0x33 }));
   assert.equal(differ(old, again), true);
@@ -122,7 +122,7 @@ it('[M9] the data directory ids of the initial voters are remembered after those
   }
 });
 
-it('[M9] conflicting member lists count as a cluster fork, but an outdated list does not', () => {
+it('[M9] an outdated member list is not mistaken for a cluster fork', () => {
   const forced = common(1).setVoters(1).setVoters(1, 5).publish(5);
   const rest = common(4).setVoters(1, 2, 3, 4).publish(4);
   assert.equal(differ(forced, rest), false);
@@ -155,7 +155,7 @@ it('[M9] a fork is detected even if the logs do not record their initial voters'
   assert.equal(old.judge.isForked(again.judge.marks), true);
 });
 
-it('[M9] a snapshot is detected as conflicting when the log has entries from a different bootstrap', () => {
+it('[M9] a snapshot conflicts with a log from a separately bootstrapped cluster', () => {
   const entry = new Node(1, '00000001').elected({ 3: 3 });
   const { state } = new Node(1, '00000011').apply(new Node(1, '00000011').elected({ 3: 0x33 }));
   const member = new Node(2, '00000002');

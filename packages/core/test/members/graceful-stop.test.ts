@@ -16,8 +16,8 @@ function highestTerm(cluster: VirtualCluster): number {
   return Math.max(...cluster.members.map(({ replica }) => replica?.raft.term ?? 0));
 }
 
-describe('a graceful stop', () => {
-  it('transfers leadership to another member immediately', () => {
+describe('graceful shutdown', () => {
+  it('a stopping leader transfers leadership to another member immediately', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     const departure = depart(leader);
@@ -27,7 +27,7 @@ describe('a graceful stop', () => {
     assert.equal(leader.replica?.raft.role, 'follower');
   });
 
-  it('transfers leadership no matter how recently the leader was elected', () => {
+  it('a stopping leader transfers leadership even if it was only just elected', () => {
     for (const ledMs of [0, 3, 20, 10 * ELECTION_MS]) {
       const cluster = new VirtualCluster(3);
       const [member] = cluster.followers as [VirtualMember];
@@ -40,7 +40,7 @@ describe('a graceful stop', () => {
     }
   });
 
-  it('does not pass leadership around in a circle when all members stop in turn', () => {
+  it('leadership is not passed around in a circle when all members stop in turn', () => {
     for (const pauseMs of [0, 5, 20, 40, 150]) {
       const cluster = new VirtualCluster(3);
       const before = highestTerm(cluster);
@@ -56,7 +56,7 @@ describe('a graceful stop', () => {
     }
   });
 
-  it('waits for a stalled follower, so that a write sent through that follower succeeds', () => {
+  it("a stopping leader waits for a stalled follower, so that the follower's pending write succeeds", () => {
     const cluster = new VirtualCluster(3);
     const [leader, stalled] = [cluster.theLeader, cluster.followers[0] as VirtualMember];
     stalled.pause();
@@ -72,7 +72,7 @@ describe('a graceful stop', () => {
     assert.equal(write.result?.ok, true);
   });
 
-  it('keeps the stopping member from starting an election', () => {
+  it('a stopping member does not start an election', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     depart(leader);
@@ -82,7 +82,7 @@ describe('a graceful stop', () => {
     assert.equal(leader.replica?.raft.role, 'follower');
   });
 
-  it('does not wait for a dead voter', () => {
+  it('shutdown does not wait for a dead voter', () => {
     const cluster = new VirtualCluster(3);
     cluster.followers[0]?.kill();
     cluster.theLeader.put('a', 'b');
@@ -90,7 +90,7 @@ describe('a graceful stop', () => {
     assert.ok(cluster.until(() => departure.isOver) < 3 * HEARTBEAT_MS);
   });
 
-  it('offers leadership to a second follower when the first does not take over', () => {
+  it('the leader tries a second follower if the first does not take over leadership', () => {
     const cluster = new VirtualCluster(3);
     const [leaving, staying] = cluster.followers as [VirtualMember, VirtualMember];
     const leader = cluster.theLeader;
@@ -105,7 +105,7 @@ describe('a graceful stop', () => {
     cluster.until(() => cluster.leader === staying);
   });
 
-  it('fails a pending read promptly if there has been no leader since startup', () => {
+  it('a pending read fails promptly if the stopping member has never had a leader', () => {
     const cluster = new VirtualCluster(3);
     const member = cluster.theLeader;
     for (const each of cluster.members) each.kill();
@@ -119,7 +119,7 @@ describe('a graceful stop', () => {
     assert.deepEqual(outcomes, ['no-leader']);
   });
 
-  it('completes on a leader whose followers are all down', () => {
+  it('a leader can stop even if all its followers are down', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     for (const follower of cluster.followers) follower.kill();

@@ -137,7 +137,7 @@ describe('planAdd', () => {
     assert.equal(plan.kind === 'refused' && plan.failure.code, 'configuration-refused');
   });
 
-  it('refuses the address of another member', () => {
+  it('refuses an address that another member already uses', () => {
     const plan = planAdd(cluster(), request({ peerAddress: 'host3:1' }), NEW_ID);
     assert.equal(plan.kind === 'refused' && plan.failure.code, 'member-exists');
   });
@@ -219,7 +219,7 @@ describe('planAddByUrls', () => {
     });
   });
 
-  it('refuses the URL of another member', () => {
+  it('refuses a URL that another member already uses', () => {
     assert.equal(admit(cluster(), ['http://new:1', 'http://host3:1']), 'member-exists');
   });
 
@@ -280,7 +280,7 @@ describe('planUpdate', () => {
 });
 
 describe('the member list', () => {
-  it('derives URLs from addresses for members of earlier releases', () => {
+  it('derives URLs from the addresses of members that were added by earlier releases', () => {
     assert.deepEqual(cluster().directory.get(2)?.peerUrls, ['http://host2:1']);
     assert.deepEqual(cluster().directory.get(2)?.clientUrls, []);
     assert.deepEqual(MemberList.decode(cluster().directory.encode()).list(), cluster().directory.list());
@@ -378,7 +378,7 @@ describe('planRemove', () => {
     );
   });
 
-  it('[M3] refuses if the remaining members would lack a quorum, even right after a disconnect', () => {
+  it('[M3] refuses a removal that would leave the cluster without a quorum', () => {
     for (const down of [{ active: [1, 2] }, { unreachable: [3] }]) {
       assert.equal(remove(cluster(down), 2), 'configuration-refused');
       assert.equal(remove(cluster(down), 2, true), 'unhealthy');

@@ -35,8 +35,8 @@ function startedIn(directory: MemberList, heardOf: readonly number[]): readonly 
   return members.filter(({ isStarted }) => isStarted).map(({ id }) => id);
 }
 
-describe('a member counts as started', () => {
-  it('when the member list has its client URLs', () => {
+describe('detecting started members', () => {
+  it('a member counts as started when the member list has its client URLs', () => {
     const directory = directoryOf(1, 2, 3);
     assert.deepEqual(startedIn(directory, []), []);
     directory.applyPublication({ id: 2, instance: 'folder' });
@@ -44,7 +44,7 @@ describe('a member counts as started', () => {
     assert.deepEqual(startedIn(directory, []), [2, 3]);
   });
 
-  it('when a message from it has been received', () => {
+  it('a member counts as started when a message from it has been received', () => {
     assert.deepEqual(startedIn(directoryOf(1, 2, 3), [3]), [3]);
   });
 });
@@ -52,11 +52,11 @@ describe('a member counts as started', () => {
 describe('[M4] evidence that a member has started', () => {
   const command = Uint8Array.of(1, 2, 3);
 
-  it('includes a vote cast for that member', () => {
+  it('a member counts as started once it has received a vote', () => {
     assert.deepEqual(startedMembersIn(traced(2, 0, [])), [2]);
   });
 
-  it('includes a log entry in which the member published its addresses, even if not yet applied', () => {
+  it('a member counts as started once it has published its addresses in the log', () => {
     const published = encodePublication({ id: 2, instance: 'folder' });
     const addressed = encodePublication({ id: 3, clientUrls: ['http://host:3'] });
     assert.deepEqual(startedMembersIn(traced(0, 1, [command, published, new Uint8Array(0), addressed])), [0, 2, 3]);
@@ -67,7 +67,7 @@ describe('[M4] evidence that a member has started', () => {
     );
   });
 
-  it("does not include an operator's update of the member's peer URLs", () => {
+  it('a member does not count as started just because an operator updated its peer URLs', () => {
     const moved = encodePublication({ id: 2, peerUrls: ['http://host:9'] });
     assert.deepEqual(startedMembersIn(traced(0, 0, [moved])), [0]);
     assert.deepEqual(startedMembersIn(traced(0, 0, [Uint8Array.of(0xfe)], 'config')), [0]);

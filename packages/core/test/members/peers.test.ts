@@ -32,10 +32,10 @@ function directoryAt(place: string): MemberList {
   return MemberList.of(members);
 }
 
-describe('a member that has announced its address', () => {
+describe('addresses announced by members', () => {
   const here = { id: 2, address: 'here:2' };
 
-  it('is dialled at that address, even if the log still has an older address', () => {
+  it('an announced address takes precedence over an older address in the log', () => {
     const { peers, dialled } = peersOf(directoryAt('first'));
     peers.introduced({ peer: here, version: 1, mark: undefined });
     peers.update(directoryAt('second'), config, 0);
@@ -43,7 +43,7 @@ describe('a member that has announced its address', () => {
   });
 
   for (const order of ['before', 'after']) {
-    it(`can return to its old address when the announcement arrived ${order} the matching log entry`, () => {
+    it(`a member can move back to its old address (first move announced ${order} it was logged)`, () => {
       const { peers, dialled } = peersOf(directoryAt('first'));
       if (order === 'after') peers.update(directoryAt('here'), config, 0);
       peers.introduced({ peer: here, version: 1, mark: undefined });
@@ -55,7 +55,7 @@ describe('a member that has announced its address', () => {
     });
   }
 
-  it('is dialled at the new address after an address change', () => {
+  it('a later address change in the log overrides an announced address', () => {
     const { peers, dialled } = peersOf(directoryAt('here'));
     peers.introduced({ peer: here, version: 1, mark: undefined });
     peers.update(directoryAt('there'), config, 0);
@@ -63,8 +63,8 @@ describe('a member that has announced its address', () => {
   });
 });
 
-describe('a member whose address was reported by a peer', () => {
-  it('is dialled at the reported address unless it is already connected', () => {
+describe('addresses reported by peers', () => {
+  it('a disconnected member is dialled at the address that a peer reports for it', () => {
     const directory = directoryAt('host');
     const { peers, dialled } = peersOf(directory);
     peers.introduced({ peer: { id: 2, address: 'host:2' }, version: 1, mark: undefined });
@@ -81,7 +81,7 @@ describe('a member whose address was reported by a peer', () => {
     ]);
   });
 
-  it('is dialled by a new member whose log contains no members yet', () => {
+  it('a new member dials reported addresses while its own member list is still empty', () => {
     const { peers, dialled } = peersOf(new MemberList());
     const said = [1, 2].map((id) => ({ id, address: `host:${id}` }));
     assert.deepEqual(

@@ -66,7 +66,7 @@ function assertStays(cluster: VirtualCluster, leader: VirtualMember, forMs: numb
 }
 
 describe('election priorities', () => {
-  it('move leadership directly to the highest-priority member once that member is stable', () => {
+  it('leadership moves directly to the highest-priority member once that member is stable', () => {
     for (const priorities of [
       [1, 50, 100],
       [100, 150, 200],
@@ -80,7 +80,7 @@ describe('election priorities', () => {
     }
   });
 
-  it('do not move leadership between members of equal priority', () => {
+  it('leadership does not move between members of equal priority', () => {
     const { cluster, a } = trio([200, 200, 1]);
     assertStays(cluster, a, 2 * STEADY_MS);
   });
@@ -96,14 +96,14 @@ describe('election priorities', () => {
     },
   };
   for (const [trouble, begin] of Object.entries(troubles)) {
-    it(`do not move leadership to a member that ${trouble}`, () => {
+    it(`leadership does not move to a member that ${trouble}`, () => {
       const parts = trio([100, 100, 200]);
       begin(parts);
       assertStays(parts.cluster, parts.a, 2 * STEADY_MS);
     });
   }
 
-  it('double the delay before each leadership transfer to a member that keeps crashing as leader', () => {
+  it('leadership transfers back off exponentially when the preferred member keeps crashing', () => {
     const { cluster, c } = trio([100, 100, 200]);
     const waits: number[] = [];
     for (let crashes = 0; crashes < 4; crashes += 1) {
@@ -117,7 +117,7 @@ describe('election priorities', () => {
     assert.deepEqual(waits, [1, 2, 4, 8]);
   });
 
-  it("cause only one leadership transfer attempt when the preferred member's disk hangs", () => {
+  it("only one leadership transfer is attempted when the preferred member's disk hangs", () => {
     const { cluster, a, c } = trio([100, 100, 200]);
     c.disk.hang();
     cluster.until(() => a.replica?.raft.transferee === c.id);
@@ -125,7 +125,7 @@ describe('election priorities', () => {
     assertStays(cluster, a, 3 * STEADY_MS);
   });
 
-  it('keep a low-priority member from winning an election when another member can win', () => {
+  it('a low-priority member is not elected when another member can win', () => {
     for (let seed = 1; seed <= 4; seed += 1) {
       const { cluster, a, b, c } = seed % 2 === 0 ? trio([100, 1, 100], {}, seed) : trio([100, 100, 1], {}, seed);
       a.kill();
@@ -133,7 +133,7 @@ describe('election priorities', () => {
     }
   });
 
-  it('let a low-priority member lead temporarily if it alone has the newest writes', () => {
+  it('a low-priority member leads temporarily if no other member has the newest writes', () => {
     const { cluster, a, b, c } = trio([100, 100, 1]);
     cluster.network.cut(a.id, b.id);
     a.put('newest', 'write');
@@ -142,7 +142,7 @@ describe('election priorities', () => {
     cluster.until(() => leads(b), 2 * STEADY_MS);
   });
 
-  it('choose the successor of a leader that stops or is asked to step down', () => {
+  it('a leader that steps down chooses its successor by priority', () => {
     for (const priorities of [
       [100, 1, 100],
       [200, 100, 150],
@@ -156,7 +156,7 @@ describe('election priorities', () => {
     }
   });
 
-  it('respect a manual leadership transfer for ten minutes', () => {
+  it('a manual leadership transfer overrides priorities for ten minutes', () => {
     const { cluster, a, b } = trio([200, 100, 100]);
     move(cluster, b.id);
     cluster.run(595_000);
@@ -164,7 +164,7 @@ describe('election priorities', () => {
     cluster.until(() => leads(a), 2 * STEADY_MS);
   });
 
-  it('take effect only from cluster version 6', () => {
+  it('priorities are ignored below cluster version 6', () => {
     const old = { versions: { lowest: 1, highest: 5 } };
     const { cluster, a, b, c } = trio([1, 100, 200], old);
     for (const member of [b, c]) upgrade(member);

@@ -19,15 +19,15 @@ const self = { memberId: 2, name: 'b', peerAddress: 'peer:1', clientAddress: 'cl
 const publish = (publisher: PublisherOptions, ...members: ListedMember[]): ReturnType<typeof publicationOf> =>
   publicationOf(publisher, MemberList.of(members));
 
-describe('a member that joined the cluster by itself', () => {
-  it('publishes its peer and client addresses when they change', () => {
+describe('address publishing after an automatic join', () => {
+  it('a member publishes its peer and client addresses when they change', () => {
     assert.equal(publish(self, known), undefined);
     const moved = publish({ ...self, peerAddress: 'peer:2' }, known);
     assert.equal(moved?.peerAddress, 'peer:2');
     assert.equal(publish({ ...self, clientUrls: ['http://x:1'] }, known)?.clientUrls?.[0], 'http://x:1');
   });
 
-  it('publishes an https URL when peer TLS is on, unless another member has that URL', () => {
+  it('with peer TLS, a member publishes an https URL unless that URL is already taken', () => {
     const secure = { ...self, isPeerSecure: true };
     const peerUrls = ['https://peer:1'];
     assert.deepEqual(publish(secure, known), { id: 2, peerUrls });
@@ -40,10 +40,10 @@ describe('a member that joined the cluster by itself', () => {
   });
 });
 
-describe('a member that was added before its data directory existed', () => {
+describe('address publishing after a manual add', () => {
   const given = { ...self, directoryOfGivenId: 'folder' };
 
-  it('publishes its data directory id without changing its registered peer addresses', () => {
+  it('a member publishes its data directory id without changing its registered peer addresses', () => {
     const said = publish(given, { ...known, name: '', instance: '', clientAddress: '', clientUrls: [] });
     assert.deepEqual(said, {
       id: 2,

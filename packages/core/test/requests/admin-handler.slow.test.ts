@@ -42,8 +42,8 @@ function askAll(leader: VirtualMember, follower: VirtualMember): { answer?: stri
 
 const answersOf = (asked: readonly { answer?: string }[]): (string | undefined)[] => asked.map(({ answer }) => answer);
 
-describe('a membership request', () => {
-  it('fails when the leader loses its quorum and no new leader is elected', () => {
+describe('membership requests', () => {
+  it('a pending request fails when the leader loses its quorum and no new leader is elected', () => {
     const { cluster, leader, follower } = setUp();
     const asked = askAll(leader, follower);
     cluster.until(() => leader.replica?.raft.leader === 0);
@@ -57,7 +57,7 @@ describe('a membership request', () => {
     ]);
   });
 
-  it('is accepted 5 s after the voters connect, even if a busy leader has skipped ticks', () => {
+  it('a request is accepted 5 s after the voters connect, even if the leader is busy', () => {
     const cluster = new VirtualCluster(3);
     cluster.catchUp();
     const leader = cluster.theLeader;
@@ -76,7 +76,7 @@ describe('a membership request', () => {
     assert.equal(remove(), 'done');
   });
 
-  it('fails when the member is shut down', () => {
+  it('a pending request fails when the member is shut down', () => {
     const { leader, follower } = setUp();
     const asked = askAll(leader, follower);
     leader.replica?.stop(() => {});
@@ -88,7 +88,7 @@ describe('a membership request', () => {
     ]);
   });
 
-  it('fails when the member halts', () => {
+  it('a pending request fails when the member halts', () => {
     const { leader, follower } = setUp();
     const asked = askAll(leader, follower);
     const others = [1, 2, 3].filter((id) => id !== leader.id);
@@ -101,7 +101,7 @@ describe('a membership request', () => {
     ]);
   });
 
-  it('delays a graceful stop of the member', () => {
+  it('a graceful shutdown waits for a pending request', () => {
     const { cluster, leader, follower } = setUp();
     const asked = ask(leader, { kind: 'transfer', target: follower.id });
     let isDrained = false;
@@ -112,7 +112,7 @@ describe('a membership request', () => {
     cluster.until(() => isDrained);
   });
 
-  it('waits while there is no leader and is then handled by the new leader', () => {
+  it('a request made while there is no leader is handled by the next leader', () => {
     const { cluster, leader, follower } = setUp();
     ask(leader, { kind: 'remove', id: follower.id });
     const waiting = ask(leader, newcomer);
@@ -140,8 +140,8 @@ function answerTo(cluster: VirtualCluster, operation: AdminOperation): string | 
   return asked.answer;
 }
 
-describe('a voter that can send to the leader but cannot receive from it', () => {
-  it('[M3] does not count towards the quorum required to remove another voter', () => {
+describe('one-way network partition', () => {
+  it('[M3] a voter that cannot hear the leader does not count towards the quorum for a member removal', () => {
     for (const cutMs of [200, 500, 900, 1400, 3000]) {
       const { cluster, deaf, sound } = oneWay(cutMs);
       assert.equal(answerTo(cluster, { kind: 'remove', id: sound.id }), 'configuration-refused/rejected');
@@ -149,14 +149,14 @@ describe('a voter that can send to the leader but cannot receive from it', () =>
     }
   });
 
-  it('cannot be the target of a leadership transfer until the link is restored', () => {
+  it('leadership cannot be transferred to a voter that cannot hear the leader', () => {
     const { cluster, deaf } = oneWay(200);
     assert.equal(answerTo(cluster, { kind: 'transfer', target: deaf.id }), 'configuration-refused/rejected');
     cluster.network.heal();
     assert.equal(answerTo(cluster, { kind: 'transfer', target: deaf.id }), 'done');
   });
 
-  it('has no new acknowledgements counted by the leader', () => {
+  it('the leader counts no new acknowledgements from a voter that it cannot reach', () => {
     const { cluster, deaf, sound } = oneWay(200);
     const before = cluster.theLeader.replica?.acknowledgements;
     cluster.run(3000);
@@ -166,8 +166,8 @@ describe('a voter that can send to the leader but cannot receive from it', () =>
   });
 });
 
-describe('removing a member', () => {
-  it('[M3] is refused while another member is unresponsive, even if only for a moment', () => {
+describe('member removal', () => {
+  it('[M3] a removal is refused while another member is unresponsive, even if only for a moment', () => {
     for (const silentMs of [0, 50, 150, 400, 900]) {
       for (const isKilled of [true, false]) {
         const cluster = new VirtualCluster(3);
@@ -183,7 +183,7 @@ describe('removing a member', () => {
     }
   });
 
-  it('completes quickly while the other members are up', () => {
+  it('a removal completes quickly while the other members are up', () => {
     const cluster = new VirtualCluster(3);
     cluster.catchUp();
     const [follower] = cluster.followers as [VirtualMember];

@@ -144,7 +144,7 @@ describe('a cluster at version 3', () => {
 });
 
 describe('ClientGate', () => {
-  it('opens once the member has caught up, and stays open if the quorum is later lost', () => {
+  it('admits clients once the member has caught up, even if the quorum is later lost', () => {
     const trio = new Trio();
     trio.changeUnseen(ENABLE);
     const gate = new ClientGate(doorOf(trio.follower));
@@ -171,7 +171,7 @@ describe('ClientGate', () => {
     assert.equal(outcome, 'no-leader');
   });
 
-  it('with `isAuthRequired`, stays closed until authentication is enabled', () => {
+  it('admits no clients until authentication is enabled when `isAuthRequired` is set', () => {
     const trio = new Trio();
     const gate = new ClientGate(doorOf(trio.follower), { isAuthRequired: true });
     assert.equal(
@@ -185,7 +185,7 @@ describe('ClientGate', () => {
     );
   });
 
-  it('allows a backup without a quorum, unless the member may have missed `auth enable`', () => {
+  it('allows a backup without a quorum only if the member knows whether authentication is enabled', () => {
     const guarded = new Trio();
     guarded.change(ENABLE);
     guarded.change({ change: 'add-role', role: 'later' });

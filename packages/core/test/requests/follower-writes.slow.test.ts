@@ -33,8 +33,8 @@ function assertWrittenOnce(cluster: VirtualCluster, keys: readonly string[], ans
   }
 }
 
-describe('a write through a follower', () => {
-  it('returns once the follower has applied it', () => {
+describe('writes through a follower', () => {
+  it('a write returns once the follower has applied it', () => {
     const { cluster, follower } = setUp();
     for (const key of names('key', 50)) {
       const [answer] = putAll(follower, [key]) as [Answer];
@@ -44,7 +44,7 @@ describe('a write through a follower', () => {
     }
   });
 
-  it('is not mistaken for a request that the follower made before its restart', () => {
+  it('a new write is not mistaken for a request that the follower made before its restart', () => {
     const { cluster, follower } = setUp();
     assertWrittenOnce(cluster, ['before'], putAll(follower, ['before']));
     follower.kill();
@@ -53,7 +53,7 @@ describe('a write through a follower', () => {
     assertWrittenOnce(cluster, ['after'], putAll(follower, ['after']));
   });
 
-  it('succeeds even when its response is too large for one frame', () => {
+  it('a write succeeds even when its response is too large for one frame', () => {
     const { cluster, follower } = setUp();
     const value = Buffer.alloc(1024 * 1024);
     for (const key of names('key', 33)) follower.ask(putOf(key, value));
@@ -62,7 +62,7 @@ describe('a write through a follower', () => {
     cluster.catchUp();
   });
 
-  it('[R6] is resent if it is lost in transit, and applied only once', () => {
+  it('[R6] a write that is lost in transit is resent and applied only once', () => {
     const { cluster, leader, follower } = setUp();
     const keys = names('key', 60);
     const answers: Answer[] = [];
@@ -76,7 +76,7 @@ describe('a write through a follower', () => {
     assertWrittenOnce(cluster, keys, answers);
   });
 
-  it("[R6] returns even if the leader's response is lost in transit", () => {
+  it("[R6] a write returns even if the leader's response is lost in transit", () => {
     const { cluster, leader, follower } = setUp();
     const keys = names('key', 60);
     const answers: Answer[] = [];
@@ -96,7 +96,7 @@ describe('a write through a follower', () => {
     assertWrittenOnce(cluster, keys, answers);
   });
 
-  it('[R4] succeeds when the leader dies after replicating the entry but before responding', () => {
+  it('[R4] a write succeeds when the leader dies after replicating the entry but before responding', () => {
     const { cluster, leader, follower } = setUp();
     const other = cluster.members.find((member) => member !== leader && member !== follower) as VirtualMember;
     const keys = names('key', 5);

@@ -80,7 +80,7 @@ describe('Reads', () => {
     assert.equal(reads.pending, 0);
   });
 
-  it('times out queued, sent and confirmed reads at their deadline', () => {
+  it('times out a read at its deadline, whichever stage the read has reached', () => {
     const { reads, contexts, answers, source } = setUp();
     const add = (): void => reads.add((result) => answers.push(result.ok ? 'served' : result.code), 10);
     add();

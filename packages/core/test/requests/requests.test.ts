@@ -81,7 +81,7 @@ describe('ReceivedRequests', () => {
 });
 
 describe('Requests', () => {
-  it('[R4] completes a proposal only with an entry of the same term', () => {
+  it("[R4] completes a proposal only if the applied entry has the proposal's term", () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.propose(5, proposed(ends, 'a', 2));
@@ -114,7 +114,7 @@ describe('Requests', () => {
     assert.equal(requests.pending, 0);
   });
 
-  it('[R4] settles all proposals for an index only when that index is applied', () => {
+  it('[R4] keeps proposals pending until their log index is applied', () => {
     const ends: string[] = [];
     const requests = new Requests();
     for (const index of [5, 6, 7]) {
@@ -155,7 +155,7 @@ describe('Requests', () => {
     assert.deepEqual([told, requests.pending], [[5, 6, 7], 0]);
   });
 
-  it('[R5] reports an unknown outcome for indexes that a snapshot skipped', () => {
+  it('[R5] reports an unknown outcome for a proposal whose log entry was replaced by a snapshot', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.propose(5, proposed(ends, 'a', 2));
@@ -199,7 +199,7 @@ describe('Requests', () => {
     assert.equal(requests.takeForwarded(id, 2), undefined);
   });
 
-  it('fails a forwarded request when the former leader does not respond soon after a leader change', () => {
+  it('fails a forwarded request if the leader changes and the old leader does not respond in time', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.forward(command(ends, 'a'), 2, 1, FAR);
@@ -219,7 +219,7 @@ describe('Requests', () => {
     assert.deepEqual(ends, ['a outcome-unknown/unknown']);
   });
 
-  it('on timeout, reports queued requests as rejected and proposed requests as outcome unknown', () => {
+  it('reports an unknown outcome for a timed-out request only if it was already proposed', () => {
     const ends: string[] = [];
     const requests = new Requests();
     requests.wait(command(ends, 'waiting', 10));

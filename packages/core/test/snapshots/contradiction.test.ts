@@ -34,7 +34,7 @@ function compared(earlier: State, later: State, between: () => void = () => {}):
   }
 }
 
-test('a snapshot contradicts the local state when a key is renamed or missing', () => {
+test('a renamed or missing key in a snapshot is detected as a conflict with the local state', () => {
   const earlier = storeOf([put('a'), put('b')]);
   assert.equal(compared(earlier, storeOf([put('a'), put('c'), put('d')])), 'the write at revision 3 differs');
   assert.equal(compared(earlier, storeOf([put('a'), put('a'), put('d')])), 'the write at revision 3 differs');
@@ -45,7 +45,7 @@ test('a snapshot contradicts the local state when a key is renamed or missing', 
   );
 });
 
-test('entries applied while a snapshot is being compared do not cause a false contradiction', () => {
+test('applying entries during a snapshot comparison does not cause a false conflict', () => {
   const common = Array.from({ length: 5_000 }, (_, n) => put(`key ${n}`));
   const rest = [
     put('key 999'),
@@ -62,7 +62,7 @@ test('entries applied while a snapshot is being compared do not cause a false co
   }
 });
 
-test('a newer snapshot contradicts the local state when it has a lower revision', () => {
+test('a snapshot with a later log index but a lower revision is detected as a conflict', () => {
   const nothing = { kind: 'delete', key: 'none', rangeEnd: undefined, returnPrevious: false } as const;
   const later = storeOf([put('a'), nothing, nothing]);
   assert.equal(compared(storeOf([put('a'), put('b')]), later), 'the snapshot ends at revision 2');

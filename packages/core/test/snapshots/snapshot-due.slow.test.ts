@@ -10,8 +10,8 @@ import { VirtualCluster } from '../virtual-cluster.js';
 const VALUE = new Uint8Array(1_000).fill(7);
 const SNAPSHOT_LOG_BYTES_MIN = 50_000;
 
-describe('a member takes a snapshot', () => {
-  it("even after an incoming snapshot transfer was interrupted by the leader's crash", () => {
+describe('snapshot scheduling', () => {
+  it("a snapshot is taken even after an incoming snapshot transfer was interrupted by the leader's crash", () => {
     const settings = { snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN, snapshotBytesPerSecondMax: 10_000 };
     const cluster = new VirtualCluster(3, { ...settings, limits: { snapshotChunkBytes: 1_000 } });
     cluster.catchUp();
@@ -40,7 +40,7 @@ describe('a member takes a snapshot', () => {
     cluster.until(() => replica.snapshots.takenTotal > 0);
   });
 
-  it('when the log outgrows the last snapshot, even if no key is ever overwritten', () => {
+  it('a snapshot is taken when the log outgrows the last snapshot, even if no key is ever overwritten', () => {
     const cluster = new VirtualCluster(3, { snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN });
     const leader = cluster.theLeader;
     const found = new Map(cluster.members.map((member) => [member, new Set<number>()]));
@@ -58,7 +58,7 @@ describe('a member takes a snapshot', () => {
     }
   });
 
-  it('when the store has shrunk and the log outgrows the expected snapshot size', () => {
+  it('a snapshot is taken when the store has shrunk and the log outgrows the expected snapshot size', () => {
     const cluster = new VirtualCluster(1, { snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN, historyBytesMax: 1_000 });
     const member = cluster.theLeader;
     for (let i = 0; i < 500; i += 1) member.ask(putOf(`key${i}`, VALUE));

@@ -37,8 +37,8 @@ function takerOn(world: World): { readonly taker: SnapshotTaker; readonly taken:
   return { taker, taken };
 }
 
-describe('a snapshot that is being taken', () => {
-  it('stays within its per-tick write limit, however often step() is called', () => {
+describe('snapshot creation', () => {
+  it('the write rate limit is respected no matter how often step() is called', () => {
     const world = new World();
     const { taker, taken } = takerOn(world);
     const serialised: number[] = [];
@@ -60,7 +60,7 @@ describe('a snapshot that is being taken', () => {
     assert.equal(listSnapshots(world.disk)[0]?.index, 24);
   });
 
-  it('ignores its per-tick limit once it pins too much memory', () => {
+  it('the write rate limit is lifted when the snapshot holds on to too much memory', () => {
     const world = new World();
     const { taker, taken } = takerOn(world);
     taker.start(Object.assign(stateOf(10), { isOverLimit: true }));
@@ -72,7 +72,7 @@ describe('a snapshot that is being taken', () => {
     assert.equal(taken.length, 1);
   });
 
-  it('is synced incrementally, so that the final sync does not delay the log', () => {
+  it('the snapshot file is synced incrementally to avoid delaying log writes', () => {
     const world = new World();
     const { taker, taken } = takerOn(world);
     taker.start(stateOf(200));

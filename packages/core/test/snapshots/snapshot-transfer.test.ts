@@ -151,8 +151,8 @@ class Pair {
   }
 }
 
-describe('a snapshot that is being sent', () => {
-  it('arrives complete', () => {
+describe('snapshot transfer', () => {
+  it('the receiver gets the complete snapshot', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     assert.equal(pair.sender.floorIndex, KEYS);
@@ -161,14 +161,14 @@ describe('a snapshot that is being sent', () => {
     assert.equal(pair.sender.floorIndex, Number.POSITIVE_INFINITY);
   });
 
-  it('fails if the store aborts its readers', () => {
+  it('a transfer fails when the store aborts all reads in progress', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.state.store.readers.abortAll();
     assert.deepEqual([pair.outcomes, pair.sender.active, pair.state.store.viewCount], [[`${RECEIVER} failed`], 0, 0]);
   });
 
-  it('is exempt from abortAll() when the previous transfer to that follower was aborted', () => {
+  it('abortAll() does not abort two consecutive transfers to the same follower', () => {
     const pair = new Pair();
     const activeAfterAbort = (...receivers: readonly number[]): number => {
       for (const to of receivers) pair.sender.start(to, 3, pair.state.freeze());
@@ -184,7 +184,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.outcomes.slice(3), [`${RECEIVER} failed`]);
   });
 
-  it('does not include writes made after the transfer began', () => {
+  it('the snapshot does not include writes made after the transfer began', () => {
     const pair = new Pair(CHUNK_BYTES);
     const hash = pair.state.store.hash();
     const position = pair.state.position;
@@ -200,7 +200,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.arrived[0]?.metadata, position);
   });
 
-  it('resumes after message loss without resending acknowledged chunks', () => {
+  it('a transfer resumes after message loss without resending acknowledged chunks', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     let chunks = 0;
@@ -211,7 +211,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('is sent without retransmissions on a link with very high latency', () => {
+  it('high network latency causes no retransmissions', () => {
     const pair = new Pair();
     pair.isActive = true;
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
@@ -223,7 +223,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('survives long waits caused by its own rate limit', () => {
+  it('a transfer does not time out while it is throttled by the rate limit', () => {
     const ticksPerChunk = 2 * GIVE_UP_TICKS;
     const pair = new Pair(CHUNK_BYTES / ticksPerChunk);
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
@@ -231,7 +231,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('does not have its chunks resent when only the acknowledgements are lost', () => {
+  it('chunks are not resent when only their acknowledgements are lost', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.run(({ kind }) => kind !== 'snapshot-ack');
@@ -239,7 +239,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('does not have its chunks resent while the receiver waits for its disk', () => {
+  it('chunks are not resent while the receiver waits for its disk', () => {
     const pair = new Pair();
     pair.installsAtOnce = false;
     pair.disk.hang();
@@ -252,7 +252,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('arrives intact or is reported as failed when a single message is lost', () => {
+  it('when a message is lost, the transfer either completes correctly or reports a failure', () => {
     let total = 0;
     const count = new Pair();
     count.sender.start(RECEIVER, 3, count.state.freeze());
@@ -274,7 +274,7 @@ describe('a snapshot that is being sent', () => {
     }
   });
 
-  it('is aborted when the receiver loses the partial snapshot', () => {
+  it('a transfer is aborted when the receiver loses the partial snapshot', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     let chunks = 0;
@@ -287,7 +287,7 @@ describe('a snapshot that is being sent', () => {
     assert.equal(pair.arrived.length, 0);
   });
 
-  it('fails when the receiver does not respond for too long', () => {
+  it('a transfer fails when the receiver does not respond for too long', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.ticks(GIVE_UP_TICKS - 1);
@@ -296,7 +296,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.outcomes, [`${RECEIVER} failed`]);
   });
 
-  it('is limited to two chunks per pump() call, so that requests are served in between', () => {
+  it('each call to pump() sends at most two chunks', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     const chunksPerTurn: number[] = [];
@@ -307,7 +307,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(chunksPerTurn, [2, 2, 2, 2, 2, 2, 2, 2]);
   });
 
-  it('stays within its per-tick byte limit', () => {
+  it('a transfer stays within its per-tick byte limit', () => {
     const pair = new Pair(CHUNK_BYTES);
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.run();
@@ -329,7 +329,7 @@ describe('a snapshot that is being sent', () => {
     ['has already committed up to the snapshot index', { term: 3, commit: KEYS, leader: SENDER }],
     ['is in a later term', { term: 4, commit: 0, leader: SENDER }],
   ] as const) {
-    it(`is dropped by a receiver that ${reason}`, () => {
+    it(`a receiver that ${reason} discards its partial snapshot`, () => {
       const pair = new Pair();
       pair.sender.start(RECEIVER, 3, pair.state.freeze());
       let chunks = 0;
@@ -351,7 +351,7 @@ describe('a snapshot that is being sent', () => {
     });
   }
 
-  it('is dropped by a receiver that has been without a leader for too long', () => {
+  it('the receiver discards a partial snapshot after a long time without a leader', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     let chunks = 0;
@@ -370,7 +370,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.disk.list('snapshots'), []);
   });
 
-  it('is not dropped on a term change once its last chunk has arrived', () => {
+  it('the receiver keeps a fully received snapshot when the term changes', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.run((message) => {
@@ -382,7 +382,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('is not finalized on disk until the receiver has compared it with the local state [V7]', () => {
+  it('the receiver compares the snapshot with its own state before finalizing the file [V7]', () => {
     const pair = new Pair();
     pair.isComparing = true;
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
@@ -398,7 +398,7 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
-  it('leaves no file behind when it is aborted', () => {
+  it('an aborted transfer leaves no file behind', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     pair.run((message) => {
@@ -409,7 +409,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.disk.list('snapshots'), []);
   });
 
-  it('is refused when its bytes are damaged', () => {
+  it('the receiver rejects a corrupt snapshot', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     let chunks = 0;
@@ -421,7 +421,7 @@ describe('a snapshot that is being sent', () => {
     assert.equal(pair.arrived.length, 0);
   });
 
-  it('is not blocked by another transfer to an unresponsive member', () => {
+  it('a transfer is not blocked by another transfer to an unresponsive member', () => {
     const silent = 3;
     const outcomes: string[] = [];
     const sent: [number, PeerMessage][] = [];
@@ -463,7 +463,7 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(outcomes.toSorted(), [`${RECEIVER} finished`, `${silent} failed`]);
   });
 
-  it('is aborted when its receiver is removed', () => {
+  it('a transfer is aborted when its receiver is removed', () => {
     const pair = new Pair(CHUNK_BYTES);
     pair.sender.start(RECEIVER, 1, pair.state.freeze());
     pair.sender.dropAllBut(new Set([SENDER]));

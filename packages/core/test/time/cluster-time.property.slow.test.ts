@@ -125,7 +125,7 @@ class Follower {
 }
 
 describe('cluster time', () => {
-  it('[L1] never expires a lease early', () => {
+  it('[L1] a lease never expires early', () => {
     fc.assert(
       fc.property(fc.nat(1_000_000), fc.array(step, { minLength: 5, maxLength: 40 }), (seed, steps) => {
         const follower = new Follower(seed);

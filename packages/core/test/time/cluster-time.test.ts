@@ -110,7 +110,7 @@ class Model {
 }
 
 describe('ClusterTime', () => {
-  it('[L1] never advances faster than real time since the last timestamp was proposed', () => {
+  it('[L1] never advances faster than real time', () => {
     fc.assert(
       fc.property(events, (taken) => {
         const model = new Model();

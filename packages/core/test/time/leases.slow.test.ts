@@ -27,8 +27,8 @@ function expiredTotal(cluster: VirtualCluster): number {
   return Math.max(...cluster.members.map(({ replica }) => replica?.counters.leasesExpired ?? 0));
 }
 
-describe('a lease', () => {
-  it('expires on time and deletes its keys in one revision on all members', () => {
+describe('leases', () => {
+  it('a lease expires on time and deletes its keys in one revision on all members', () => {
     const cluster = new VirtualCluster(3);
     const [follower] = cluster.followers as [VirtualMember];
     const grantedMs = cluster.nowMs;
@@ -45,7 +45,7 @@ describe('a lease', () => {
     }
   });
 
-  it('stays alive while it is renewed through any member', () => {
+  it('a lease stays alive while it is renewed through any member', () => {
     const cluster = new VirtualCluster(3);
     cluster.theLeader.grant(LEASE, 2);
     for (let n = 0; n < 10; n++) {
@@ -61,7 +61,7 @@ describe('a lease', () => {
     assert.deepEqual(refusal, { kind: 'error', code: 'lease-not-found' });
   });
 
-  it('is never reported as alive by a new leader once it has been revoked', () => {
+  it('a new leader never reports a revoked lease as alive', () => {
     let unaware = 0;
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = new VirtualCluster(3, {}, seed);
@@ -87,7 +87,7 @@ describe('a lease', () => {
     assert.ok(unaware > 0, 'no new leader still had the lease');
   });
 
-  it('has each renewal counted in the metrics of exactly one member', () => {
+  it('each renewal is counted in the metrics of exactly one member', () => {
     const cluster = new VirtualCluster(3);
     cluster.theLeader.grant(LEASE, 9);
     for (const member of cluster.members) member.ask({ kind: 'lease-renew', lease: LEASE, timeMs: 0 });
@@ -99,7 +99,7 @@ describe('a lease', () => {
     );
   });
 
-  it('survives leader changes without its TTL being reset', () => {
+  it('a lease survives leader changes without its TTL being reset', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = new VirtualCluster(5, {}, seed);
       const grantedMs = cluster.nowMs;
@@ -117,7 +117,7 @@ describe('a lease', () => {
     }
   });
 
-  it('expires at most one checkpoint interval late when the new leader has just restarted', () => {
+  it("a leader that has just restarted delays a lease's expiry by at most one checkpoint interval", () => {
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = new VirtualCluster(3, {}, seed);
       const grantedMs = cluster.nowMs;
@@ -139,7 +139,7 @@ describe('a lease', () => {
     }
   });
 
-  it('gets its full TTL when it is renewed during a leader change', () => {
+  it('a lease gets its full TTL when it is renewed during a leader change', () => {
     for (let seed = 1; seed <= 10; seed++) {
       const cluster = new VirtualCluster(3, {}, seed);
       cluster.theLeader.grant(LEASE, 3);
@@ -158,7 +158,7 @@ describe('a lease', () => {
     }
   });
 
-  it('is not expired by a leader that lost leadership while paused', () => {
+  it('a leader that was deposed while paused does not expire leases', () => {
     const cluster = new VirtualCluster(3);
     const former = cluster.theLeader;
     former.grant(LEASE, 5);
@@ -178,7 +178,7 @@ describe('a lease', () => {
     assert.equal(expiredTotal(cluster), 0);
   });
 
-  it('[L2] is kept alive by a renewal that arrives during a long pause of the leader', () => {
+  it('[L2] a lease is kept alive by a renewal that arrives during a long pause of the leader', () => {
     for (const stillMs of [4_000, 60_000]) {
       const cluster = new VirtualCluster(1);
       const [member] = cluster.members as [VirtualMember];
@@ -198,7 +198,7 @@ describe('a lease', () => {
     }
   });
 
-  it('keeps roughly its remaining TTL across a full cluster restart, not counting the downtime', () => {
+  it('a lease keeps roughly its remaining TTL across a full cluster restart', () => {
     const cluster = new VirtualCluster(3);
     cluster.theLeader.grant(LEASE, 60);
     cluster.run(40_000);
@@ -210,7 +210,7 @@ describe('a lease', () => {
     assert.ok(leftMs >= 19_000 && leftMs <= 20_000 + TIME_CHECKPOINT_MS + LATE_MS, `had ${leftMs} ms left`);
   });
 
-  it('makes the leader write periodic time checkpoints to an otherwise idle log', () => {
+  it('an idle leader periodically records the time in the log while a lease exists', () => {
     const cluster = new VirtualCluster(1);
     const [member] = cluster.members as [VirtualMember];
     const before = member.replica?.state.appliedIndex ?? 0;
@@ -223,8 +223,8 @@ describe('a lease', () => {
   });
 });
 
-describe('leases that expire together', () => {
-  it('are removed as fast as their keys can be deleted, without blocking writes', () => {
+describe('mass lease expiry', () => {
+  it('expired leases are removed quickly without blocking writes', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     const LEASES = 10_000;
@@ -248,7 +248,7 @@ describe('leases that expire together', () => {
     assert.equal(leader.store.keyCount, 1);
   });
 
-  it('do not pile up when clients keep creating short-lived keys at a high rate', () => {
+  it('expired leases do not pile up when clients keep creating short-lived keys at a high rate', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     cluster.network.setLatency(20, 20);
@@ -261,7 +261,7 @@ describe('leases that expire together', () => {
     assert.ok(leader.store.keyCount <= 3_000, `${leader.store.keyCount} of ${created} keys are left`);
   });
 
-  it('do not cause a busy loop while the CORRUPT alarm blocks their removal', () => {
+  it('expired leases do not cause a busy loop while the CORRUPT alarm blocks their removal', () => {
     const cluster = new VirtualCluster(1);
     const { theLeader: member } = cluster;
     member.grant(LEASE, 2);

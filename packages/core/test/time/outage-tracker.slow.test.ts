@@ -47,7 +47,7 @@ function leftMs({ theLeader: { store, replica } }: VirtualCluster, key: string):
 }
 
 for (const size of [1, 3]) {
-  it(`an outage of a ${size}-member cluster counts against key TTLs but not against granted leases`, () => {
+  it(`during an outage of a ${size}-member cluster, key TTLs keep running but explicit leases are paused`, () => {
     const cluster = new VirtualCluster(size);
     // The leader needs several batches to delete this many keys.
     putMany(cluster.theLeader, 2_500, MINUTE_MS);
@@ -127,7 +127,7 @@ it("a clock jump on a running member does not change a key's remaining TTL", () 
   }
 });
 
-it('a granted lease does not expire when the clock jumps while the only member is down', () => {
+it('an explicitly granted lease survives a clock jump that happens while the only member is down', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   putFor(member, 'key', MINUTE_MS);
@@ -140,7 +140,7 @@ it('a granted lease does not expire when the clock jumps while the only member i
   assert.deepEqual([member.store.get('key'), member.store.get('lock')?.lease], [undefined, 1n]);
 });
 
-it('time spent suspended counts against key TTLs but not against granted leases', () => {
+it('while the machine is suspended, key TTLs keep running but explicit leases are paused', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   putFor(member, 'key', 10 * MINUTE_MS);

@@ -36,7 +36,7 @@ test('replacing a pending commit notice restarts its delay', () => {
   assert.deepEqual(sent, [notice(2, 6)]);
 });
 
-test("supersede() drops a member's pending commit notice, and sendTo() sends it immediately", () => {
+test('a pending commit notice can be dropped with supersede() or sent immediately with sendTo()', () => {
   const { notices, sent } = collecting();
   notices.postpone(notice(2, 5));
   notices.postpone(notice(3, 5));

@@ -62,7 +62,7 @@ test('a low-priority member lets another member take over when the leader exits'
   }
 });
 
-test('a low-priority member takes over quickly when the only other survivor has priority 0', () => {
+test('a low-priority member is elected quickly when the only other running member has priority 0', () => {
   const cluster = clusterOf([{}, { priority: 0 }, { priority: 1 }]);
   assert.ok(failOver(cluster) < 2 * HEARTBEAT_MS);
   assert.equal(cluster.theLeader.id, 3);

@@ -32,7 +32,7 @@ function framesOf(t: TestContext, cluster: VirtualCluster, reads: number, togeth
 }
 
 for (const size of [3, 5]) {
-  test(`reads in a ${size}-member cluster contact only half of the followers and cause no election`, (t) => {
+  test(`a read in a ${size}-member cluster contacts only half of the followers`, (t) => {
     const cluster = quickCluster(size);
     const reads = 3 * ELECTION_MS;
     const frames = framesOf(t, cluster, reads).reduce((sum, count) => sum + count);

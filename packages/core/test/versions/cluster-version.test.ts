@@ -31,8 +31,8 @@ function streamOf(store: Store): Uint8Array {
   return store.freeze().chunks().next(1024) ?? new Uint8Array(0);
 }
 
-describe('the cluster version during a rolling upgrade', () => {
-  it('[M8] rises once, when the last member is upgraded', () => {
+describe('rolling upgrade', () => {
+  it('[M8] the cluster version is raised when the last member is upgraded', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
     for (const member of [one, two]) {
@@ -48,7 +48,7 @@ describe('the cluster version during a rolling upgrade', () => {
     assert.equal(cluster.theLeader.replica?.state.appliedIndex, appliedIndex);
   });
 
-  it('rises to the highest version that all members support, and persists across restarts', () => {
+  it('the cluster moves to the highest version that all members support', () => {
     const cluster = new VirtualCluster(3, { versions: VERSIONS });
     const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
     cluster.until(() => versionsOf(cluster).every((version) => version === highest));
@@ -59,7 +59,7 @@ describe('the cluster version during a rolling upgrade', () => {
     cluster.until(() => versionsOf(cluster).every((version) => version === NEXT.highest));
   });
 
-  it('does not rise while a member is down', () => {
+  it('the cluster version is not raised while a member is down', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
     restart(three, VERSIONS);
@@ -74,7 +74,7 @@ describe('the cluster version during a rolling upgrade', () => {
     assert.deepEqual(versionsOf(cluster), [1, 1, 1]);
   });
 
-  it('does not rise while one member is configured with a lower maximum version', () => {
+  it("the cluster version is not raised above any member's configured maximum", () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     for (const member of cluster.members) restart(member, VERSIONS, member.id === 2 ? 1 : undefined);
     cluster.run(10_000);
@@ -83,7 +83,7 @@ describe('the cluster version during a rolling upgrade', () => {
     cluster.until(() => versionsOf(cluster).every((version) => version === highest));
   });
 
-  it('halts a member that is downgraded after the version has risen', () => {
+  it('a member halts if it is downgraded after the cluster version was raised', () => {
     const cluster = new VirtualCluster(3);
     cluster.until(() => versionsOf(cluster).every((version) => version === highest));
     const [member] = cluster.followers as [VirtualMember];
@@ -106,8 +106,8 @@ describe('the cluster version during a rolling upgrade', () => {
   });
 });
 
-describe('a store command', () => {
-  it('is rejected when it requires a cluster version that some member does not support', () => {
+describe('commands and cluster versions', () => {
+  it('a command is rejected when it requires a cluster version that some member does not support', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const put = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.from('value')), limits: undefined });
     const later = put.slice();
@@ -134,7 +134,7 @@ describe('a store command', () => {
     expect(one, `start or remove members that do not respond (${nameOf(three)})`);
   });
 
-  it('waits for the cluster version to rise when all members already support the required version', () => {
+  it('a command that needs a newer cluster version waits if all members support that version', () => {
     const cluster = new VirtualCluster(3, { versions: OLD });
     const [one, two] = cluster.members as [VirtualMember, VirtualMember];
     for (const member of cluster.members) restart(member, VERSIONS);
@@ -152,7 +152,7 @@ describe('a store command', () => {
     assert.deepEqual(results, ['stopped', 'auth']);
   });
 
-  it('that is waiting for a higher cluster version holds back later commands, unless a member is down', () => {
+  it('a command that is waiting for a version upgrade blocks later commands only if all members are up', () => {
     for (const isOneDown of [false, true]) {
       const cluster = new VirtualCluster(3, { versions: OLD });
       const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
@@ -167,7 +167,7 @@ describe('a store command', () => {
     }
   });
 
-  it('that raises the cluster version takes effect as soon as it is applied', () => {
+  it('a new cluster version takes effect as soon as its log entry is applied', () => {
     const state = new StateMachine(nodePlatform);
     assert.equal(state.apply({ index: 1, term: 1, type: 'normal', data: encodeVersionEntry(2) }), undefined);
     assert.equal(state.store.clusterVersion, 2);
@@ -184,8 +184,8 @@ describe('a store command', () => {
   });
 });
 
-describe('a snapshot', () => {
-  it('[M8] keeps the old format until the cluster version rises', () => {
+describe('snapshot format', () => {
+  it('[M8] snapshots use the old format until the cluster version is raised', () => {
     const store = new Store(nodePlatform);
     assert.equal(streamOf(store)[4], 2);
     store.raiseClusterVersion(2);
@@ -198,7 +198,7 @@ describe('a snapshot', () => {
     assert.equal(copy.stateHash(), store.stateHash());
   });
 
-  it('in a newer format requires a newer release', () => {
+  it('loading a snapshot in a newer format requires a newer release', () => {
     const later = streamOf(new Store(nodePlatform)).slice();
     later[4] = SNAPSHOT_FORMAT + 1;
     assert.throws(() => Store.loader(nodePlatform).push(later), StoreVersionError);
