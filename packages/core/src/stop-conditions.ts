@@ -152,7 +152,8 @@ function unknownPeerFailure(
       'rejected',
       `member ${memberIdText(id)} belongs to this cluster and is unknown to member ${memberIdText(self)} (this member), ` +
         "which is running alone. This member's original data directory was lost after other members were added, " +
-        'and those members do not have the writes made here since. Move this data directory aside, then use ' +
+        'and those members do not have the writes that this member has accepted since then. ' +
+        'Move this data directory aside, then use ' +
         `another member to remove member ${memberIdText(self)} and add it again (docs/operating/replacing-etcd.md)`,
     );
   }

@@ -25,7 +25,7 @@ const ANY_MARKER = putOf(ONCE_MARKER_PREFIX, new Uint8Array(0));
 const MARKER_MUST_EXPIRE = failure(
   'configuration-refused',
   'invalid',
-  `keys under ${ONCE_MARKER_PREFIX} are reserved for "once" records: writing one requires a plain put ` +
+  `keys under ${ONCE_MARKER_PREFIX} are reserved for "once" records. Such a key can only be written by a plain put ` +
     `with a lease that belongs to this user and has a TTL of at most ${TTL_SECONDS_MAX} s`,
 );
 

@@ -176,7 +176,7 @@ function* readOrCreateIdentity(name: string, { disk, platform, random }: BootIo)
   if (present === undefined) {
     if (disk.list(WAL_DIRECTORY).length > 0) {
       throw new StartRefused(
-        `the data directory has a log but no identity file, so its member is unknown; ${RESTORE_ADVICE}`,
+        `the data directory has a log but no identity file, so its owner cannot be determined; ${RESTORE_ADVICE}`,
       );
     }
     // A snapshot without an identity file suggests an interrupted restore. Refuse to start: a new, empty cluster would

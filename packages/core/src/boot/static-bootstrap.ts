@@ -54,7 +54,7 @@ export function decideBootstrap(
   if (foreign !== undefined) {
     return refuse(
       `cluster ID mismatch: member ${memberIdText(foreign.memberId)} belongs to ${memberIdText(foreign.clusterId)}, not to ${memberIdText(clusterId)}. ` +
-        'All members need the same --bootstrap-expect and --join, or --initial-cluster and its token',
+        'Start all members with the same --bootstrap-expect and --join, or the same --initial-cluster and cluster token',
     );
   }
 

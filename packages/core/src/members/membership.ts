@@ -336,7 +336,10 @@ function checkRemoval(view: ClusterView, removed: MemberId): RefusedPlan | undef
   const stable = currentAndFutureVoters(view).filter((id) => view.isStable(id)).length;
   if (!isDown && stable - 1 < quorum) {
     const message = `only ${stable} voters have been connected for at least ${STABLE_MS / 1000} s`;
-    return refused('unhealthy', `cannot remove a voter: ${message}, and ${quorum} must remain after the removal`);
+    return refused(
+      'unhealthy',
+      `cannot remove a voter: ${message}, but ${quorum} connected voters must remain afterwards`,
+    );
   }
 
   const unsafe = checkQuorum(view, removed);

@@ -60,7 +60,10 @@ export function planReplace(
   // With two voters the change could not commit. It would stay in the leader's log, and remove the member if it ever
   // returned with its old files.
   if (isVoter(config, id) && config.voters.length === 2) {
-    return refused('configuration-refused', 'a cluster of two voters has no majority without this member');
+    return refused(
+      'configuration-refused',
+      'cannot replace this member: a cluster of two voters has no majority without it',
+    );
   }
 
   const promoteWhenCaughtUp = isVoter(config, id) || present.promoteWhenCaughtUp;
