@@ -27,7 +27,7 @@ test('fields are sorted by field number, as on the wire', () => {
   }
 });
 
-test('the gateway routes every method except RangeStream, Dispatch and health checks', () => {
+test('every method except RangeStream, Dispatch and the health checks has a JSON gateway route', () => {
   const without = [...METHODS_BY_PATH.values()]
     .filter(({ httpPaths }) => httpPaths.length === 0)
     .map(({ path }) => path);
@@ -49,7 +49,7 @@ test('CODECS lists every message by name', () => {
   for (const name of MESSAGE_NAMES) assert.equal(CODECS.get(name)?.name, name);
 });
 
-test("a method's type includes its message types and its streaming kind", () => {
+test('the TypeScript type of a method describes its request, its response and whether it streams', () => {
   const range: Method<RangeRequest, RangeResponse, 'unary'> = SERVICES['etcdserverpb.KV'].Range;
   assert.equal(range.request, RangeRequest);
   assert.equal(range.response, RangeResponse);

@@ -256,7 +256,7 @@ test('messages that are nested too deeply are rejected', () => {
   refused(() => TxnRequest.fromJson(json), `messages are nested deeper than ${MAX_DEPTH} levels`);
 });
 
-test('the base64 codec encodes like Buffer and decodes all common base64 variants', () => {
+test('the base64 codec produces the same output as Buffer and decodes all common base64 variants', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       const standard = Buffer.from(bytes).toString('base64');

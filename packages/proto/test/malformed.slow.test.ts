@@ -146,7 +146,7 @@ test('byte fields are views into the input, even if the input is a Buffer slice'
   assert.deepEqual(key, Uint8Array.of(1, 2));
 });
 
-test('integers above 2^53 are rounded in number fields, but exact in id fields', () => {
+test('integers above 2^53 are rounded in `number` fields but exact in `bigint` fields', () => {
   const most = bytes('10 ff ff ff ff ff ff ff ff 7f 30 ff ff ff ff ff ff ff ff 7f');
   const pair = KeyValue.decode(most);
   assert.equal(pair.createRevision, 2 ** 63);
@@ -204,7 +204,7 @@ test('a message with arbitrary field values either round-trips or is rejected', 
   }
 });
 
-test('a megabyte of minimal nested messages can be decoded', () => {
+test('a 1 MiB message made of empty nested messages can be decoded', () => {
   const input = new Uint8Array(1_048_576);
   for (let at = 0; at < input.length; at += 2) input[at] = 0x12;
   assert.equal(TxnRequest.decode(input).success.length, input.length / 2);

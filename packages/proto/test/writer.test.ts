@@ -54,7 +54,7 @@ test('a writer can hold several messages, each with its own gRPC length prefix',
   );
 });
 
-test('a nested message is encoded correctly at the sizes where its length prefix needs another byte', () => {
+test('nested messages are encoded correctly at the size boundaries of the varint length prefix', () => {
   for (const around of [0, 100, 127, 128, 16_383, 16_384, 2_097_151, 2_097_152]) {
     for (let length = Math.max(0, around - 24); length < around + 4; length += 1) {
       const value = new Uint8Array(length).fill(length);
