@@ -59,7 +59,7 @@ function altered(bytes: Uint8Array, change: (copy: Uint8Array) => Uint8Array): W
   return world;
 }
 
-describe('write-ahead log: damage', () => {
+describe('write-ahead log: corruption', () => {
   test('[D5] every flipped bit is detected, except in unwritten space', () => {
     const written = write();
     const end = written.ends.at(-1) as number;
@@ -146,7 +146,7 @@ describe('write-ahead log: damage', () => {
     }
   });
 
-  test('stale bytes after a torn tail are never mistaken for frames', () => {
+  test('leftover bytes after a torn write are never mistaken for log data', () => {
     const written = write();
     const bytes = written.world.disk.read(FILE, 0, SEGMENT_BYTES);
     const [begin, end] = written.ends.slice(-2) as [number, number];

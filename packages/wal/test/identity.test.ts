@@ -27,7 +27,7 @@ describe('the identity file', () => {
     assert.equal((JSON.parse(text) as Identity).name, IDENTITY.name);
   });
 
-  test('is either the old or the new version after a power cut during its replacement', () => {
+  test('holds either the old or the new content if the power fails during an update', () => {
     const next = { ...IDENTITY, memberId: 18 };
     for (let seed = 1; seed < 60; seed += 1) {
       const world = new World(seed);

@@ -9,8 +9,8 @@ import { entries, hardState, OPTIONS, ORIGIN, show, World } from './support.js';
 
 const MiB = 1024 * 1024;
 
-describe('memory for entries read from the log', () => {
-  test('is reused once the entries stored in it are released', () => {
+describe('memory for log entries', () => {
+  test('a memory block is reused once all its entries are released', () => {
     const memory = new PayloadMemory(nodePlatform);
     const taken: Uint8Array[] = [];
     for (let index = 1; index <= 8; index += 1) {
@@ -25,7 +25,7 @@ describe('memory for entries read from the log', () => {
     assert.deepEqual(new Set(used), new Set([0, 1, 2, -1]));
   });
 
-  test('is not reused while the same block still holds unreleased entries', () => {
+  test('a memory block is not reused while any of its entries is in use', () => {
     const memory = new PayloadMemory(nodePlatform);
     const before = memory.take(MiB);
     memory.setLastIndex(1);
@@ -42,7 +42,7 @@ describe('memory for entries read from the log', () => {
     assert.notEqual(memory.take(MiB).buffer, last.buffer);
   });
 
-  test('can be allocated for an entry that is larger than a block', () => {
+  test('memory can be allocated for an entry that is larger than a block', () => {
     const memory = new PayloadMemory(nodePlatform);
     assert.equal(memory.take(3 * MiB).length, 3 * MiB);
     assert.equal(memory.take(10).length, 10);

@@ -75,7 +75,7 @@ function openBehindHeader(world: World): Recovered {
   return recovered;
 }
 
-describe('write-ahead log: when a crash leaves only the header of a new segment', () => {
+describe('write-ahead log: crash during segment creation', () => {
   test('[D1] the next append rewrites the term and vote, so that older segments can be removed', () => {
     const world = worldWithOnlyHeaderSector();
     const { wal } = openBehindHeader(world);
@@ -136,7 +136,7 @@ function failedFirstWrite(bytes: number): World {
   return world;
 }
 
-describe('write-ahead log: when the first write to a segment fails', () => {
+describe('write-ahead log: failed first write to a segment', () => {
   test('[D1] no acknowledged data is lost, no matter where the write stopped', () => {
     for (let bytes = 1; bytes <= 200; bytes += 1) {
       const world = failedFirstWrite(bytes);
@@ -186,8 +186,8 @@ describe('write-ahead log: when the first write to a segment fails', () => {
   });
 });
 
-describe('write-ahead log: the first segment after a snapshot is installed', () => {
-  test('[D1] preserves the term and vote when all older segments are removed', () => {
+describe('write-ahead log: snapshot installation', () => {
+  test('[D1] the term and vote are preserved when all segments before the snapshot are removed', () => {
     const world = new World();
     const wal = firstSegmentFull(world);
     const snapshot = { index: 50, term: 6 };
@@ -213,8 +213,8 @@ function copyOf(world: World): World {
   return copy;
 }
 
-describe('write-ahead log: a sector that reads as zeros', () => {
-  test('[D5] is reported as corruption, unless it is the last sector written', () => {
+describe('write-ahead log: zeroed sectors', () => {
+  test('[D5] a zeroed sector is reported as corruption, unless it is the last sector written', () => {
     const world = new World();
     const options = { segmentBytes: 4096 };
     const { wal } = world.open(options);
