@@ -78,7 +78,7 @@ export function decodeIdentity(platform: Platform, bytes: Uint8Array, file: stri
   } catch {
     throw damaged('not JSON');
   }
-  if (typeof parsed !== 'object' || parsed === null) throw damaged('not a JSON object');
+  if (typeof parsed !== 'object' || parsed === null) throw damaged('the file does not contain a JSON object');
 
   const found = parsed as Readonly<Record<string, unknown>>;
   const { formatVersion, clusterId, memberId, name, instance } = found;
