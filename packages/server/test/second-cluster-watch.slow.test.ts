@@ -46,21 +46,21 @@ async function gaveWay(
   return seen;
 }
 
-test('a member that detects a second cluster', { concurrency: true }, async (t) => {
+test('split-brain detection', { concurrency: true }, async (t) => {
   const { member } = await runEtcd(t);
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-giving-way-'));
   t.after(() => rmSync(dir, { recursive: true }));
   await Promise.all([
-    t.test('keeps refusing clients while the other cluster is reachable but has no leader', async () => {
+    t.test('a member keeps refusing clients while the other cluster is reachable but has no leader', async () => {
       assert.deepEqual(await gaveWay(t, { member }, [1, 1, 0, 0]), [false, false, true, true, true]);
     }),
-    t.test('keeps refusing clients after a restart until the other cluster is unreachable twice in a row', async () => {
+    t.test('a restarted member refuses clients until it fails to reach the other cluster twice in a row', async () => {
       assert.deepEqual(await gaveWay(t, { member, dir }, [1, 1]), [false, false, true]);
       assert.deepEqual(await gaveWay(t, { member, dir }, [undefined, undefined]), [true, true, false]);
       assert.deepEqual(await gaveWay(t, { member, dir }, []), [false]);
     }),
     t.test(
-      'stops refusing clients if the other cluster loses its leader while this member is still joining',
+      'a joining member stops refusing clients when the other cluster loses its leader',
       async () => {
         const behind = openStandalone();
         t.after(() => behind.close());

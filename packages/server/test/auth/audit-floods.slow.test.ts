@@ -34,7 +34,7 @@ function openLog(t: TestContext): { readonly auditLog: AuditLog; readonly lines:
   return { auditLog, lines };
 }
 
-test("the audit log summarizes a flood of denied anonymous requests without omitting a user's denied request", async (t) => {
+test("a flood of denied anonymous requests does not crowd a user's denied request out of the audit log", async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   const { outsider } = await setUpAuth(server);
@@ -126,7 +126,7 @@ async function addNewUser(server: Awaited<ReturnType<typeof runEtcd>>): Promise<
   }
 }
 
-test('an exception in a write that waited in the audit queue does not affect later writes', async (t) => {
+test('an exception in one queued write does not affect later writes', async (t) => {
   const { auditLog, lines } = openLog(t);
   const fault = new Error('a bug');
   let isBroken = false;

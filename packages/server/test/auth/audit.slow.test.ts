@@ -62,7 +62,7 @@ test('the audit log records which branches of a transaction ran', async (t) => {
   );
 });
 
-test('a watch is audited with its key when its read permission is missing or revoked', async (t) => {
+test('the audit entry for a denied watch includes the watched key', async (t) => {
   const server = await runAudited(t);
   const watching = new WatchCall(server);
   watching.create({ key: bytes('early') });

@@ -13,7 +13,7 @@ function keys() {
   };
 }
 
-test('an expired or wrongly signed token is verified only once', (t) => {
+test('the result of verifying an expired or wrongly signed token is cached', (t) => {
   const own = { method: 'ES256', ttlMs: 60_000, ...keys() };
   const jwt = new Jwt(own);
   const issuers = [new Jwt({ ...own, ttlMs: -5_000 }), new Jwt({ ...own, ...keys() }), jwt];

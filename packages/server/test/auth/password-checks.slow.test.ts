@@ -61,7 +61,7 @@ test("requests that share a password check each count against the user's rate li
   assert.deepEqual([outcomes, limits.refused.user], [['ok', 'ok', 'ok', 'limited', 'limited'], 2]);
 });
 
-test('a login with a cached password cannot skip the backoff caused by earlier wrong guesses', async () => {
+test('the backoff after failed logins also applies to a correct password that is cached', async () => {
   for (const isWanted of [true, false]) {
     const callers = annasCallers();
     assert.equal(await ask(callers, PASSWORD, HERE), 'ok');
@@ -80,7 +80,7 @@ test('queued password guesses are processed in linear time', async (t) => {
   assert.ok(reads.mock.callCount() < 300 * 30, String(reads.mock.callCount()));
 });
 
-test('the rate limit cannot be used to guess passwords on routes without authentication', async () => {
+test('rate limit responses cannot be used to bypass the limit on password guesses', async () => {
   const callers = annasCallers();
   assert.equal(await ask(callers, PASSWORD, HERE), 'ok');
   const limits = new RequestLimits(callers, { perUser: 1, perAddress: undefined }, () => 0);

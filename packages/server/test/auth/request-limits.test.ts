@@ -31,7 +31,7 @@ test("the per-address rate limit allows a burst of one second's worth of request
   assert.equal(Array.from({ length: 9 }, () => ask('10.0.0.1')).filter((one) => one === undefined).length, 4);
 });
 
-test('the rate limit allows exactly the configured number of requests regardless of the current time', () => {
+test('the rate limiter admits exactly the configured number of requests, without rounding errors', () => {
   for (const perAddress of [1, 3, 6, 7, 11, 700]) {
     for (const nowMs of [0, 1234.567, 98_765_432.1, 7_654_321.123_456]) {
       const limits = new RequestLimits(

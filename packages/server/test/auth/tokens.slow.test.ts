@@ -32,16 +32,16 @@ function backupAt(door: Member['door']): Buffer {
   return Buffer.concat(pieces);
 }
 
-describe('a cluster-signed token', () => {
+describe('tokens signed by the cluster', () => {
   const anna = { name: 'anna', passwordHash: 'x', passwordRevision: 2, roles: [] };
   const auth: AuthState = { ...NO_AUTH, isEnabled: true, tokenKey: Uint8Array.of(7), users: new Map([['anna', anna]]) };
 
-  it('is rejected by another cluster, even if that cluster has the same signing key', () => {
+  it('a token is rejected by another cluster that has the same signing key', () => {
     const token = tokensOf(1).issue(auth, 'anna');
     assert.deepEqual([tokensOf(1).userOf(auth, token), tokensOf(2).userOf(auth, token)], ['anna', undefined]);
   });
 
-  it('is compatible with release 0.3.0 in both directions', () => {
+  it("this release and release 0.3.0 accept each other's tokens", () => {
     // Release 0.3.0 issued this token for the same state and time.
     const old = 'WyJhbm5hIiwyLDUwMDAsInFJMzhtMDI2REp5ayJd.A1vTAP46R9GbRFpfZqlaymMFIvkbgDNewcCvmliLn9g';
     assert.equal(tokensOf(1).userOf(auth, old), 'anna');
@@ -49,7 +49,7 @@ describe('a cluster-signed token', () => {
     assert.deepEqual(claimsOf(tokensOf(1).issue(auth, 'anna')).slice(0, 3), claimsOf(old).slice(0, 3));
   });
 
-  it('cannot be forged from a backup, which omits the signing key', async (t) => {
+  it('a backup does not contain the key that signs tokens', async (t) => {
     const server = await runEtcd(t);
     await setUpAuth(server);
     const { door } = server.member;
@@ -58,13 +58,13 @@ describe('a cluster-signed token', () => {
     assert.deepEqual([backup.includes(CHEAP_HASH), backup.includes(key)], [true, false]);
   });
 
-  it('does not cause two backups of the same state to differ', async (t) => {
+  it('two backups of the same state are identical when authentication is enabled', async (t) => {
     const server = await runEtcd(t);
     await setUpAuth(server);
     assert.ok(backupAt(server.member.door).equals(backupAt(server.member.door)));
   });
 
-  it('is invalidated by `quorate auth rotate-key`', async (t) => {
+  it('`quorate auth rotate-key` invalidates existing tokens', async (t) => {
     const server = await runEtcd(t);
     const rotate = (...more: readonly string[]) => quorate(['auth', 'rotate-key', '-e', server.address, ...more]);
     assert.match((await rotate()).err, /authentication is disabled/u);
@@ -93,7 +93,7 @@ describe('a cluster-signed token', () => {
   });
 });
 
-describe('a JSON Web Token', () => {
+describe('JSON Web Tokens', () => {
   const secret = Buffer.alloc(32, 's');
   const options: JwtOptions = { method: 'HS256', publicKey: secret, privateKey: undefined, ttlMs: 60_000 };
 
@@ -106,7 +106,7 @@ describe('a JSON Web Token', () => {
     return jwt.read(`${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`) !== undefined;
   }
 
-  it('must have the configured audience, or no audience if none is configured', () => {
+  it('a token is accepted only if its audience matches the configuration', () => {
     const audiences = [undefined, 'store', ['other', 'store'], 'other', [], [null]];
     const acceptedBy = (jwt: Jwt): unknown[] => audiences.filter((aud) => isAccepted(jwt, { aud }));
     assert.deepEqual(acceptedBy(new Jwt(options)), [undefined]);
@@ -115,23 +115,23 @@ describe('a JSON Web Token', () => {
     assert.equal(named.read(named.issue('anna', 5) ?? '')?.username, 'anna');
   });
 
-  it('is rejected if it has trailing non-base64 characters', () => {
+  it('a token is rejected if it has trailing non-base64 characters', () => {
     const jwt = new Jwt(options);
     const token = jwt.issue('anna', 5) ?? '';
     assert.deepEqual([jwt.read(`${token}=`)?.username, jwt.read(`${token}!!`)], ['anna', undefined]);
   });
 
-  it('is rejected if it has a `crit` header', () => {
+  it('a token is rejected if it has a `crit` header', () => {
     assert.equal(isAccepted(new Jwt(options), {}, { crit: ['scope'], scope: 'read' }), false);
   });
 
-  it('is rejected by a cluster that did not issue it', () => {
+  it('a token is rejected by a cluster that did not issue it', () => {
     const [here, there] = [new Jwt(options, () => 1), new Jwt(options, () => 2)];
     const token = here.issue('anna', 5) ?? '';
     assert.deepEqual([here.read(token)?.username, there.read(token)], ['anna', undefined]);
   });
 
-  it('requires an HMAC secret of at least 32 bytes', () => {
+  it('an HMAC secret must be at least 32 bytes long', () => {
     assert.throws(() => new Jwt({ ...options, publicKey: secret.subarray(1) }), /at least 32 bytes, but got 31/u);
   });
 });

@@ -118,8 +118,8 @@ function storeWithAnna(): Store {
   return store;
 }
 
-describe('a token', () => {
-  it('is renewed by each use, but only on the member where it is used', () => {
+describe('authentication tokens', () => {
+  it('using a token extends its lifetime only on the member that handles the request', () => {
     let nowMs = 1_000_000;
     const { auth } = storeWithAnna();
     const [here, there] = [0, 1].map(
@@ -145,7 +145,7 @@ describe('a token', () => {
     assert.equal(here.userOf({ ...auth, tokenKey: Uint8Array.of(8) }, here.issue(auth, 'anna')), undefined);
   });
 
-  it('grants no privileges if its user name is empty', () => {
+  it('a token grants no privileges if its user name is empty', () => {
     const store = storeWithAnna();
     const secret = Buffer.from('a shared secret that is long enough');
     const jwt = { method: 'HS256', publicKey: undefined, privateKey: secret, ttlMs: 60_000 };
@@ -159,7 +159,7 @@ describe('a token', () => {
   });
 });
 
-describe('a JSON Web Token', () => {
+describe('JSON Web Tokens', () => {
   const pairs = {
     RS256: generateKeyPairSync('rsa', { modulusLength: 2048 }),
     PS384: generateKeyPairSync('rsa', { modulusLength: 2048 }),
@@ -168,7 +168,7 @@ describe('a JSON Web Token', () => {
   } as const;
 
   for (const [method, pair] of Object.entries(pairs)) {
-    it(`is accepted by a member that has only the public key (${method})`, () => {
+    it(`a member needs only the public key to verify a token (${method})`, () => {
       const publicKey = Buffer.from(pair.publicKey.export({ type: 'spki', format: 'pem' }));
       const privateKey = Buffer.from(pair.privateKey.export({ type: 'pkcs8', format: 'pem' }));
       const issuer = new Jwt({ method, publicKey, privateKey, ttlMs: 60_000 });
@@ -186,7 +186,7 @@ describe('a JSON Web Token', () => {
     });
   }
 
-  it('is rejected if its revision is invalid or it is outside its validity period', () => {
+  it('a token is rejected if it has expired, is not yet valid or has an invalid revision', () => {
     const secret = Buffer.from('a shared secret that is long enough');
     const jwt = new Jwt({ method: 'HS256', publicKey: secret, privateKey: undefined, ttlMs: 60_000 });
     const exp = Date.now() / 1000 + 60;
@@ -202,7 +202,7 @@ describe('a JSON Web Token', () => {
     }
   });
 
-  it('is accepted if its issuer used the maximum RSA-PSS salt length', () => {
+  it('a token is accepted if its issuer used the maximum RSA-PSS salt length', () => {
     const { publicKey, privateKey: key } = pairs.PS384;
     const publicPem = Buffer.from(publicKey.export({ type: 'spki', format: 'pem' }));
     const jwt = new Jwt({ method: 'PS384', publicKey: publicPem, privateKey: undefined, ttlMs: 1 });
@@ -216,7 +216,7 @@ describe('a JSON Web Token', () => {
     assert.equal(jwt.read(`${text}.${signature}`)?.username, 'anna');
   });
 
-  it('requires a key that matches its signing method', () => {
+  it('the key type must match the signing method', () => {
     const publicKey = Buffer.from(pairs.ES256.publicKey.export({ type: 'spki', format: 'pem' }));
     const options = { publicKey, privateKey: undefined, ttlMs: 1 };
     assert.throws(() => new Jwt({ ...options, method: 'RS256' }), /requires a key of type rsa/u);
@@ -250,8 +250,8 @@ test('failed logins trigger a backoff only for the same user and address', () =>
   assert.equal(failures.pauseMs('10.0.0.2'), 0);
 });
 
-describe('the audit log', () => {
-  it('starts a new line and reports the number of lost lines after a failed write', async (t) => {
+describe('audit logging', () => {
+  it('the number of lost entries is logged after a write to the audit file fails', async (t) => {
     const dir = mkdtempSync(path.join(tmpdir(), 'quorate-audit-'));
     t.after(() => rmSync(dir, { recursive: true }));
     const file = path.join(dir, 'audit.jsonl');
@@ -285,7 +285,7 @@ describe('the audit log', () => {
     assert.throws(() => new AuditLog(path.join(dir, 'missing', 'audit.jsonl'), () => {}), /ENOENT/u);
   });
 
-  it('records only the write when a transaction has many reads and one write', async (t) => {
+  it('the audit entry for a transaction lists its write but not its reads', async (t) => {
     const server = await runEtcd(t, { isAudited: true });
     const key = Buffer.from([0xff, 0xfe]);
     const reads = Array.from({ length: 110 }, () => ({ requestRange: { key } }));
@@ -298,7 +298,7 @@ describe('the audit log', () => {
   });
 });
 
-test('`auth enable` prints advice on client certificates and join tokens when root has no password', async (t) => {
+test('`auth enable` explains how to use client certificates when root has no password', async (t) => {
   const { address } = await runEtcd(t);
   await quorate(['user', 'add', 'root', '--no-password', '-e', address]);
   assert.match((await quorate(['auth', 'enable', '-e', address])).out, /_CLIENT_CERT_AUTH.*\n.*QUORATE_JOIN_TOKEN/u);

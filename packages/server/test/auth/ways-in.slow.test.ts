@@ -160,7 +160,7 @@ test('every API produces the expected response and audit entries when authentica
   });
 });
 
-test('every API produces the expected response and audit entries when the token is outdated', async (t) => {
+test('every API produces the expected response and audit entries for an expired or stale token', async (t) => {
   const secret = 'the secret that signs the tokens';
   const { check, store } = await start(t, true, (ca) => ({
     QUORATE_AUTH_TOKEN: `jwt,sign-method=HS256,priv-key=${ca.write('secret', secret)}`,

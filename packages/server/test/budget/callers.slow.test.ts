@@ -45,7 +45,7 @@ async function fill(stream: WatchCall): Promise<{ count: number; reason: string 
   return assert.fail('no watch was refused');
 }
 
-test('some watches of a user who fills the memory budget are cancelled to make room for another user', async (t) => {
+test("when one user's watches fill the memory budget, some are cancelled to make room for another user", async (t) => {
   const { server, tokens } = await scene(t, {});
   const first = new WatchCall(server, { authorization: basic(PASSWORD) });
   first.create({ key: bytes('shared') });
@@ -65,7 +65,7 @@ test('some watches of a user who fills the memory budget are cancelled to make r
   await until(() => server.budget.memory.used === 0);
 });
 
-test('a request with a wrong password counts against the memory budget for unauthenticated callers', async (t) => {
+test('the memory budget treats a request with a wrong password as unauthenticated', async (t) => {
   const { server, tokens } = await scene(t, {});
   const own = new WatchCall(server, { token: tokens.reader });
   own.create({ key: bytes('shared'.padEnd(150 * KIB, 'k')) });
@@ -78,7 +78,7 @@ test('a request with a wrong password counts against the memory budget for unaut
   own.stream.cancel();
 });
 
-test('the memory budget cannot be used to bypass login throttling', async (t) => {
+test('login throttling also applies when a password is checked for memory accounting', async (t) => {
   const { server } = await scene(t, {});
   await call(server, KV.Range, { key: bytes('shared') }, { authorization: basic(PASSWORD) });
   const isStranger = (password: string, host = '127.0.0.1'): boolean =>
@@ -169,7 +169,7 @@ test('a watcher that pauses reading uses bounded memory and receives every event
   slow.stream.cancel();
 });
 
-test('the connection limit is shared among users, and health probes are exempt', async (t) => {
+test('one user cannot lock out other users or health probes by using all connections', async (t) => {
   const { server, tokens } = await scene(t, { connectionsMax: 4 });
   await until(() => server.budget.connections.used === 0);
   const opened: RawConnection[] = [];

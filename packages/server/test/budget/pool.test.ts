@@ -44,7 +44,7 @@ function scene(headroom = 0) {
   return { pool, evicted, take, fill };
 }
 
-test('[G1] an allocation is freed only once when it is released twice after changing owners', () => {
+test('[G1] releasing an allocation twice frees its memory only once', () => {
   const { pool, take } = scene();
   const hold = take('a', 30) as Allocation;
   take('b', 10);
@@ -55,7 +55,7 @@ test('[G1] an allocation is freed only once when it is released twice after chan
   assert.equal(pool.used, 10);
 });
 
-test('[G2] a caller that fills the pool loses the newest half of its allocations to a second caller', () => {
+test('[G2] a caller that has filled the pool must give up half of it when a second caller needs memory', () => {
   const { evicted, fill, take } = scene();
   const annas = fill('anna');
   assert.equal(annas.length, 10);
@@ -64,7 +64,7 @@ test('[G2] a caller that fills the pool loses the newest half of its allocations
   assert.deepEqual(evicted, annas.slice(5).toReversed());
 });
 
-test('[G2] a caller with low usage may slightly exceed the pool limit when nothing can be evicted', () => {
+test('[G2] a caller that uses little memory can slightly exceed the pool limit when nothing can be evicted', () => {
   const { evicted, fill } = scene(1 / 4);
   fill('anna', 'working');
   assert.equal(fill('bert').length, 2);
@@ -80,7 +80,7 @@ test('a full pool evicts stalled requests rather than exceeding its limit', () =
   assert.deepEqual([evicted, pool.used], [[first, second], 100]);
 });
 
-test('the oldest unauthenticated allocation is evicted when the quota for unauthenticated callers is full', () => {
+test('when unauthenticated callers reach their memory limit, their oldest allocation is evicted', () => {
   const { evicted, take, pool } = scene();
   const [first] = [take('?a', 10), take('?a', 10)];
   assert.equal(take('?b', 21), 'allows 20');
@@ -88,7 +88,7 @@ test('the oldest unauthenticated allocation is evicted when the quota for unauth
   assert.deepEqual([evicted, pool.used], [[first], 20]);
 });
 
-test("an allocation moves from the unauthenticated quota to the user's account after a successful login", () => {
+test('memory allocated before a login is charged to the user after the login', () => {
   const { evicted, take } = scene();
   let name = '?a';
   const stream = take('?a', 20, 'standing', () => name) as Allocation;
@@ -97,7 +97,7 @@ test("an allocation moves from the unauthenticated quota to the user's account a
   assert.deepEqual([evicted, stream.account?.identity.name], [[], 'anna']);
 });
 
-test('a burst of requests does not evict the watches of a caller with low usage', () => {
+test('a burst of requests does not evict the watches of a caller that uses little memory', () => {
   for (const first of ['anna', 'carl']) {
     const { evicted, fill, take } = scene(1 / 4);
     take('anna watches', 5);
@@ -109,7 +109,7 @@ test('a burst of requests does not evict the watches of a caller with low usage'
   }
 });
 
-test('[G3] a pool that is full of watches admits requests without evicting any watch', () => {
+test('[G3] requests are still accepted when watches fill the memory pool, and no watch is evicted', () => {
   const { evicted, fill } = scene(1 / 4);
   fill('anna watches');
   assert.equal(fill('bert watches').length, 5);
@@ -118,7 +118,7 @@ test('[G3] a pool that is full of watches admits requests without evicting any w
   assert.deepEqual([fill('carl', 'working'), evicted], [[], []]);
 });
 
-test('an exhausted budget is reported once, not for every rejection', () => {
+test('an exhausted memory budget is reported once rather than for every rejected request', () => {
   const reasons: string[] = [];
   const budget = new Budget({
     requestsMax: 1,
@@ -141,7 +141,7 @@ test('the memory budget scales with the heap limit', () => {
   );
 });
 
-test('a small unauthenticated request is admitted even when running requests fill the unauthenticated quota', () => {
+test('a flood of unauthenticated requests leaves enough memory for a small login request', () => {
   const { fill, take } = scene(1 / 4);
   fill('?flood', 'working');
   assert.notEqual(typeof take('?login', 5, 'working'), 'string');

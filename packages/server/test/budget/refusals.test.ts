@@ -13,7 +13,7 @@ function clientOf(t: TestContext, servers: readonly RunningEtcd[], options: Part
   return client;
 }
 
-test("the client retries requests without duplicating them while the server's memory budget is full", async (t) => {
+test('requests that are retried because the memory budget is full are applied only once', async (t) => {
   const server = await runEtcd(t);
   const { memory } = server.budget;
   const { limit } = memory;
@@ -31,7 +31,7 @@ test("the client retries requests without duplicating them while the server's me
   assert.equal((await client.kv.get('a'))?.version, 1);
 });
 
-test("a write fails as unavailable if the memory budget is still full at the write's deadline", async (t) => {
+test('a write fails with an "unavailable" error if the memory budget stays full', async (t) => {
   const server = await runEtcd(t);
   server.budget.memory.limit = 0;
   const { kv } = clientOf(t, [server], { backoffMs: 60_000, backoffMaxMs: 60_000 });

@@ -192,7 +192,7 @@ const HTTP2_CASES: Readonly<Record<string, (at: number, token: string) => Buffer
 
 for (const [name, make] of Object.entries(HTTP2_CASES)) {
   for (const isSecure of name.startsWith('a full') ? [false, true] : [false]) {
-    test(`the budget accounts for the memory of an idle HTTP/2 connection after ${name}${isSecure ? ', over TLS' : ''}`, async (t) => {
+    test(`an idle HTTP/2 connection counts fully against the memory budget (${name}${isSecure ? ', over TLS' : ''})`, async (t) => {
       const { server, send } = await scene(t, {}, isSecure);
       const { root } = await setUpAuth(server);
       await assertCovered(server, (at) => send(http2(make(at, root))));
@@ -209,13 +209,13 @@ for (const [name, request] of Object.entries({
   'a gateway call whose body never ends': `POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n${MANY_HEADERS}\r\n[`,
   'a watch': `POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: 99\r\n${MANY_HEADERS}\r\n{"create_request":{}}`,
 })) {
-  test(`the budget accounts for the memory of an idle HTTP/1.1 connection after ${name}`, async (t) => {
+  test(`an idle HTTP/1.1 connection counts fully against the memory budget (${name})`, async (t) => {
     const { server, send } = await scene(t);
     await assertCovered(server, () => send(Buffer.from(request), 'HTTP/1.1 '));
   });
 }
 
-test('many small unread responses cannot grow far beyond the memory budget', async (t) => {
+test('memory usage stays close to the limit when many small responses are left unread', async (t) => {
   const { server, send } = await scene(t, { budget: { unreadBytesMax: 4096 * KIB } });
   const { unread } = server.budget;
   t.mock.method(unread, 'dropStalled', () => {});
@@ -271,7 +271,7 @@ test("another caller's high memory usage does not slow a lease renewal stream", 
   for (const done of held) done({ ok: true, value: { kind: 'error', code: 'permission-denied' } });
 });
 
-test('[G4] a stream whose permission is revoked counts against the memory budget until its handler finishes', () => {
+test('[G4] a rejected stream counts against the memory budget until its handler finishes', () => {
   let pins = 0;
   const pin = (): (() => void) => {
     pins += 1;
@@ -336,7 +336,7 @@ test('an idle watch does not retain an outdated copy of the users and roles', as
   watching.stream.cancel();
 });
 
-test('lease keep-alive streams of different users share a single record of recent renewals', async (t) => {
+test('all lease keep-alive streams share one cache of recent renewals', async (t) => {
   const server = await runEtcd(t);
   const tokens = await setUpAuth(server);
   const { mock } = t.mock.method(LoggedRenewals.prototype, 'ttlWithinSlack');

@@ -21,7 +21,7 @@ for (const [kibibytes, callers] of [
   [50, 10],
   [100, 10],
 ] as const) {
-  test(`memory stays bounded when ${callers} callers do not read their ${kibibytes} KiB write responses`, async () => {
+  test(`memory stays bounded when ${callers} clients leave ${kibibytes} KiB responses unread`, async () => {
     const unread = new UnreadResponses(1024 * KIB);
     for (let count = 0; count < 2000; count += 1) respond(unread, `user ${count % callers}`, kibibytes * KIB);
     await nextTurn();
@@ -29,7 +29,7 @@ for (const [kibibytes, callers] of [
   });
 }
 
-test("[G5] a large unread response does not evict small responses or other callers' responses", async () => {
+test('[G5] one large unread response does not cause other responses to be dropped', async () => {
   const unread = new UnreadResponses(1024 * KIB);
   respond(unread, 'lister', 8192 * KIB);
   for (let count = 0; count < 20; count += 1) respond(unread, 'lister', 50 * KIB);

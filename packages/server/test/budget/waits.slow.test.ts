@@ -136,7 +136,7 @@ for (const [method, request, kibibytes] of [
   [Campaign, { name: bytes('a'), value: LONG }, 400],
   [Observe, { name: LONG }, 500],
 ] as const) {
-  test(`the request of a blocked ${method.name} call counts against the memory budget until the call ends`, async (t) => {
+  test(`a blocked ${method.name} call counts against the memory budget until it ends`, async (t) => {
     const server = await runEtcd(t);
     const { memory } = server.budget;
     await call(server, Lock, { name: request.name });
@@ -185,7 +185,7 @@ test('a queued range read still counts against the memory budget after its clien
   await until(() => memory.used === 0);
 });
 
-test('all election observers receive a large leader value even when memory for responses is limited', async (t) => {
+test('a large election value reaches every observer even when memory for responses is limited', async (t) => {
   const server = await runEtcd(t, { budget: { unreadBytesMax: 100 * KIB } });
   const { unread } = server.budget;
   t.mock.method(unread, 'dropStalled', () => {});

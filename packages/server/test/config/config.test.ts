@@ -103,7 +103,7 @@ test('a secret in angle brackets is accepted with a warning that does not reveal
   assert.match(result.warnings.join(), /^QUORATE_ROOT_PASSWORD [^<]*placeholder[^<]*$/);
 });
 
-test('a join token that begins with # is never treated as unset', () => {
+test('a join token that begins with # is never silently ignored', () => {
   const token = '#sixteen-characters';
   assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: token } }).joinToken, token);
   assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: `\ufeff${token}\r\n` } }).joinToken, token);
@@ -326,7 +326,7 @@ test('unknown variables in an env file cause a warning with a suggestion', () =>
   ]);
 });
 
-test('a misspelt security variable prevents startup unless the correctly spelt variable is also set', () => {
+test('a misspelt security setting prevents startup', () => {
   for (const [typo, name] of [
     ['QUORATE_ROOT_PASWORD', 'QUORATE_ROOT_PASSWORD'],
     ['QOURATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_PASSWORD_FILE'],
@@ -350,7 +350,7 @@ test('a misspelt security variable prevents startup unless the correctly spelt v
   assert.ok(parse({ env: { ...own, QUORATE_TLS_SERVICE_HOST: '127.0.0.1' } }).ok);
 });
 
-test('unknown environment variables cause a warning only if they are clearly meant for Quorate', () => {
+test('misspelt Quorate variables cause a warning, but unrelated environment variables do not', () => {
   const result = parse({
     env: {
       QUORATE_ELECTION_TIMOUT: '1s',
@@ -536,7 +536,7 @@ test('quotes, comments and line endings are stripped from environment values', (
   assert.equal(refused({ flags: { raftStoreDir: '"/data"' } }).length, 1, 'a shell has taken its quotes off');
 });
 
-test('a data directory or member name containing quotes or # is interpreted to match the data on disk', () => {
+test('an existing member keeps its name and data directory when those settings contain quotes or #', () => {
   const env = { SERVICE_RAFT_STORE_DIR: '"/data"', SERVICE_RAFT_NODE_ID: "'n1'" };
   const config = accepted({ env, members: { '"/data"': "'n1'" } });
   assert.deepEqual([config.raftStoreDir, config.raftNodeId], ['"/data"', "'n1'"]);
@@ -545,7 +545,7 @@ test('a data directory or member name containing quotes or # is interpreted to m
   assert.deepEqual([before.raftStoreDir, before.raftNodeId], ['./node', 'node']);
 });
 
-test('an ambiguous env file value is accepted only if exactly one interpretation is valid', () => {
+test('an env file value that has two valid interpretations is rejected as ambiguous', () => {
   const config = accepted({
     file: `${SEED_FILE}SERVICE_KEY_MAX_LEN=50#bytes\nSERVICE_RAFT_STORE_DIR="C:\\new\\data"\n`,
   });

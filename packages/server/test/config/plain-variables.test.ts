@@ -50,7 +50,7 @@ test('legacy and current variable names produce the same configuration without w
   }
 });
 
-test('a legacy variable overrides its newer equivalent, with a warning, when both are set in the same place', () => {
+test('a legacy variable overrides its newer equivalent when both come from the same source', () => {
   for (const source of ['env', 'file']) {
     const { config, warnings } = accepted({ [source]: { ...OLDER, QUORATE_NAME: 'production' } });
     assert.equal(config.raftNodeId, 'a');
@@ -75,7 +75,7 @@ test('QUORATE_NAME and QUORATE_DATA_DIR in the environment do not override legac
   assert.deepEqual([config, warnings.length], [accepted({ file: OLDER }).config, 3]);
 });
 
-test('QUORATE_DATA_DIR does not override a legacy env file even when both directories contain a store', () => {
+test('QUORATE_DATA_DIR does not override the legacy data directory variable in the env file', () => {
   const given = { env: { QUORATE_DATA_DIR: 'other' }, file: OLDER, memberIn: () => 'a' };
   assert.equal(accepted(given).config.raftStoreDir, 'dir');
 });
@@ -112,7 +112,7 @@ test("QUORATE_DATA_DIR is rejected if it would abandon existing data in the Dock
   }
 });
 
-test("--print-config shows a setting's legacy name unless the value was set under the newer name", () => {
+test('--print-config shows a setting under its new name only if that name was used to set it', () => {
   assert.match(configTable(accepted({ flags: ALONE }).entries), /^SERVICE_RAFT_STORE_DIR +dir /m);
   assert.match(configTable(accepted({ env: PLAIN }).entries), /^QUORATE_DATA_DIR +dir /m);
 });
@@ -132,7 +132,7 @@ test('a member refuses to start standalone when an unrecognized variable appears
   }
 });
 
-test("legacy variables override the Docker image's defaults only when they are set in the environment", () => {
+test("the Docker image's defaults can be overridden by legacy environment variables but not by an env file", () => {
   const { config, warnings } = accepted({ env: { ...IMAGE, ...OLDER } });
   assert.deepEqual([config, warnings], [accepted({ env: OLDER }).config, []]);
   const inFile = { file: OLDER, memberIn: (dir: string) => (dir === 'dir' ? 'a' : undefined) };

@@ -57,7 +57,7 @@ test('job counts by state are exported for a queue that has no workers', async (
   );
 });
 
-test('jobs in a queue without workers are counted even when many job groups are delayed', async (t) => {
+test('a large number of delayed jobs does not distort the count of jobs waiting for a worker', async (t) => {
   const { store, address } = await runPage(t);
   const queue = store.queue('mail');
   await queue.addMany(Array.from({ length: 1_000 }, (_, value) => ({ value, group: `g${value}`, delayMs: 3_600_000 })));
@@ -84,7 +84,7 @@ test('callers without the monitor permission see only totals instead of per-queu
   await waitUntil(() => /GET \/metrics.*HTTP 401/.test(readFileSync(log, 'utf8')), 'the wrong password is audited');
 });
 
-test('queues that exceed the metrics limits are omitted without affecting the metrics of other queues', async (t) => {
+test('omitting a queue because of the metrics limits does not affect the metrics of other queues', async (t) => {
   const { store, address } = await runPage(t);
   await store.queue('a'.repeat(257)).add(0);
   await store.kv.put(Buffer.from('quorate/queues/b\xff/', 'latin1'), '');

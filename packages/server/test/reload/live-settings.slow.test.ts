@@ -25,8 +25,8 @@ function configOf(result: ConfigResult): Config {
   return result.config;
 }
 
-describe('the settings file', () => {
-  it('overrides environment variables but not command-line flags', () => {
+describe('settings file', () => {
+  it('the file overrides environment variables but not command-line flags', () => {
     const quotas = [
       read(''),
       read('QUORATE_QUOTA_BYTES=6MB'),
@@ -39,7 +39,7 @@ describe('the settings file', () => {
     );
   });
 
-  it('causes an error if it is missing or sets an empty root password', () => {
+  it('a missing file or an empty root password is an error', () => {
     assert.deepEqual(read(undefined), {
       ok: false,
       errors: ['QUORATE_SETTINGS_FILE live.env: no such file'],
@@ -48,7 +48,7 @@ describe('the settings file', () => {
     assert.equal(read('QUORATE_ROOT_PASSWORD=').ok, false);
   });
 
-  it("applies only reloadable settings to a server started with etcd's flags", () => {
+  it("a server started with etcd's flags reads only the reloadable settings from the file", () => {
     const result = withSettingsFile(configOf(read('')), () => 'QUORATE_LOG_LEVEL=debug\nSERVER_ADDRESS=:2');
     assert.deepEqual([configOf(result).logLevel, configOf(result).serverAddress], ['debug', 'localhost:1']);
     assert.match(result.warnings.join(), /SERVER_ADDRESS is ignored/);

@@ -39,7 +39,7 @@ test('unsupported flags are silently skipped on a future V8 version', () => {
   assert.deepEqual({ stdout, stderr }, { stdout: 'function', stderr: '' });
 });
 
-test('V8 flags are not probed on Deno', () => {
+test('setFlag() does not spawn a process to test V8 flags on Deno', () => {
   const program = `import { setFlag } from '${new URL('../../src/runtime/v8-flags.js', import.meta.url).href}';
     import children from 'node:child_process';
     children.execFileSync = () => process.exit(1);

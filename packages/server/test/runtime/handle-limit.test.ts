@@ -8,7 +8,7 @@ import { connectionsWithin, handleLimit } from '../../src/runtime/handle-limit.j
 
 const MODULE = fileURLToPath(new URL('../../src/runtime/handle-limit.js', import.meta.url));
 
-test('the connection limit reserves file descriptors for the log and the rest of the process', () => {
+test('the connection limit is lowered to leave file descriptors free for other uses', () => {
   assert.equal(connectionsWithin(10_000, Infinity), 10_000);
   assert.equal(connectionsWithin(10_000, 1024), 768);
   assert.equal(connectionsWithin(500, 1024), 500);

@@ -19,7 +19,7 @@ test('unsupported Node.js versions are rejected with an explanation', () => {
   }
 });
 
-test('the server refuses to run on Bun, because Bun would execute writes twice', () => {
+test('the server refuses to run on Bun', () => {
   assert.equal(serverProblem(process.versions), undefined);
   assert.match(
     serverProblem({ ...process.versions, bun: '1.5.0' }) ?? '',

@@ -58,11 +58,11 @@ test('an absent member is not removed if the cluster would shrink below its expe
   assert.deepEqual(await scene.pass(600, 2), [1, 2, 3]);
 });
 
-test('automatic removal keeps three voters even if the cluster was bootstrapped with fewer', async () => {
+test('automatic removal never reduces the number of voters below three', async () => {
   for (const expected of [1, 2]) assert.deepEqual(await new Scene(4, expected).pass(200, 2), [1, 2, 4]);
 });
 
-test('a learner does not count towards the minimum number of voters that automatic removal keeps', async () => {
+test('learners are not counted as voters when deciding whether an absent member can be removed', async () => {
   const scene = new Scene(4);
   scene.member.members = scene.member.members.map((member) => ({ ...member, voter: member.id !== 4 }));
   assert.deepEqual(await scene.pass(600, 2, 4), [1, 2, 3, 4]);
@@ -76,7 +76,7 @@ test('a member removed for being absent is allowed to rejoin', async () => {
   assert.deepEqual(remove.mock.calls[0]?.arguments, [4, { mayRejoin: true }]);
 });
 
-test("time during which this member is paused or not the leader does not count towards a peer's absence", async () => {
+test('a member counts the time that a peer is absent only while running as the leader', async () => {
   const scene = new Scene(4);
   await scene.pass(50, 2, 3);
   scene.standStill(600);

@@ -93,7 +93,7 @@ test('startup finishes moving data aside if a crash interrupted the move', async
 });
 
 for (const parent of ['rw', 'ro']) {
-  test(`old data is moved aside when the data directory is a mount point (parent mounted ${parent})`, async (t) => {
+  test(`old data is moved aside when the data directory is a mount point (parent directory: ${parent})`, async (t) => {
     const dir = newDirectory(t);
     const id = await fill(dir);
     const root = `${dir}-root`;

@@ -141,7 +141,7 @@ test('a member without a leader logs the likely cause and a remedy', async () =>
   assert.match(await adviceWithout(puzzled, 2), /the members can reach each other but cannot elect a leader/);
 });
 
-test('a member logs why it has no leader when the rest of the cluster does have a leader', async () => {
+test("a member that is cut off from the cluster's leader logs the reason", async () => {
   const cases = [
     ['a:1', /^the other members have a leader and do not reach this member: check that this address is correct/],
     [

@@ -86,7 +86,7 @@ test('[M9] a member does not bootstrap when a join address responds with a plain
   assert.equal(await outcome(t, createServer(responding(400, HTTPS_ONLY_TEXT))), 'waits');
 });
 
-test('[M9] a member does not bootstrap when a peer is running, even if the join request fails', async (t) => {
+test('[M9] a member does not bootstrap a new cluster when its join request to a running peer fails', async (t) => {
   const failures: readonly RequestListener[] = [responding(504, 'timed out'), ({ socket }) => socket.destroy()];
   for (const fail of failures) {
     const live = createServer((request, response) =>
@@ -112,7 +112,7 @@ function keeping(warnings: string[]): typeof log {
   return Object.assign(Object.create(log) as typeof log, { warn: (_: unknown, text: string) => warnings.push(text) });
 }
 
-test('a member logs a warning when it bootstraps without reaching its peers, except on localhost', async () => {
+test('a member logs a warning when it bootstraps a cluster without reaching its remote peers', async () => {
   const addresses = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const warningsAt = async (peerAddress: string): Promise<string> => {
     const warnings: string[] = [];
@@ -193,7 +193,7 @@ test('the join timeout is extended while another member may be restoring a backu
 const candidate = (name: string): Server =>
   createServer(responding(503, JSON.stringify({ ...NO_CLUSTER, name, instance: 'i3', isCandidate: true })));
 
-test('[M9] when two members both try to bootstrap, the member whose name sorts last withdraws', async (t) => {
+test('[M9] when two members try to bootstrap a cluster, the member whose name sorts last backs off', async (t) => {
   for (const [name, withdraws] of [
     ['a', true],
     ['one', false],

@@ -103,7 +103,7 @@ for (const format of ['json', 'text']) {
   });
 }
 
-test('a stalled log reader receives whole lines and the number of dropped lines when it resumes', {
+test('the log reports how many lines were dropped while its reader was stalled', {
   skip: POSIX,
 }, async (t) => {
   const { reader, writer } = pipe(t, true);

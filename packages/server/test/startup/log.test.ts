@@ -51,7 +51,7 @@ test('messages below the log level are not written', () => {
   assert.deepEqual(written, []);
 });
 
-test('trace events are logged at debug level unless they matter to operators', () => {
+test('role changes and warnings are logged by default, but routine trace events are not', () => {
   const { log, written } = lines('text');
   const trace = traceToLog(log);
   trace.event('configuration', { index: 1 });

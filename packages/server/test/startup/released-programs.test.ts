@@ -28,7 +28,7 @@ function only<Whole extends object, Names extends string>(whole: Whole, names: N
   return Object.fromEntries(entries) as Only<Whole, Names>;
 }
 
-test('startServer() accepts config and member objects that implement the 0.5.0 interfaces', async (t) => {
+test('startServer() accepts config and member objects written for release 0.5.0', async (t) => {
   const parsed = parseConfig({
     flags: { serverAddress: '127.0.0.1:0', debug: 'true' },
     env: {},

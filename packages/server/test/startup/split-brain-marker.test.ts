@@ -17,7 +17,7 @@ function setUp(t: TestContext): { readonly dir: string; readonly log: Log; reado
   return { dir, log, warnings };
 }
 
-test('a member with a corrupt split-brain marker file refuses clients until it checks for a second cluster', (t) => {
+test('a corrupt split-brain marker file is treated as evidence of a second cluster', (t) => {
   const { dir, log } = setUp(t);
   for (const text of ['', '{"clusterId":8,"rea', 'null', '{}']) {
     writeFileSync(path.join(dir, 'giving-way.json'), text);

@@ -16,7 +16,7 @@ for (const [hosts, given, advertised] of [
   [['localhost', '*.shop.test'], { raftAdvertiseAddress: 'a.shop.test:2' }, 'a.shop.test:1'],
   [['balancer.test'], {}, '10.0.0.1:1'],
 ] as const) {
-  test(`a member with a certificate for ${hosts.join(' and ')} and settings ${JSON.stringify(given)} advertises ${advertised}`, async (t) => {
+  test(`a member advertises ${advertised} when its certificate is for ${hosts.join(' and ')} (settings: ${JSON.stringify(given)})`, async (t) => {
     const { certFile, keyFile } = new TestCa(t).issue('a', 'server', hosts);
     const flags = { ...MEMBER, ...given, tlsCertFile: certFile, tlsKeyFile: keyFile };
     const result = parseConfig({ flags, env: {}, readFile: () => undefined });

@@ -114,7 +114,7 @@ const RULES: readonly (readonly [rule: Partial<TlsOptions>, refusal: RegExp])[] 
 ];
 
 for (const [rule, refusal] of RULES) {
-  test(`a certificate from the trusted CA must also satisfy ${JSON.stringify(rule)}`, async (t) => {
+  test(`a certificate from a trusted CA is rejected if it does not match the allowlist ${JSON.stringify(rule)}`, async (t) => {
     const ca = new TestCa(t);
     const { address, requests, refusals } = await secured(t, {
       ...ca.issue('n1', 'server'),

@@ -11,7 +11,7 @@ import { createLog } from '../../src/startup/log.js';
 import { startServer } from '../../src/startup/serve.js';
 import { MEASUREMENTS_MAX } from '../../src/traffic/measurements.js';
 
-test('a restarted member hides key and user names while it cannot tell whether authentication is enabled', async (t) => {
+test('a restarted member hides keys and user names until it knows whether authentication is enabled', async (t) => {
   const store = openStandalone();
   const noLeader = failure('no-leader', 'rejected', 'no leader');
   const door = doorWith(directDoor(store.door), {

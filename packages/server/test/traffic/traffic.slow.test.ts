@@ -37,7 +37,7 @@ function logged(): { readonly traffic: Traffic; readonly lines: object[] } {
 }
 
 describe('slow requests', () => {
-  it('are recorded when their total time or apply time exceeds the configured threshold', () => {
+  it('a request is recorded as slow when its total time or apply time exceeds the threshold', () => {
     const { traffic } = logged();
     assert.equal(traffic.wants(99), false);
     traffic.ended({ ...PUT, milliseconds: 299 });
@@ -61,7 +61,7 @@ describe('slow requests', () => {
     assert.equal(traffic.wants(1e9), false);
   });
 
-  it('are logged at a limited rate, with one line summarizing the omitted requests', async () => {
+  it('logging of slow requests is rate-limited, and omitted requests are summarized in one line', async () => {
     const { traffic, lines } = logged();
     for (let count = 0; count < 1000; count += 1) traffic.ended(PUT);
     assert.deepEqual([lines.length, traffic.slow.total], [LINES_PER_SECOND, 1000]);
@@ -70,8 +70,8 @@ describe('slow requests', () => {
   });
 });
 
-describe('a traffic measurement', () => {
-  it('groups keys by prefix, splitting them at separator characters', () => {
+describe('traffic measurement', () => {
+  it('keys are grouped by their prefix up to a separator character', () => {
     const keys = ['colour', 'jobs/7', 'user:7:name', '/registry/pods/default/web', '/'];
     assert.deepEqual(
       keys.map((key) => prefixOf(key, 2)),
@@ -79,7 +79,7 @@ describe('a traffic measurement', () => {
     );
   });
 
-  it('finds the top sources of load in bounded memory, even if they first appear late in the measurement', () => {
+  it('the top sources of load are found even if they first appear late in the measurement', () => {
     const table = new LoadTable();
     for (let count = 0; count < 20_000; count += 1) {
       table.add(`once ${count}`, ONE);
@@ -96,7 +96,7 @@ describe('a traffic measurement', () => {
     );
   });
 
-  it('is not started when the maximum number of measurements is already running', () => {
+  it('a new measurement is refused when too many are already running', () => {
     const measurements = new Measurements();
     const ids = Array.from({ length: MEASUREMENTS_MAX + 1 }, (_, id) => String(id));
     for (const id of ids) measurements.serve({ id, depth: 1 });
