@@ -59,14 +59,11 @@ test('split-brain detection', { concurrency: true }, async (t) => {
       assert.deepEqual(await gaveWay(t, { member, dir }, [undefined, undefined]), [true, true, false]);
       assert.deepEqual(await gaveWay(t, { member, dir }, []), [false]);
     }),
-    t.test(
-      'a joining member stops refusing clients when the other cluster loses its leader',
-      async () => {
-        const behind = openStandalone();
-        t.after(() => behind.close());
-        Object.defineProperty(directDoor(behind.door), 'behind', { value: 'joining' });
-        assert.deepEqual(await gaveWay(t, { member: behind }, [1, 1, 0, 0]), [false, false, true, true, false]);
-      },
-    ),
+    t.test('a joining member stops refusing clients when the other cluster loses its leader', async () => {
+      const behind = openStandalone();
+      t.after(() => behind.close());
+      Object.defineProperty(directDoor(behind.door), 'behind', { value: 'joining' });
+      assert.deepEqual(await gaveWay(t, { member: behind }, [1, 1, 0, 0]), [false, false, true, true, false]);
+    }),
   ]);
 });

@@ -88,7 +88,7 @@ export function budgetForHeap(heapBytes: number): number {
 
 const unauthenticatedLimitOf = (limit: number): number => Math.ceil(limit * UNAUTHENTICATED_SHARE);
 const refusalSuffix = (isForUnauthenticated: boolean): string =>
-  isForUnauthenticated ? ' for callers without a login' : '';
+  isForUnauthenticated ? ' for unauthenticated callers' : '';
 
 export class Budget implements BudgetPools {
   readonly memory: Pool;

@@ -77,7 +77,7 @@ class Account {
     this.allocationCount -= 1;
     if (this.allocationCount < 0 || (this.allocationCount === 0 && Math.abs(this.used) >= 1)) {
       assertionFailed(
-        `[G1] an account with ${this.allocationCount} allocations has an inconsistent usage of ${this.used}`,
+        `[G1] inconsistent accounting: a caller has ${this.allocationCount} allocations but a usage of ${this.used}`,
       );
     }
   }

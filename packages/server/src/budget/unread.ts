@@ -129,7 +129,7 @@ export class UnreadResponses {
     if (bytes === 0) account.backlogs.delete(reader);
     else account.backlogs.set(reader, backlog);
     if (account.backlogs.size === 0 && Math.abs(account.bytes) >= 1) {
-      assertionFailed(`[G1] an account without responses has ${account.bytes} unread bytes`);
+      assertionFailed(`[G1] inconsistent accounting: a caller has no responses but ${account.bytes} unread bytes`);
     }
 
     if (account.bytes === 0 && account.waiting.size === 0) this.#accounts.delete(name);

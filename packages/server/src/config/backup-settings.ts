@@ -60,7 +60,7 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
   backupKeepMs: setting(
     'QUORATE_BACKUP_KEEP',
     retention,
-    'backup retention period; any revision within it can be restored',
+    'how long to keep backups; you can restore any revision from this period',
     {
       default: 7 * DAY_MS,
     },
@@ -74,8 +74,9 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
   restore: setting(
     'QUORATE_RESTORE',
     choice('never', 'if-empty', 'required'),
-    'whether a new cluster starts from the latest backup: "never", "if-empty" (restore if a backup exists) ' +
-      'or "required" (wait until a backup exists). Safe to leave enabled',
+    'whether to restore the latest backup when a new cluster is created: "never", "if-empty" (restore if a ' +
+      'backup exists) or "required" (wait until a backup exists). This setting has no effect on an existing ' +
+      'cluster',
     { default: 'never', option: 'restore' },
   ),
   backupS3Endpoint: setting(
@@ -159,7 +160,7 @@ export function checkBackupRelations(
   if (config.debug === true) warnings.push('QUORATE_BACKUP_URL is ignored: a member with SERVICE_DEBUG has no log');
   if (backupUrl.startsWith('s3:') && backupKeyFile === undefined) {
     errors.push(
-      'a backup to S3 requires QUORATE_BACKUP_KEY_FILE: set it to a key file, or to `none` to disable encryption',
+      'a backup to S3 requires QUORATE_BACKUP_KEY_FILE: set it to the path of a key file, or to `none` to disable encryption',
     );
   } else if (backupKeyFile === undefined) {
     warnings.push(

@@ -16,8 +16,8 @@ export const checkSettings: { readonly [K in keyof CheckConfig]: Setting<CheckCo
   checkIntervalMs: setting(
     'QUORATE_CHECK_INTERVAL',
     duration(0, 1000 * CHECK_INTERVAL_MS),
-    'interval at which the leader checks that all members have the same data; 0 disables periodic checks ' +
-      '(checks still run on request, for snapshot transfers and after repairs)',
+    'how often the leader checks that all members have the same data. With 0, checks run only on request, for ' +
+      'snapshot transfers and after repairs',
     { default: CHECK_INTERVAL_MS, option: 'checkIntervalMs' },
   ),
   checkAtStart: setting(
@@ -29,15 +29,15 @@ export const checkSettings: { readonly [K in keyof CheckConfig]: Setting<CheckCo
   repair: setting(
     'QUORATE_REPAIR',
     boolean,
-    "automatically replace this member's data with a copy from the cluster if it differs from the majority's " +
-      'or is found damaged at startup; the old files are moved aside',
+    'automatically repair this member when its data differs from that of the majority, or when damaged files ' +
+      'are found at startup. A repair moves the old files aside and copies the data from the cluster',
     { default: true, option: 'repair' },
   ),
   fileCheckMs: setting(
     'QUORATE_FILE_CHECK_INTERVAL',
     duration(0, 21 * DAY_MS),
-    "how often to check this member's files for corruption and replace damaged files with a new snapshot; " +
-      '0 disables the check (deleted files are always detected)',
+    "how often to check this member's files for corruption; 0 disables the check. Damaged files are replaced " +
+      'with a new snapshot. Deleted files are detected even if the check is disabled',
     { default: DAY_MS, option: 'fileCheckMs' },
   ),
 };

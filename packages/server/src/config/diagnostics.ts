@@ -25,7 +25,7 @@ export function reportUnknown(env: ConfigSources['env'], { errors, warnings }: P
   const names = namesIn(env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isSetByUser);
   for (const name of names.filter((one) => !VARIABLES.includes(one))) {
     const glued = secretMissingEquals(name);
-    if (glued !== undefined) errors.push(`environment: missing = after ${glued}`);
+    if (glued !== undefined) errors.push(`environment: missing "=" after ${glued}`);
     else warnings.push(`environment: ${/^\w*/.exec(name)?.[0]} ${unknownVariableMessage(name)}`);
   }
 }
@@ -68,7 +68,7 @@ export function reportMistypedSecuritySettings(
     const meant = value === '' ? undefined : unset.find((name) => lettersOf(name) === lettersOf(variable));
     if (meant !== undefined) {
       errors.push(
-        `environment: ${meant} is not set and appears to be misspelt: correct the case or punctuation of the variable name`,
+        `environment: a variable looks like a misspelling of ${meant}: correct the case or punctuation of its name`,
       );
     }
 
@@ -92,7 +92,7 @@ export function reportMistypedSecuritySettings(
 }
 
 function misspelledMessage(name: string): string {
-  return `${name} is not set and appears to be misspelt: rename or remove the variable`;
+  return `a variable looks like a misspelling of ${name}, which is not set: rename or remove the variable`;
 }
 
 /** Reports a secret that looks like a placeholder, and returns whether it must be refused as a new secret. */

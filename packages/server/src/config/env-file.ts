@@ -60,7 +60,7 @@ export function parseEnvFile(content: string): EnvFile {
     const hidden = findAssignedName(AFTER_UNUSUAL_LINE_END.exec(written.trimStart())?.[0].replaceAll('\0', '') ?? '');
     if (hidden !== undefined) {
       errors.push(
-        `line ${line} has ${hidden}= after an unsupported line separator: save the file as UTF-8 with LF line endings`,
+        `line ${line} contains an unsupported line separator before ${hidden}: save the file as UTF-8 with LF line endings`,
       );
     } else if (/^\s*(?:#|$)/.test(written)) {
       // A comment that begins with a setting has been commented out on purpose.
@@ -125,7 +125,7 @@ function assignmentAt(lines: readonly string[], index: number): Assignment | str
 
 function problemOf({ name, value: { readings }, isQuoted, lineCount }: Assignment): string | undefined {
   const glued = secretMissingEquals(name);
-  if (glued !== undefined) return `missing = after ${glued}`;
+  if (glued !== undefined) return `missing "=" after ${glued}`;
   if (!readings.every(isDecoded)) return `${valueOf(name)} is not UTF-8: save the file as UTF-8`;
   // Another program's variable may hold settings on purpose, as in OPTIONS="-e QUORATE_LOG_LEVEL=debug".
   const isMeant = isQuoted && lineCount === 1 && settingOf(name) === undefined;

@@ -13,8 +13,8 @@ export const historySettings: { readonly [K in keyof HistoryConfig]: Setting<num
   historyRetentionMs: setting(
     'QUORATE_HISTORY_KEEP',
     duration(1_000, YEAR_MS),
-    'how long to keep old revisions for watches, `quorate undo` and reads with --at, ' +
-      'as long as they fit in QUORATE_HISTORY_MAX_BYTES (default: 1h)',
+    'how long to keep old revisions for watches, `quorate undo` and reads with --at. Revisions are discarded ' +
+      'sooner if the history outgrows QUORATE_HISTORY_MAX_BYTES (default: 1h)',
     { option: 'historyRetentionMs', etcd: '--auto-compaction-retention' },
   ),
   historyBytesMax: setting(

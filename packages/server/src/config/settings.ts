@@ -164,7 +164,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   raftLeader: setting(
     'SERVICE_RAFT_LEADER',
     boolean,
-    'bootstrap a new cluster from this member alone if its data directory is empty and it finds no cluster to join',
+    'create a new single-member cluster if the data directory is empty and no existing cluster is found',
     { flag: 'bootstrap', required: 'founder', etcd: '--initial-cluster' },
   ),
   raftStoreDir: setting(
@@ -204,15 +204,15 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   rejoin: setting(
     'QUORATE_REJOIN',
     boolean,
-    'rejoin the cluster at startup if this member was removed automatically or with `member remove --rejoin`; ' +
-      'its old data is moved to <directory>.removed',
+    'rejoin the cluster at startup if this member was removed automatically or with `member remove --rejoin`. ' +
+      "The member's old data is moved to <directory>.removed",
     { default: false, etcd: 'ignored' },
   ),
   removeAbsentAfterMs: setting(
     'QUORATE_REMOVE_ABSENT_AFTER',
     duration(1000, 1000 * HOUR_MS),
-    'automatically remove members that have been unreachable for this long, such as 10m; ' +
-      'never reduces the number of voters below 3 or below --bootstrap-expect',
+    'automatically remove members that have been unreachable for this long, such as 10m. The cluster always ' +
+      'keeps at least 3 voters, and at least the number set by --bootstrap-expect',
     { etcd: 'ignored' },
   ),
   raftTimeoutMs: setting(
@@ -232,8 +232,8 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   advertiseAddress: setting(
     'QUORATE_ADVERTISE_ADDRESS',
     address(1),
-    'client address to advertise to clients and other members (default: the listen address, ' +
-      'with 0.0.0.0 replaced by the host of the peer address)',
+    "address at which clients and other members can reach this member's client port (default: the listen " +
+      'address, with 0.0.0.0 replaced by the host of the peer address)',
     { flag: 'advertise', etcd: '--advertise-client-urls' },
   ),
   raftAdvertiseAddress: setting(
@@ -258,8 +258,8 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   electionPriority: setting(
     'QUORATE_ELECTION_PRIORITY',
     { ...integer('', 1, 255), allowed: 'a whole number from 1 to 255' },
-    'leadership priority of this member; the leader transfers leadership to a member with a higher priority ' +
-      '(use 1 for a member that should lead only as a last resort)',
+    "this member's priority for becoming leader. The leader hands over to a member with a higher priority. Use " +
+      '1 for a member that should lead only as a last resort',
     { default: 100, option: 'priority', etcd: 'ignored' },
   ),
   snapshotLogBytesMin: setting(
@@ -281,22 +281,22 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   awaitDisk: setting(
     'QUORATE_AWAIT_DISK',
     choice('brief', 'never'),
-    'whether log writes may block the main thread: "brief" (only under light load on a fast disk) or "never". ' +
-      'Blocking lowers latency, but a hung disk then stalls the whole process',
+    'whether Raft log writes can block the main thread: "never", or "brief" to allow blocking under light load ' +
+      'on a fast disk. Blocking lowers latency, but lets a hung disk stall the whole process',
     { default: 'brief', option: 'awaitDisk' },
   ),
   clusterVersionMax: setting(
     'QUORATE_CLUSTER_VERSION_MAX',
     integer('versions', 1, 1_000),
-    'upper limit on the cluster version, to allow rollback to an older release (default: ' +
+    'highest cluster version to upgrade to; set this to keep a rollback to an older release possible (default: ' +
       'the highest version that all members support)',
     { option: 'clusterVersionMax' },
   ),
   quotaBytes: setting(
     'QUORATE_QUOTA_BYTES',
     size(1, 1024 * 1024 * MEBIBYTE),
-    'memory limit for keys, values and history, such as 4GiB; puts are rejected above it (default: ' +
-      'half of the machine or container memory after reserving 256 MiB, at most 2 GiB)',
+    'memory limit for keys, values and history, such as 4GiB. Puts are rejected once the limit is reached ' +
+      "(default: half of the machine's or container's memory after reserving 256 MiB, up to 2 GiB)",
     { flag: 'quota', option: 'quotaBytes', live: true, etcd: '--quota-backend-bytes' },
   ),
   txnOperationsMax: setting(
@@ -308,8 +308,8 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   userLeasesMax: setting(
     'QUORATE_USER_LEASES_MAX',
     integer('leases', 0, 1_000_000),
-    'maximum number of leases per user, except users with the root role (default: ' +
-      '100,000 or as many as fit in an eighth of the quota, whichever is smaller)',
+    'maximum number of leases per user; users with the root role are exempt (default: 100,000 or as many as fit ' +
+      'in one eighth of --quota, whichever is smaller)',
     { option: 'userLeasesMax', live: true },
   ),
   bodyBytesMax: setting(
@@ -321,7 +321,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   requestsMax: setting(
     'QUORATE_HTTP_REQUESTS_MAX',
     integer('requests', 1, 1_000_000),
-    'maximum number of concurrent key requests; excess requests get HTTP 503',
+    'maximum number of concurrent requests to the HTTP key API; excess requests get HTTP 503',
     { default: 10_000, live: true, etcd: 'ignored' },
   ),
   connectionsMax: setting(
@@ -353,13 +353,13 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   slowRequestMs: setting(
     'QUORATE_SLOW_REQUEST',
     duration(0, HOUR_MS),
-    'log requests that take longer than this, with the caller and a timing breakdown; 0 disables this threshold',
+    'log requests that take longer than this duration, including the caller and a timing breakdown (0 to ' + 'disable)',
     { default: 300, live: true, etcd: '--warning-unary-request-duration' },
   ),
   slowApplyMs: setting(
     'QUORATE_SLOW_APPLY',
     duration(0, HOUR_MS),
-    'log requests that spend longer than this reading or updating the store; 0 disables this threshold',
+    'log requests that spend longer than this duration reading or updating the store (0 to disable)',
     { default: 100, live: true, etcd: '--warning-apply-duration' },
   ),
   diskTimeoutMs: setting(

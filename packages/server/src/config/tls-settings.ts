@@ -61,7 +61,7 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
   tlsClientCertAuth: setting(
     'QUORATE_TLS_CLIENT_CERT_AUTH',
     boolean,
-    'require client certificates, and use the common name as the user name for requests without a token ' +
+    "require client certificates. A request without a token runs as the user in the certificate's common name " +
       '(default: true if the CA in QUORATE_TLS_DIR was created by release 0.4.0 or later, otherwise false)',
     { etcd: '--client-cert-auth' },
   ),
@@ -157,8 +157,8 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
   joinTokenProof: setting(
     'QUORATE_JOIN_TOKEN_PROOF',
     choice('required', 'optional'),
-    'whether peer connections must authenticate with the join token: ' +
-      '"required" or "optional" (useful while changing the token in a running cluster)',
+    'whether peer connections must authenticate with the join token: "required" or "optional". Use "optional" ' +
+      'while changing the token in a running cluster',
     { default: 'required', etcd: 'ignored' },
   ),
 };

@@ -38,18 +38,18 @@ export const uiSettings: { readonly [K in keyof UiConfig]: Setting<NonNullable<U
   uiName: setting(
     'QUORATE_UI_NAME',
     text('1 to 40 printable characters', /^\P{Cc}{1,40}$/u),
-    'environment name, such as production, shown to every visitor of the web page',
+    'environment name to display to all visitors of the web UI, such as "production"',
   ),
   uiColor: setting(
     'QUORATE_UI_COLOR',
     choice(...NAME_COLORS),
-    'colour of the environment name (QUORATE_UI_NAME) on the web page',
+    'colour in which the web UI displays the environment name set by QUORATE_UI_NAME',
     { default: 'blue' },
   ),
   uiFrameAncestors: setting(
     'QUORATE_UI_FRAME_ANCESTORS',
     ancestorList,
-    'comma-separated origins allowed to embed the web page in a frame',
+    'comma-separated origins allowed to embed the web UI in a frame',
     { default: [] },
   ),
 };

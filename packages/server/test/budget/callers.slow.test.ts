@@ -73,7 +73,7 @@ test('the memory budget treats a request with a wrong password as unauthenticate
   const stranger = await RawConnection.open(server.address);
   const head = `POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nAuthorization: ${basic('wrong')}\r\nContent-Length: 999999`;
   stranger.write(`${head}\r\n\r\n${' '.repeat(600 * KIB)}`);
-  assert.match(await stranger.until(/bytes for callers without a login/), /^HTTP\/1\.1 503 /);
+  assert.match(await stranger.until(/bytes for unauthenticated callers/), /^HTTP\/1\.1 503 /);
   assert.deepEqual([own.received, server.member.metrics().watchers], [[], 1]);
   own.stream.cancel();
 });

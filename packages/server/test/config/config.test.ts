@@ -335,7 +335,7 @@ test('a misspelt security setting prevents startup', () => {
     ['QUORATE_ROOT_PW', 'QUORATE_ROOT_PASSWORD'],
     ['quorate_join_tokn', 'QUORATE_JOIN_TOKEN'],
   ] as const) {
-    const error = `${name} is not set and appears to be misspelt: rename or remove the variable`;
+    const error = `a variable looks like a misspelling of ${name}, which is not set: rename or remove the variable`;
     const results = [parse({ env: { [typo]: 'a secret' } }), parse({ file: `${SEED_FILE}${typo}=secret\n` })];
     assert.deepEqual(
       results.map((result) => !result.ok && result.errors),

@@ -100,7 +100,7 @@ export async function openMember(
 
   const { raftStoreDir, raftNodeId, raftAddress = '', raftAdvertiseAddress, raftJoinAddresses: addresses } = config;
   if (raftStoreDir === undefined || raftNodeId === undefined) {
-    throw new Error('a configuration without Raft requires SERVICE_DEBUG');
+    throw new Error('a data directory and a member name are required unless SERVICE_DEBUG is set');
   }
 
   const { expect, raftTimeoutMs: timeoutMs, joinToken: token } = config;
