@@ -147,7 +147,9 @@ export class EtcdDatabase {
 
     const store = new StateReader(nodePlatform, sink);
     const stream = new StateStream(store);
-    const unframer = new SnapshotUnframer(nodePlatform, 'the appendix', (block) => stream.push(block));
+    const unframer = new SnapshotUnframer(nodePlatform, 'the Quorate metadata at the end of the file', (block) =>
+      stream.push(block),
+    );
     for (const piece of backup) unframer.push(piece);
 
     const { ids, metadata } = unframer.finish();
