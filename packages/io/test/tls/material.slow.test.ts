@@ -50,7 +50,7 @@ test('a key whose type does not match the certificate is rejected at startup and
   await credentials.reload();
   assert.deepEqual([credentials.reloadFailures, credentials.server.key], [1, Buffer.from(key)]);
   await assert.rejects(TlsCredentials.load({ certFile, keyFile, caFile: ca.caFile }), {
-    message: `${certFile} with ${keyFile} cannot be used: the key does not match the certificate`,
+    message: `${certFile} cannot be used with ${keyFile}: the key does not match the certificate`,
   });
 });
 
