@@ -128,7 +128,7 @@ describe('the configuration change codec', () => {
       fc.property(change, fc.nat(255), (change, byte) => {
         const bytes = [...encodeConfigChange(change)];
         for (let length = 0; length < bytes.length; length++) refused(bytes.slice(0, length), /unexpected end of data/);
-        refused([...bytes, byte], /too many/);
+        refused([...bytes, byte], /trailing bytes/);
       }),
       { numRuns: 30 },
     );
@@ -142,13 +142,19 @@ describe('the configuration change codec', () => {
   });
 
   it('rejects integers that are too large or not minimally encoded', () => {
-    refused(addVoter(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x1f), /padded varint, or one of more than 53 bits/);
-    refused(addVoter(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10), /padded varint, or one of more than 53 bits/);
+    refused(
+      addVoter(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x1f),
+      /varint is not minimally encoded or exceeds 53 bits/,
+    );
+    refused(
+      addVoter(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10),
+      /varint is not minimally encoded or exceeds 53 bits/,
+    );
     refused(
       addVoter(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x01),
-      /padded varint, or one of more than 53 bits/,
+      /varint is not minimally encoded or exceeds 53 bits/,
     );
-    refused(addVoter(0x81, 0x00), /padded varint, or one of more than 53 bits/);
+    refused(addVoter(0x81, 0x00), /varint is not minimally encoded or exceeds 53 bits/);
   });
 
   it('limits the number of changes when encoding and when decoding', () => {
