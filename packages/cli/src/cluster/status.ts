@@ -287,8 +287,9 @@ export async function fetchStatus(
     if (error instanceof RequestFailure) {
       return { problem: error.message, isRefusing: false, isOutOfReach: error.kind !== 'lost' && !error.isTlsMismatch };
     }
-    if (error instanceof SyntaxError)
+    if (error instanceof SyntaxError) {
       return { problem: `${address}: the server does not appear to be running Quorate`, isRefusing: false };
+    }
     throw error;
   }
 }

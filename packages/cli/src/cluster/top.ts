@@ -56,8 +56,9 @@ async function measure(context: CommandContext, { interval, depth }: TopOptions)
       await requestOrThrow({ ...context, timeoutMs: context.timeoutMs + interval }, call),
     ) as ClusterLoad;
   } catch (error) {
-    if (error instanceof SyntaxError)
+    if (error instanceof SyntaxError) {
       throw new CliFailure(EXIT.failed, 'the server does not appear to be running Quorate');
+    }
     if (!(error instanceof CliFailure)) throw error;
     if (error.exitCode === EXIT.notFound) {
       throw new CliFailure(

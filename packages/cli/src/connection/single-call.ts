@@ -108,8 +108,9 @@ async function callAsJson<Request, Response>(
   if (typeof grpcCode !== 'number' || typeof message !== 'string') {
     // A member at its capacity limit refuses in plain text, before its gateway sees the request.
     if (refusal === 'NoRoom') throw new TryNext(`${address}: ${plainMessage(body.trim())}`);
-    if (!PROXY_FAILURES.has(status))
+    if (!PROXY_FAILURES.has(status)) {
       throw new CliFailure(EXIT.failed, 'the server does not appear to be running Quorate');
+    }
     const outcome = isRepeatable ? 'rejected' : 'unknown';
     throw attemptFailure(address, new ClientError(GRPC_CODES.UNAVAILABLE, outcome, `HTTP status ${status}`));
   }

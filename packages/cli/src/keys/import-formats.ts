@@ -209,8 +209,9 @@ function bytesOf(text: unknown, name: string, isBase64: boolean, location: strin
   }
   // Validate first: Buffer.from() skips invalid base64 characters, and would silently return wrong bytes.
   const digits = text.replace(/[\r\n]/g, '').replace(/==?$/, '');
-  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1)
+  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1) {
     throw importError(location, `must have a base64-encoded "${name}" field`);
+  }
   return Buffer.from(digits, 'base64');
 }
 
