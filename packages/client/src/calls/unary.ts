@@ -61,8 +61,9 @@ class UnaryAttempt<Response> implements CallDependencies {
 
   end(failure: CallFailure | undefined): void {
     if (failure !== undefined) return this.#reject(new UnaryAttemptFailure(failure, this.#connection));
-    if (this.#response === undefined)
+    if (this.#response === undefined) {
       return this.end(badResponseFailure('the server completed the call without sending a response message'));
+    }
     try {
       this.#resolve(this.#codec.decode(this.#response));
     } catch (error) {
