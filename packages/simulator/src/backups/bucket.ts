@@ -78,8 +78,9 @@ export class FaultyBucket {
             if (!name.startsWith('timelines/')) this.#onOverwrite(name);
           }
           if (isLocked) respond = () => reject(new BucketError('denied', `${name} is locked`));
-          if (isFull)
+          if (isFull) {
             respond = () => reject(new BucketError(this.#noSpaceErrorKind, `cannot write ${name}: the bucket is full`));
+          }
 
           const isSilent = outcome !== 'ok' && this.#random.chance(0.3);
           if (!isSilent) this.#world.schedule.after(this.#drawDelayMs(), () => user.runInProcess(respond));
