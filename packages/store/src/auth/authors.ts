@@ -127,8 +127,9 @@ export class Authors {
    */
   static load(platform: Platform, blocks: readonly Uint8Array[], revision: number): Authors {
     const authors = new Authors(platform);
-    if (blocks.length > BLOCKS_MAX)
+    if (blocks.length > BLOCKS_MAX) {
       throw new StoreCodecError(`the snapshot has too many blocks of revision authors: ${blocks.length}`);
+    }
     for (const [index, block] of blocks.entries()) {
       if (index > 0 && (blocks[index - 1] as Uint8Array).length < BLOCK_BYTES) {
         throw new StoreCodecError('a block of revision authors in the snapshot is too short');
