@@ -219,7 +219,7 @@ test('close() waits for the current run, and hands it over to another process on
   }
 });
 
-test('a run that releases its own lock counts as complete', async () => {
+test('a run is recorded as complete even if its handler releases the lock early', async () => {
   const store = testStore();
   let runs = 0;
   void store.schedule('s', '* * * * *', async (run) => {

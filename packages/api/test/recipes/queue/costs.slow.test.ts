@@ -105,7 +105,7 @@ for (const mode of MODES) {
     'through a client': () => openClients(QUORATE_ETCD, mode, { 'quota-backend-bytes': String(QUOTA_BYTES) }),
   };
   for (const [kind, open] of Object.entries(kinds)) {
-    test(`workers ${kind} can drain a queue that has used up the storage quota (${mode})`, async (t) => {
+    test(`workers can drain a queue that has used up the storage quota (${kind}, ${mode})`, async (t) => {
       const opened = await open();
       t.after(() => opened.close());
       const queue = opened.store.queue<string>('app/q', { attempts: 2, retryAfterMs: 1, keepFailedMs: 600_000 });

@@ -32,7 +32,7 @@ for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
   });
 }
 
-test('counts() reports waiting jobs as ready if the user has only minimal permissions', async (t) => {
+test('counts() works for a user who has access to only some of the keys of a queue', async (t) => {
   const opened = await openClients(QUORATE_ETCD, 'with users');
   t.after(() => opened.close());
   const { root, reach } = opened;
