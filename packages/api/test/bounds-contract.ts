@@ -42,7 +42,7 @@ export function testBounds(opened: () => Opened): void {
     for (const min of [0.5, Number.NaN, -Infinity, '0', null, 1n]) {
       await assert.rejects(kv.increment('app/bounds/wrong', { min: min as never }), {
         kind: 'invalid',
-        message: /^min is .*; allowed: an integer/,
+        message: /^min is .*; expected an integer/,
       });
     }
     await assert.rejects(kv.increment('app/bounds/wrong', { min: 0 }), { kind: 'invalid', message: /"by" is missing/ });

@@ -41,7 +41,7 @@ export class Checks {
   }
 
   invalidValue(name: string, value: unknown, allowed: string): Error {
-    return this.#invalid(`${name} is ${value === undefined ? 'missing' : describeValue(value)}; allowed: ${allowed}`);
+    return this.#invalid(`${name} is ${value === undefined ? 'missing' : describeValue(value)}; expected ${allowed}`);
   }
 
   unknownName(problem: string, given: string, known: readonly string[]): Error {
@@ -109,7 +109,7 @@ export class Checks {
       throw this.invalidValue(
         name,
         value,
-        `${names.join(', ')}${typeof value === 'string' ? spellingHint(value, names) : ''}`,
+        `one of: ${names.join(', ')}${typeof value === 'string' ? spellingHint(value, names) : ''}`,
       );
     };
   }
@@ -143,12 +143,12 @@ export class Checks {
     if (typeof value === 'string' || (isUint8Array(value) && !isDetached(value))) return value;
     const advice =
       typeof value === 'object' && !isBytes(value) ? '; use JSON.stringify() to convert an object to a string' : '';
-    throw this.#invalid(`${name} is ${describeType(value)}; allowed: ${BYTES_DESCRIPTION}${advice}`);
+    throw this.#invalid(`${name} is ${describeType(value)}; expected ${BYTES_DESCRIPTION}${advice}`);
   };
 
   readonly uint8Array: Check<Uint8Array> = (name, value) => {
     if (isUint8Array(value) && !isDetached(value)) return value;
-    throw this.#invalid(`${name} is ${describeType(value)}; allowed: a Uint8Array`);
+    throw this.#invalid(`${name} is ${describeType(value)}; expected a Uint8Array`);
   };
 
   /**
@@ -157,7 +157,7 @@ export class Checks {
    */
   readonly nonEmptyKey: Check<Bytes> = (name, value) => {
     if (!isBytes(value)) throw this.invalidValue(name, value, BYTES_DESCRIPTION);
-    if (value.length === 0) throw this.#invalid(`${name} is empty; allowed: at least one byte`);
+    if (value.length === 0) throw this.#invalid(`${name} must not be empty`);
     return value;
   };
 

@@ -49,7 +49,7 @@ export const asBytes: Codec<Bytes, Buffer> = {
 
 export const asText: Codec<string, string> = {
   encode: (value) => {
-    if (typeof value !== 'string') throw invalid(`the value is ${typeof value}; allowed: a string`);
+    if (typeof value !== 'string') throw invalid(`the value is ${typeof value}; expected a string`);
     return value;
   },
   decode: textOf,

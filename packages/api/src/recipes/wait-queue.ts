@@ -159,7 +159,7 @@ export async function withWaitTimeout<Result>(
     });
   } catch (error) {
     if (deadline?.isMissed() === true && waitingFor !== '') {
-      throw new StoreError('conflict', 'rejected', `${name}: ${waitingFor} after ${limitMs} ms`);
+      throw new StoreError('conflict', 'rejected', `${name}: timed out after ${limitMs} ms, ${waitingFor}`);
     }
     deadline?.throwIfMissed();
     if (signal?.aborted === true) throw cancelledError(signal);
@@ -274,7 +274,7 @@ async function waitUntilHolder(
   signal: AbortSignal,
 ): Promise<boolean> {
   const { holdersMax, mayWait, onWaiting } = waiting;
-  if (mayWait) onWaiting('still held by others');
+  if (mayWait) onWaiting('still waiting for its holder to release it');
   const check = async (): Promise<boolean> =>
     (mayWait && (await waitForNotification(store, entry, holdersMax, signal))) ||
     (await readUntilHolder(store, entry, waiting, signal));

@@ -17,7 +17,7 @@ test('a type error reports the type without revealing the value', () => {
   ] as const;
   for (const check of BYTE_CHECKS) {
     for (const [value, type] of rows) {
-      assert.throws(() => check('value', value), { message: new RegExp(`^value is ${type}; allowed: `) });
+      assert.throws(() => check('value', value), { message: new RegExp(`^value is ${type}; expected `) });
     }
   }
 });

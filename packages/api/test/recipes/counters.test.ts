@@ -144,7 +144,7 @@ test('the error for an invalid resetAt lists the allowed values', async () => {
   for (const resetAt of ['2040-01-01', new Date(Number.NaN), Infinity, null, nowMs * 1_000, nowMs / 1_000, HOUR_MS]) {
     await assert.rejects(store.rateLimit('a', { count: 1, resetAt: resetAt as never }), {
       kind: 'invalid',
-      message: /^resetAt is .*allowed: .*since 1970/,
+      message: /^resetAt is .*expected .*since 1970/,
     });
   }
   for (const other of [{ perMs: 1 }, { algorithm: 'token-bucket' }]) {

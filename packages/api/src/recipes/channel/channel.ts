@@ -28,7 +28,7 @@ const asOwnBytes: Codec<Bytes, Buffer> = {
   encode: (message) => {
     if (isBytes(message)) return message;
     throw invalid(
-      `the message is ${describeType(message)}; allowed: a string or bytes. For JSON, use channel(name).json()`,
+      `the message is ${describeType(message)}; expected a string or bytes. For JSON, use channel(name).json()`,
     );
   },
   // A listener that kept a view would keep all messages of that write in memory.

@@ -62,7 +62,7 @@ export class FixedWindows {
     if (leftMs < -PAST_MS_MAX) {
       const [given, now] = [resetAtMs, clock.dateMs()].map((dateMs) => new Date(dateMs).toISOString());
       throw invalid(
-        `resetAt is ${given}, which is in the past (now: ${now}); allowed: the time of the next reset, as a Date or in milliseconds since 1970`,
+        `resetAt is ${given}, which is in the past (now: ${now}); expected the time of the next reset, as a Date or in milliseconds since 1970`,
       );
     }
 
