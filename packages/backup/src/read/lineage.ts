@@ -93,7 +93,7 @@ export function noFullBackupError({ id, fulls, record }: Timeline): ArchiveError
   const parent = record?.parent?.timeline;
   return parent === undefined
     ? error('').withLastGood(undefined)
-    : error(`; to restore without its writes, choose its parent timeline, ${parent}`);
+    : error(`; to restore at the cost of all writes made in that timeline, choose its parent timeline, ${parent}`);
 }
 
 function ambiguousTimelineError(problem: string, timelines: readonly Timeline[]): ArchiveError {

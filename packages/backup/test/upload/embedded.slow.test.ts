@@ -97,7 +97,7 @@ test('invalid backup options make open() fail with a reason that reveals no secr
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [{ url: 's3://user:secret@bucket' }, /backup\.url must be s3:\/\/bucket\/prefix or file:\/\/\/directory$/],
     [{ url: 's3://bucket' }, /backup\.keyFile is required for S3/],
-    [{ ...backup, keepMs: 1 }, /backup\.keepMs is 1; allowed/],
+    [{ ...backup, keepMs: 1 }, /backup\.keepMs is 1; expected/],
     [{ ...backup, keyFile: join(root, 'none.key') }, /backup: .*none\.key/],
     [{ ...backup, s3: { secretAccessKey: 'a secret' } }, /secretAccessKey must be a string without spaces$/],
   ];
