@@ -52,5 +52,8 @@ function shortSocketPath(socket: string): string {
     return `/proc/self/fd/${openSync(socket.slice(0, -HOST_SOCKET.length), 'r')}${HOST_SOCKET}`;
   }
   const limit = `socket paths are limited to ${SOCKET_PATH_BYTES_MAX} bytes`;
-  throw new CliFailure(EXIT.usage, `${limit}: use a shorter symbolic link to ${printable(socket)}`);
+  throw new CliFailure(
+    EXIT.usage,
+    `${limit}: create a symbolic link to ${printable(socket)} at a shorter path, and connect to the link`,
+  );
 }
