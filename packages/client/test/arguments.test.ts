@@ -68,9 +68,9 @@ describe('arguments', () => {
     const kv = client.kv as unknown as Loose;
     const user: { readonly id?: string } = {};
     for (const name of ['get', 'delete'] as const) {
-      await refused(() => kv[name]?.(user.id), /^key is missing; allowed: a string or a Uint8Array/);
-      await refused(() => kv[name]?.(5), /^key is 5; allowed/);
-      await refused(() => kv[name]?.(''), /^key is empty/);
+      await refused(() => kv[name]?.(user.id), /^key is missing; expected a string or a Uint8Array/);
+      await refused(() => kv[name]?.(5), /^key is 5; expected/);
+      await refused(() => kv[name]?.(''), /^key must not be empty/);
     }
     const { deleteRange, range, scan } = {
       deleteRange: (options?: unknown) => kv['deleteRange']?.(options),
@@ -87,8 +87,8 @@ describe('arguments', () => {
     for (const ask of [deleteRange, range, scan, (options: unknown) => client.watch(options as object)]) {
       for (const field of ['key', 'prefix', 'from', 'to']) {
         await refused(() => ask({ [field]: user.id }), new RegExp(`${field} must not be undefined`));
-        await refused(() => ask({ [field]: 5 }), new RegExp(`^${field} is a number; allowed`));
-        await refused(() => ask({ [field]: null }), new RegExp(`^${field} is null; allowed`));
+        await refused(() => ask({ [field]: 5 }), new RegExp(`^${field} is a number; expected`));
+        await refused(() => ask({ [field]: null }), new RegExp(`^${field} is null; expected`));
       }
       await refused(() => ask({ from: 'a', to: user.id }), /"to" is undefined; omit it to continue to the last key/);
       await refused(() => ask({ from: user.id, to: 'b' }), /"from" is undefined; omit it to start at the first key/);
@@ -99,7 +99,7 @@ describe('arguments', () => {
       await refused(() => ask({ prefx: 'a' }), /has no option 'prefx'; did you mean prefix/);
     }
     const make = { ...op, ...when } as unknown as Loose;
-    await refused(() => make['delete']?.(5), /^key is 5; allowed/);
+    await refused(() => make['delete']?.(5), /^key is 5; expected/);
     await refused(() => make['delete']?.({}), /^delete requires "key"/);
     await refused(() => make['delete']?.({ prefix: user.id }), /must not be undefined/);
     await refused(() => make['value']?.({}, '=', 'x'), /^a condition requires "key"/);
@@ -145,7 +145,7 @@ describe('arguments', () => {
       () => 1,
     ];
     for (const value of values) {
-      const told = /^value is .*; allowed: a string or a Uint8Array/;
+      const told = /^value is .*; expected a string or a Uint8Array/;
       await refused(() => kv['put']?.('a', value), told);
       await refused(() => kv['create']?.('a', value), told);
       await refused(() => kv['compareAndSet']?.('a', 0, value), told);
@@ -155,12 +155,12 @@ describe('arguments', () => {
     for (const comparison of ['!==', '===', '==', '>=', '<=', '<>', '', 'EQUAL', undefined, 1]) {
       for (const target of ['value', 'version', 'createRevision', 'modRevision', 'lease']) {
         const value = { value: 'x', lease: 5n }[target] ?? 5;
-        await refused(() => make[target]?.('a', comparison, value), /^comparison is .*; allowed: =, !=, <, >/);
+        await refused(() => make[target]?.('a', comparison, value), /^comparison is .*; expected one of: =, !=, <, >/);
       }
     }
     await refused(() => kv['compareAndSet']?.('a', undefined, 'x'), /^expectedModRevision is missing/);
     await refused(() => make['modRevision']?.('a', '=', undefined), /^modRevision is missing/);
-    await refused(() => make['lease']?.('a', '=', 5), /^lease is 5; allowed: a bigint/);
+    await refused(() => make['lease']?.('a', '=', 5), /^lease is 5; expected a 64-bit bigint/);
   });
 
   test('buffer arguments are copied, so later changes to them have no effect', async () => {
@@ -239,11 +239,11 @@ describe('arguments', () => {
     await refused(() => kv['get']?.('a', { consistency: 'serialisable' }), /did you mean serializable\?$/);
     await refused(
       () => kv['get']?.('a', { signal: new AbortController() }),
-      /^signal is AbortController {}; allowed: an AbortSignal/,
+      /^signal is AbortController {}; expected an AbortSignal/,
     );
     await refused(
       () => kv['get']?.('a', { endpoint: 'nowhere' }),
-      /^endpoint is 'nowhere'; allowed: \[http:\/\/\]host:port/,
+      /^endpoint is 'nowhere'; expected \[http:\/\/\]host:port/,
     );
     await refused(
       () => kv['get']?.('a', { metadata: { token: 's\u00e9cret' } }),
@@ -253,12 +253,12 @@ describe('arguments', () => {
     const call = client as unknown as Loose;
     await refused(
       () => call['call']?.(range, { key: 'a' }),
-      /^request.key is 'a'; allowed: a Uint8Array, such as Buffer.from/,
+      /^request.key is 'a'; expected a Uint8Array, such as Buffer.from/,
     );
     await refused(() => call['call']?.(range, { range_end: Buffer.of(0) }), /'range_end'; did you mean rangeEnd\?$/);
     await refused(
       () => call['call']?.(range, { sortOrder: 'DESC' }),
-      /^request.sortOrder is 'DESC'; allowed: NONE, ASCEND, DESCEND/,
+      /^request.sortOrder is 'DESC'; expected one of: NONE, ASCEND, DESCEND/,
     );
     await refused(
       () => call['call']?.(SERVICES['etcdserverpb.Watch'].Watch, {}),
@@ -270,7 +270,7 @@ describe('arguments', () => {
     const txn = client.kv.txn() as unknown as Loose;
     await refused(
       () => txn['do']?.([op.get('a')]),
-      /^operations\[0\] is \[Array\]; allowed: a single etcdserverpb.RequestOp/,
+      /^operations\[0\] is \[Array\]; expected a single etcdserverpb.RequestOp/,
     );
     await refused(
       () => txn['do']?.(Promise.resolve()),

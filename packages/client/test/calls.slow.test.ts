@@ -121,7 +121,7 @@ test('a client connects to a Unix socket or a Windows pipe', async (t) => {
     await client.close();
   }
   for (const endpoint of ['unix:', 'unix://']) {
-    assert.throws(() => new Client({ endpoints: [endpoint] }), /allowed: \[http:\/\/]host:port or unix:PATH/);
+    assert.throws(() => new Client({ endpoints: [endpoint] }), /expected \[http:\/\/]host:port or unix:PATH/);
   }
 });
 

@@ -167,15 +167,15 @@ describe('call retries', () => {
     const endpoints = ['a:1'];
     // Invalid values that a JavaScript caller could pass.
     const wrong: readonly (readonly [string, unknown])[] = [
-      ['endpoints is missing; allowed: a list of host:port', undefined],
+      ['endpoints is missing; expected a list of host:port', undefined],
       ['Client expects an options object, not null', null],
       ['endpoints is missing', {}],
-      ["endpoints is 'a:1'; allowed: a list", { endpoints: 'a:1' }],
-      ['endpoints\\[0] is 5n; allowed', { endpoints: [5n] }],
+      ["endpoints is 'a:1'; expected a list", { endpoints: 'a:1' }],
+      ['endpoints\\[0] is 5n; expected', { endpoints: [5n] }],
       ['tls expects an options object, not true', { endpoints, tls: true }],
       ['auth must be { user, password }', { endpoints, auth: null }],
       ['auth must be { user, password }', { endpoints, auth: { user: 'root' } }],
-      ['callsMax is 5n; allowed: an integer from 1', { endpoints, callsMax: 5n }],
+      ['callsMax is 5n; expected an integer from 1', { endpoints, callsMax: 5n }],
       ['backoffMs is \\[Object: null prototype]', { endpoints, backoffMs: Object.create(null) }],
       ["Client has no option 'callTimeoutsMs'; did you mean callTimeoutMs", { endpoints, callTimeoutsMs: 5 }],
       ["tls has no option 'caa'", { endpoints, tls: { caa: 5 } }],
