@@ -196,7 +196,7 @@ describe('small but expensive requests', () => {
       assert.deepEqual(turnsOf(filled(32 * MiB), times(10, write)), Array(10 / perTurn).fill(perTurn));
     });
 
-    it(`a burst of requests triggers a snapshot, but a later ordinary put does not: ${name}`, () => {
+    it(`a burst of expensive requests triggers an early snapshot: ${name}`, () => {
       const cluster = filled(MiB);
       const { snapshots } = cluster.theLeader.replica ?? assert.fail();
       burst(cluster, cluster.theLeader, times(25, write));
