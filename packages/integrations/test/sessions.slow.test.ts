@@ -73,7 +73,7 @@ test('the SessionStore constructor throws if the store or an option is invalid',
   const store = storeForUser(t, 'app/');
   assert.throws(
     () => new SessionStore({ client: store } as never),
-    /store is .*; allowed: a store returned by open\(\) or connect\(\)/,
+    /store is .*; expected a store returned by open\(\) or connect\(\)/,
   );
   assert.throws(() => new SessionStore(store, { prefix: '' }), /prefix is .*non-empty/);
   assert.throws(() => new SessionStore(store, { ttl: 5 } as never), /has no option "?'?ttl/);
