@@ -26,7 +26,7 @@ function replay(text: string): string {
 }
 
 for (const name of readdirSync(FOLDER).toSorted()) {
-  test(`transcript ${name.replace('.txt', '')}`, () => {
+  test(`Raft produces the recorded transcript ${name.replace('.txt', '')}`, () => {
     const path = join(FOLDER, name);
     const expected = readFileSync(path, 'utf8');
     assert.match(expected, /^# /, 'begins with a sentence that says the scenario');
