@@ -111,7 +111,7 @@ export function checkRecord(name: string, value: unknown): void {
 }
 
 export function throwInvalidArgument(name: string, value: unknown, allowed: string): never {
-  throw new RangeError(`${name} is ${formatValue(value)}; allowed: ${allowed}`);
+  throw new RangeError(`${name} is ${formatValue(value)}; expected ${allowed}`);
 }
 
 /**
