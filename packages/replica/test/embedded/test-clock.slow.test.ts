@@ -43,7 +43,7 @@ test('advance() waits until a watch has read a long history', async () => {
   await watching;
 });
 
-test('advance() does not wait for the reads and watches of a paused process', async () => {
+test('advance() returns even if a paused test store has pending reads', async () => {
   await using store = await largeStore();
   await using paused = store.another();
   const batches = paused.watch({ prefix: 'k/', startRevision: 1 }).batches();
