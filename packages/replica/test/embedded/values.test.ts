@@ -89,9 +89,9 @@ describe('key and value arguments', () => {
     const alone = openStandalone();
     const { kv } = alone;
     const number = 5 as unknown as Bytes;
-    await assert.rejects(kv.put('a', number), { message: /^value is a number; allowed: a string or a Uint8Array/ });
+    await assert.rejects(kv.put('a', number), { message: /^value is a number; expected a string or a Uint8Array/ });
     await assert.rejects(kv.get(new Map() as unknown as Bytes), {
-      message: /^key is an object; allowed/,
+      message: /^key is an object; expected/,
     });
     await alone.close();
   });
@@ -130,7 +130,7 @@ describe('command validation', () => {
     const compare = { key: 'a', rangeEnd: undefined, target: 'version', operand: 0 } as const;
     const wrong: readonly (readonly [RegExp, unknown])[] = [
       [
-        /^operation\.compares\[0\]\.result is '='; allowed: equal, greater/,
+        /^operation\.compares\[0\]\.result is '='; expected one of: equal, greater/,
         txn({ compares: [{ ...compare, result: '=' }] }),
       ],
       [
@@ -143,8 +143,8 @@ describe('command validation', () => {
         /unknown option 'rangeend'; did you mean rangeEnd\?/,
         { operation: { kind: 'delete', key: 'a', rangeend: 'b' } },
       ],
-      [/^operation\.key is 'ключ'; allowed: a string with one char per byte/, { operation: putOf('ключ', value) }],
-      [/^operation\.lease is 5; allowed: a bigint/, { operation: { ...putOf('a', value), lease: 5 } }],
+      [/^operation\.key is 'ключ'; expected a string with one char per byte/, { operation: putOf('ключ', value) }],
+      [/^operation\.lease is 5; expected a 64-bit bigint/, { operation: { ...putOf('a', value), lease: 5 } }],
       [/^operation\.lease is 18446744073709551616n/, { operation: putOf('a', value, { lease: 2n ** 64n }) }],
       [/^operation is missing/, {}],
       [/^the argument is missing/, undefined],

@@ -264,11 +264,11 @@ describe('restore()', () => {
     const dir = folder();
     const options: RestoreOptions = { source: pieces, dir, name: 'a' };
     const wrong: readonly (readonly [RegExp, unknown])[] = [
-      [/^clusterId is 'abc'; allowed: an integer/, { ...options, clusterId: 'abc' }],
-      [/^name is ''; allowed: a non-empty string/, { ...options, name: '' }],
-      [/^name is 'x+'\.\.\. .*; allowed: .* at most 10000 characters/, { ...options, name: 'x'.repeat(70_000) }],
+      [/^clusterId is 'abc'; expected an integer/, { ...options, clusterId: 'abc' }],
+      [/^name is ''; expected a non-empty string/, { ...options, name: '' }],
+      [/^name is 'x+'\.\.\. .*; expected .* at most 10000 characters/, { ...options, name: 'x'.repeat(70_000) }],
       [/^dir is missing/, { source: pieces, name: 'a' }],
-      [/^source is 'backup'; allowed: an iterable/, { ...options, source: 'backup' }],
+      [/^source is 'backup'; expected an iterable/, { ...options, source: 'backup' }],
       [/a chunk of source is a string/, { ...options, source: ['text'] }],
       [/^bumpRevision is 1.5/, { ...options, bumpRevision: 1.5 }],
       [/did you mean bumpRevision/, { ...options, bumprevision: 5 }],

@@ -105,15 +105,15 @@ describe('the `join` callback', () => {
   it('an invalid result is rejected, and the data directory remains usable', async () => {
     const dir = mkdtempSync(path.join(root, 'refused-'));
     const answers: readonly (readonly [unknown, RegExp])[] = [
-      [null, /^the result of join is null; allowed: an object with clusterId, memberId, members$/],
+      [null, /^the result of join is null; expected an object with clusterId, memberId, members$/],
       ['<html>', /^the result of join is '<html>'; /],
-      [{ error: 'not-found' }, /^the result of join.clusterId is missing; allowed: an integer from 1 /],
+      [{ error: 'not-found' }, /^the result of join.clusterId is missing; expected an integer from 1 /],
       [{ clusterId: 1, memberId: '2', members: [] }, /^the result of join.memberId is '2'; /],
       [
         { clusterId: 1, memberId: 2, members: [{ id: 3 }] },
         /^the result of join.members\[0\].peerAddress is missing; /,
       ],
-      [{ found: true }, /^the result of join: found is true; allowed: /],
+      [{ found: true }, /^the result of join: found is true; expected /],
     ];
     for (const [answer, message] of answers) {
       const expected = { name: 'QuorateError', code: 'invalid-argument', outcome: 'invalid', message };

@@ -24,7 +24,7 @@ test('`clusterVersionMax` stops the cluster version from rising, but never lower
     assert.equal(member.cluster.status().clusterVersion, VERSIONS.highest);
     await assert.rejects(
       open({ dir, clusterVersionMax: VERSIONS.highest + 1 }),
-      /^QuorateError: clusterVersionMax is \d+; allowed: an integer/u,
+      /^QuorateError: clusterVersionMax is \d+; expected an integer/u,
     );
   } finally {
     await member.close();
