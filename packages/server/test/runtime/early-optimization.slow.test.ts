@@ -14,7 +14,7 @@ test('each V8 version gets only the optimization flags that it supports', () => 
   ]);
 });
 
-test('a V8 flag on the command line takes precedence, however it is spelled', () => {
+test('a V8 flag on the command line overrides the built-in tuning, however it is spelled', () => {
   const given = ['--interrupt_budget=5', '--max_inlined_bytecode_size_cumulative=5'];
   assert.deepEqual(earlyOptimization(NODE_20, given), ['--no-turbo-loop-peeling']);
   assert.deepEqual(earlyOptimization('12.4.254.21-node.57', ['--invocation-count-for-turbofan=5']), []);

@@ -28,7 +28,7 @@ test('the heap growth flag is set only when its value changes', () => {
   assert.deepEqual(looks([], 2 * GROWTH_BYTES, 3 * GROWTH_BYTES), []);
 });
 
-test('a heap growth flag on the command line takes precedence', () => {
+test('a heap growth flag on the command line overrides the built-in tuning', () => {
   assert.deepEqual(looks(['--heap-growing-percent=50'], 1, GROWTH_BYTES), []);
 });
 
