@@ -68,7 +68,7 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
   backupIntervalMs: setting(
     'QUORATE_BACKUP_INTERVAL',
     duration(100, 3_600_000),
-    'interval between backup uploads; a longer interval means fewer requests, but more recent writes can be lost',
+    'interval between backup uploads; a longer interval means fewer requests, but more data loss if all members are destroyed',
     { default: 1_000 },
   ),
   restore: setting(

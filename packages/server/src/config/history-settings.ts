@@ -20,7 +20,7 @@ export const historySettings: { readonly [K in keyof HistoryConfig]: Setting<num
   historyBytesMax: setting(
     'QUORATE_HISTORY_MAX_BYTES',
     size(0, 2 ** 40),
-    'memory limit for old revisions, above which the oldest are compacted (default: ' +
+    'memory limit for the history; when it is reached, the oldest revisions are compacted (default: ' +
       '64 MiB or a quarter of the quota, whichever is smaller)',
     { option: 'historyBytesMax', etcd: 'ignored' },
   ),

@@ -353,7 +353,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   slowRequestMs: setting(
     'QUORATE_SLOW_REQUEST',
     duration(0, HOUR_MS),
-    'log requests that take longer than this duration, including the caller and a timing breakdown (0 to ' + 'disable)',
+    'log requests that take longer than this duration (0 to disable). Each log entry shows the caller and a timing breakdown',
     { default: 300, live: true, etcd: '--warning-unary-request-duration' },
   ),
   slowApplyMs: setting(

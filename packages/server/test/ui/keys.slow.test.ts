@@ -214,7 +214,7 @@ test('the error for an invalid argument explains what is wrong', async (t) => {
     ['keys/search', { prefix: '', text: 'ä'.repeat(129), in: 'keys' }, /256 bytes/],
     ['keys/changes', {}, /either "prefix" or "key"/],
     ['keys/restore', { revision: 1, seenRevision: 1 }, /either "prefix" or "keys"/],
-    ['keys/delete-prefix', { prefix: '', seenRevision: 1 }, /prefix is empty/],
+    ['keys/delete-prefix', { prefix: '', seenRevision: 1 }, /prefix must not be empty/],
   ];
   for (const [name, request, message] of wrong) {
     const { status, body } = await page.send(name, request);

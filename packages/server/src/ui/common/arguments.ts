@@ -19,6 +19,6 @@ export const bytesArgument: Check<Buffer> = (name, value) => {
 /** A BytesArgument of at least one byte. */
 export const keyArgument: Check<Buffer> = (name, value) => {
   const key = bytesArgument(name, value);
-  if (key.length === 0) throw invalid(`${name} is empty; allowed: at least one byte`);
+  if (key.length === 0) throw invalid(`${name} must not be empty`);
   return key;
 };

@@ -31,7 +31,7 @@ export function listOf<Item>(item: Check<Item>, least: number, most: number): Ch
   const list = checks.listOf(item, allowed, least);
   return (name, value) => {
     if (Array.isArray(value) && value.length > most) {
-      throw invalid(`${name} has ${value.length} items; allowed: ${allowed}`);
+      throw invalid(`${name} has ${value.length} items; expected ${allowed}`);
     }
     return list(name, value);
   };

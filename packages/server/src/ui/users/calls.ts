@@ -80,7 +80,7 @@ export const USERS_CALLS: PageCallTable<UsersCalls> = {
   'user/may': read(
     { user: name, action: checks.oneOf('read', 'write', 'administer'), key: name, isPrefix: checks.flag },
     ({ user, action, key, isPrefix }, context) => {
-      if (key === '' && !isPrefix && action !== 'administer') throw invalid('key is empty; allowed: at least one byte');
+      if (key === '' && !isPrefix && action !== 'administer') throw invalid('key must not be empty');
       // Read the cluster version from the member's store, which rights() returns, because the status of a member
       // without Raft has none.
       const { auth, clusterVersion } = context.door.rights() as Store;
