@@ -165,7 +165,7 @@ for (const [minutes, state] of [
   });
 }
 
-test("the documented recovery steps reconcile outdated orders with the payment provider's records", async () => {
+test("after a restore from backup, the documented steps reconcile orders with the payment provider's records", async () => {
   // The provider knows all three idempotency keys, so a charge succeeds and takes nothing.
   const { store, shop, provider } = await opened(() => {});
   for (const id of ['paid', 'refunded']) await shop.buy(id, 'ada', 2);
