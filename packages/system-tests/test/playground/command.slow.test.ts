@@ -69,7 +69,7 @@ test('the playground rejects invalid or unauthorized requests, and cleans up on 
     '421 foreign-host',
   );
   for (const [name, given, status, message] of [
-    ['member', { kind: 'explode', member: 'node1' }, 400, /allowed: kill, start/],
+    ['member', { kind: 'explode', member: 'node1' }, 400, /expected one of: kill, start/],
     ['member', { kind: 'kill', member: '../node1' }, 409, /The members are node1, node2/],
     ['member', { kind: 'start', member: 'node1' }, 409, /node1 is running/],
     ['member', { kind: 'remove', member: 'node1' }, 409, /at least 2 voters/],
