@@ -31,7 +31,7 @@ function readGates(reader: EtcdFlagReader): FeatureGates {
     const value = boolean.parse(text);
 
     if (gate === undefined) {
-      const problem = `is ignored: only ${FEATURE_GATES.join(' and ')} are supported`;
+      const problem = `is ignored: only ${FEATURE_GATES.join(' and ')} count`;
       if (name !== '') reader.warn('feature-gates', `has a gate that ${problem}`, `--feature-gates=${pair} ${problem}`);
     } else if (value === undefined) {
       reader.refuseInvalid(

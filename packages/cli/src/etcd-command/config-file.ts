@@ -208,7 +208,7 @@ function whyUnknown(key: string): string {
 
 /** Converts a YAML value to the flag's command-line text. */
 function toFlagValue(flag: EtcdFlag, items: YamlSetting['items']): string | { readonly problem: string } {
-  if (items === undefined) return { problem: 'has an invalid value; allowed: a value or a list of values' };
+  if (items === undefined) return { problem: 'has an invalid value; allowed: a scalar or a list of scalars' };
   if (!items.every(({ source }) => isDecoded(source))) return { problem: 'is not UTF-8: save the file as UTF-8' };
   const { kind } = flag;
   if (kind === 'text' || kind === 'urls') {

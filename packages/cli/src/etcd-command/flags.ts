@@ -231,7 +231,7 @@ const SUPPORTED: readonly FlagRow[] = [
     'host-whitelist',
     'text',
     '*',
-    'host names that browsers can use to reach this server; if unset, only the server’s own names are allowed',
+    'additional host names to accept in the Host header of non-TLS requests; if unset, only browsers are checked',
   ],
   ['cors', 'text', '*', 'origins allowed to make cross-origin requests; if unset, none are allowed'],
   ['max-txn-ops', 'natural', '128', 'maximum number of operations per transaction (up to 16384)'],

@@ -49,7 +49,7 @@ export async function checkTime(
   if (timeMs < lossMs) {
     throw new BeforeHistoryFailure(
       EXIT.failed,
-      `the history is missing writes from before ${formatLocalTime(lossMs)}, when the cluster was force-restarted or rolled back`,
+      `the history is missing writes from before ${formatLocalTime(lossMs)}, when the cluster was forcibly recreated or rolled back`,
     );
   }
 
@@ -116,7 +116,7 @@ export function checkRevision(context: CommandContext, anomalies: HistoryAnomali
   const force = forces.findLast((one) => one.revision < revision && isRecent(one.timeMs));
   const sinceMs = (loss ?? force)?.timeMs;
   if (sinceMs !== undefined) {
-    const cause = `the cluster was force-restarted or rolled back at ${formatLocalTime(sinceMs)}`;
+    const cause = `the cluster was forcibly recreated or rolled back at ${formatLocalTime(sinceMs)}`;
     warn(context.io, [
       `${cause}, so revision ${revision} may have referred to a different state before then; use --at to avoid the ambiguity`,
     ]);
@@ -126,7 +126,7 @@ export function checkRevision(context: CommandContext, anomalies: HistoryAnomali
     .filter((rival) => rival.revision < revision && revision <= rival.highestRevision)
     .map(
       ({ id }) =>
-        `timeline ${id} has a different state at revision ${revision}: a force-restarted or copied cluster was running`,
+        `timeline ${id} has a different state at revision ${revision}: a forcibly recreated or copied cluster was running`,
     );
   if (caveat !== undefined) caveats.push(caveat);
   else if (unverifiedUntil !== undefined && isRecent(unverifiedUntil.timeMs)) {

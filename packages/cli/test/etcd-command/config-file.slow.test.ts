@@ -153,7 +153,7 @@ describe('etcd configuration files', () => {
       ['name: [a\nsecret', /is not valid YAML: .* at line \d+, column \d+$/],
       ['ETCD_NAME=a', /must contain lines of the form `name: value`/],
       ['election-timeout: soon', /election-timeout has an invalid value; allowed: a non-negative integer/],
-      ['name: {a: b}', /name has an invalid value; allowed: a value or a list/],
+      ['name: {a: b}', /name has an invalid value; allowed: a scalar or a list/],
       ['name: &self [*self]', /name has an invalid value/],
       ['client-transport-security: true', /client-transport-security must be a section/],
       ['client-transport-security:\n  allowed-cn: [api]', /allowed-cn is refused/],

@@ -121,7 +121,7 @@ for (const lastIndex of [2, 1]) {
     const { err } = await run('undo', '--prefix', 'a/', '--at', at, '--dry-run');
     assert.match(
       err,
-      /^the history is missing writes from before .* force-restarted or rolled back; reading the backup/m,
+      /^the history is missing writes from before .* forcibly recreated or rolled back; reading the backup/m,
     );
     for (const source of ['history', 'backup']) {
       const byRevision = await run('undo', '--prefix', 'a/', '--revision', '2', '--yes');
