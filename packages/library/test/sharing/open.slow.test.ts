@@ -132,7 +132,7 @@ test('a store attached to a host process has the same permissions and limits as 
   await assert.rejects(guest.kv.put('large', Buffer.alloc(1_700_000)), { code: 'request-too-large' });
 });
 
-test('the types exclude features that a shared store does not support', async (t) => {
+test('the TypeScript type of a shared store omits unsupported features', async (t) => {
   const { dir } = new Scene(t);
   // @ts-expect-error A shared store has no users.
   await assert.rejects(open({ dir, shared: true, auth: { rootPassword: 'a good password' } }));
