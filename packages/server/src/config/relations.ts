@@ -62,8 +62,8 @@ function checkBootstrap({ expect, raftLeader, raftJoinAddresses }: Partial<Confi
   if (expect === undefined) return;
   if (raftLeader === true) {
     errors.push(
-      'QUORATE_BOOTSTRAP true (one member bootstraps the cluster) conflicts with QUORATE_BOOTSTRAP_EXPECT (all ' +
-        'members bootstrap it together): set only one of the two',
+      'QUORATE_BOOTSTRAP true makes one member bootstrap the cluster, but QUORATE_BOOTSTRAP_EXPECT makes all ' +
+        'members bootstrap it together: set only one of the two',
     );
   }
   if (raftJoinAddresses !== undefined && raftJoinAddresses.length < expect - 1) {
