@@ -103,7 +103,7 @@ describe('recovery after losing two of three members', () => {
     assert.equal(await warned('1'), '');
     assert.match(
       await warned('3'),
-      /was force-restarted or rolled back at .*, so revision 3 may have referred to a different state/,
+      /was forcibly recreated or rolled back at .*, so revision 3 may have referred to a different state/,
     );
   });
 });
