@@ -9,13 +9,15 @@ import { open } from '@quorate/replica';
 import { testStore } from '@quorate/replica/test-store';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { z } from 'zod';
+import { EmulatedWrite } from '../src/store/emulated-write.js';
 import { MODES, openClients, openMember, testStoreIn } from './stores.js';
 
 function wait({ signal }: { readonly signal: AbortSignal }): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
 }
 
-test('increment(), merge() and TTLs work before and after a cluster version upgrade', async () => {
+test('increment(), merge() and TTLs are emulated by the client only until the cluster is upgraded', async (t) => {
+  const emulations = t.mock.method(EmulatedWrite.prototype, 'run').mock;
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-upgraded-'));
   for (const clusterVersionMax of [2, 3]) {
     const store = await open({ dir, clusterVersionMax });
@@ -25,6 +27,8 @@ test('increment(), merge() and TTLs work before and after a cluster version upgr
     await store.kv.put('session', 'x', { ttlMs: 59_500 });
     const { lease } = (await store.kv.get('session')) ?? assert.fail();
     assert.equal((await store.leases.timeToLive(lease)).grantedSeconds, 60);
+    assert.equal(emulations.callCount(), clusterVersionMax === 2 ? 3 : 0);
+    emulations.resetCalls();
     await store.close();
   }
   rmSync(dir, { recursive: true, force: true });
