@@ -10,6 +10,8 @@ import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { type CliResult, quorate as plainQuorate } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
+import type { Command } from 'commander';
+import { programOf } from '../../src/program.js';
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
 const folder = mkdtempSync(path.join(tmpdir(), 'quorate-cli-'));
@@ -136,6 +138,30 @@ testModes(
     assert.equal((await quorate(['ls', 'boss', '-e', address])).out, '');
   },
 );
+
+const unused = (): never => assert.fail('no command runs');
+
+/** Returns the command line of each command below `parent`, such as `quorate member add`. */
+function commandLines(parent: Command, line: string): readonly string[] {
+  return parent.commands.flatMap((command) => {
+    const own = `${line} ${command.name()}`;
+    return [own, ...commandLines(command, own)];
+  });
+}
+
+test('bash completes every command and subcommand', async () => {
+  const lines = commandLines(programOf({ env: {}, out: unused, err: unused }, unused, unused), 'quorate');
+  assert.ok(lines.includes('quorate member promote'));
+
+  const { out } = await plainQuorate(['completion', 'bash']);
+  const script = `${out}
+    for line in "$@"; do
+      COMP_WORDS=($line); COMP_CWORD=$((\${#COMP_WORDS[@]} - 1)); _quorate
+      [[ " \${COMPREPLY[*]} " == *" \${line##* } "* ]] && echo "$line"
+    done`;
+  const { stdout } = spawnSync('bash', ['-c', script, 'bash', ...lines], { encoding: 'utf8' });
+  assert.deepEqual(stdout.trimEnd().split('\n'), lines);
+});
 
 test('completion scripts include commands and flags, and work in bash', async () => {
   for (const shell of ['bash', 'zsh', 'fish']) {
