@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
+import { wireOf } from '../src/client.js';
 import { Client, op, when } from '../src/index.js';
 import { failure } from './failure.js';
 import { type Kind, type Servers, skipOf, startServers } from './servers.js';
@@ -116,12 +117,14 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       );
     });
 
-    test('put() can create and overwrite a value close to the request size limit', async () => {
+    test('put() creates or overwrites a value close to the size limit with a single request', async (t) => {
+      const calls = t.mock.method(wireOf(client).calls, 'call').mock;
       const value = Buffer.alloc(1_500_000, 7);
       const first = await client.kv.put('large', value);
       const second = await client.kv.put('large', value, { previous: true });
       assert.deepEqual([first.created, second.created], [true, false]);
       assert.equal(second.previous?.value.length, value.length);
+      assert.equal(calls.callCount(), 2);
       await client.kv.delete('large');
     });
 

@@ -261,11 +261,13 @@ test('a retried write is not applied if the cluster was restored from a backup a
   assert.deepEqual([relay.writes, await kv.increment('sum')], [2, 2]);
 });
 
-test('merge() rejects a JSON document that is too large', async (t) => {
-  const [, root] = await sole(t);
+test('a merge that the leader rejects as too large is sent only once', async (t) => {
+  const [servers, root] = await sole(t);
+  const { relay, kv } = await relayed(t, servers);
   await root.kv.put(
     'wide',
     JSON.stringify(Object.fromEntries(Array.from({ length: 60_000 }, (_, at) => [`p${at}`, 0]))),
   );
-  await assert.rejects(root.kv.merge('wide', { a: 1 }), { kind: 'invalid', message: /the merge is too large/ });
+  await assert.rejects(kv.merge('wide', { a: 1 }), { kind: 'invalid', message: /the merge is too large/ });
+  assert.equal(relay.writes, 1);
 });
