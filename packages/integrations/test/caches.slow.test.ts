@@ -74,6 +74,18 @@ test('a KeyvStore shared by two namespaces keeps their keys separate and rejects
   assert.deepEqual([await pages.get('a'), await tokens.get('a')], [1, 2]);
 });
 
+test('a Keyv with its own KeyvStore can change its namespace, and clear() then affects only the new one', async (t) => {
+  const keyv = new Keyv(new KeyvStore(storeForUser(t, 'keyv/')), { namespace: 'old', throwOnErrors: true });
+  await keyv.set('a', 1);
+  keyv.namespace = 'new';
+  await keyv.set('a', 2);
+
+  await keyv.clear();
+  assert.equal(await keyv.get('a'), undefined);
+  keyv.namespace = 'old';
+  assert.equal(await keyv.get('a'), 1);
+});
+
 test('an adapter warns and fails its calls if its store promise rejects', async (t) => {
   const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
   const store = new KeyvStore(Promise.reject(new Error('no cluster')));
