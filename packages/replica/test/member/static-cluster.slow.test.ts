@@ -126,14 +126,16 @@ async function published(member: Member, count: number): Promise<void> {
 }
 
 describe('a new cluster', () => {
-  it('accepts auth changes immediately, even if one of its three members has never started', () =>
+  it('accepts users and roles immediately, even if one of its three members has never started', () =>
     StaticMembers.use(3, async (members) => {
       const [first] = (await Promise.all([members.start('node1'), members.start('node2')])) as [MemberStore, Member];
       await first.ready();
+      await first.auth.addUser('anna');
       await first.auth.addRole('early');
       const late = (await members.start('node3')) as MemberStore;
       await late.auth.addRole('late');
       assert.deepEqual(await late.auth.roles(), ['early', 'late']);
+      assert.deepEqual(await late.auth.users(), ['anna']);
     }));
 });
 
