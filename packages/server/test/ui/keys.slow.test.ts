@@ -180,6 +180,20 @@ test('restoring all keys does not delete held locks or internal keys under quora
   await lock.release();
 });
 
+test('a write with a `once` id is not applied again after all keys are restored', async (t) => {
+  const { page, store } = await runPage(t);
+  const revision = await fill(store, ['plain'], 'old');
+  for (const dropsLeases of [false, true]) {
+    const options = { once: `request-${dropsLeases}` };
+    await store.kv.put('plain', 'new', options);
+    assert.equal(await textOf(page, 'plain'), 'new');
+
+    await page.call('keys/restore', { prefix: '', revision, dropsLeases, seenRevision: store.door.header.revision });
+    await store.kv.put('plain', 'new', options);
+    assert.equal(await textOf(page, 'plain'), 'old');
+  }
+});
+
 test('a prefix that is too large for one transaction is restored in batches', async (t) => {
   const { page, store } = await runPage(t);
   await fill(

@@ -378,6 +378,26 @@ test('output buffered for a stalled client is bounded, and no data is lost', asy
   await until(() => server.member.metrics().watchers === 0);
 });
 
+test('shutdown lets a unary call in progress finish', async (t) => {
+  let resume: (() => void) | undefined;
+  const server = await runEtcd(t, {
+    door: (door) =>
+      doorWith(door, {
+        execute: (...args) => {
+          resume = () => door.execute(...args);
+        },
+      }),
+  });
+  const put = postJson(server, '/v3/kv/put', { key: FOO });
+  await until(() => resume !== undefined);
+
+  server.etcd.beginStop();
+  await yieldEventLoop();
+  resume?.();
+  const { status, body } = await put;
+  assert.deepEqual([status, body.header?.revision], [200, '2']);
+});
+
 test('shutdown ends open streams and waiting Lock calls with a 503 error', async (t) => {
   const server = await runEtcd(t);
   const watch = new JsonStream(server, '/v3/watch');
