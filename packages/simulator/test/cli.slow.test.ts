@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 import { main } from '../src/cli/main.js';
-import type { Summary } from '../src/cli/totals.js';
+import { type Summary, Totals } from '../src/cli/totals.js';
 import { run } from '../src/index.js';
 import { scenarioOf } from '../src/swarm/run.js';
 import { contradictionIn, validateOverrides } from '../src/world/scenario-validation.js';
@@ -33,6 +33,16 @@ test('--runs simulates the given number of seeds and prints a summary', async ()
     out,
     /^2 runs, 0 failed; \d+ s of virtual time in \d+\.\d s \(\d+ times real time\); \d+ operations, \d+ faults, \d+ crashes, \d+ events\noperations: \d+ answered, \d+ refused, \d+ of unknown outcome\nfaults: \d+ [a-z-]+, .*\nsessions: \d+ [a-z ]+, .*\nmemory: \d+ MiB at most\n$/,
   );
+});
+
+test('--minutes starts new runs until the time is up', async (t) => {
+  // Each run appears to take 40 seconds, so the second one starts within the minute and a third does not.
+  t.mock.getter(Totals.prototype, 'realMs', function (this: Totals) {
+    return this.runs * 40_000;
+  });
+  const { code, out } = await simulate('--seed', '5', '--minutes', '1');
+  assert.equal(code, 0);
+  assert.match(out, /^2 runs, 0 failed;/);
 });
 
 test('--minutes completes at least one run even if the time limit is very short', async () => {
