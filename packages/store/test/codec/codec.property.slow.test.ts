@@ -245,13 +245,22 @@ test("stampTime() changes only a command's timestamp", () => {
   }
 });
 
-test('the codec rejects a lease command that has the "limits" field set', () => {
+test('the codec rejects every lease command that has the "limits" field set', () => {
   const limits = { keyBytesMax: 1, valueBytesMax: 1, keysMax: 1 };
-  const operation = { kind: 'lease-revoke', lease: 1n } as const;
-  assert.throws(() => encodeCommand(platform, { operation, limits }), StoreCodecError);
-  const bytes = encodeCommand(platform, { operation, limits: undefined });
-  const limited = Uint8Array.from([bytes[0] ?? 0, 1, 1, 1, 1, ...bytes.subarray(2)]);
-  assert.throws(() => decodeCommand(platform, limited), StoreCodecError);
+  const operations = [
+    { kind: 'lease-grant', lease: 1n, ttlSeconds: 1, timeMs: 1 },
+    { kind: 'lease-renew', lease: 1n, timeMs: 1 },
+    { kind: 'lease-expire', leases: [1n], timeMs: 1 },
+    { kind: 'lease-revoke', lease: 1n },
+  ] as const;
+  for (const operation of operations) {
+    const isRejection = (error: unknown): boolean =>
+      error instanceof StoreCodecError && error.message.includes(`${operation.kind} commands cannot have limits`);
+    assert.throws(() => encodeCommand(platform, { operation, limits }), isRejection);
+    const bytes = encodeCommand(platform, { operation, limits: undefined });
+    const limited = Uint8Array.from([bytes[0] ?? 0, 1, 1, 1, 1, ...bytes.subarray(2)]);
+    assert.throws(() => decodeCommand(platform, limited), isRejection);
+  }
 });
 
 function sample(): Store {

@@ -68,7 +68,7 @@ describe('incremental range reads', () => {
     assert.throws(() => slices.next(), /released/);
   });
 
-  test('an incremental read fails with the same errors as an ordinary range read', () => {
+  test('an incremental read fails with the same errors as an ordinary range read, and leaves no view open', () => {
     const store = filled();
     apply(store, { kind: 'compact', revision: 100 });
     for (const operation of [range(''), range('a', 'b', { revision: 99 }), range('a', 'b', { revision: 1e6 })]) {

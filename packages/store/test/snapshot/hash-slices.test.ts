@@ -104,10 +104,11 @@ describe('incremental hashing', () => {
     }
   });
 
-  test('hashing fails for a compacted or future revision', () => {
+  test('hashing fails for a compacted or future revision, and leaves no view open', () => {
     const store = filled();
     apply(store, { kind: 'compact', revision: 100 });
     assert.deepEqual(store.hashInSlices(99), { kind: 'error', code: 'compacted' });
     assert.deepEqual(store.hashInSlices(store.revision + 1), { kind: 'error', code: 'future-revision' });
+    assert.equal(store.viewCount, 0);
   });
 });
