@@ -263,10 +263,13 @@ describe('peer messages', () => {
     }
   });
 
-  test('an append that claims more entries than its frame can hold is rejected', () => {
+  test('an append that claims more entries than its frame can hold is rejected before any entry is read', () => {
     const frame = frameOf(appendOf([]));
     const lie = Uint8Array.from([...frame.subarray(0, -1), 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f]);
-    assert.throws(() => decodePeerMessage(platform, lie, parties), WireError);
+    assert.throws(
+      () => decodePeerMessage(platform, lie, parties),
+      (error) => error instanceof WireError && error.message.includes('entries cannot fit in the remaining 0 bytes'),
+    );
   });
 });
 
