@@ -143,7 +143,7 @@ console.log(
 );
 console.log(String(report.count));
 if (values.name !== undefined && Object.values(report.count).every((count) => count === 0)) {
-  console.log(`No test or suite in these files has "${values.name}" in its title.`);
+  console.log(`No title in these files contains "${values.name}". For a subtest, give the title of its parent.`);
 }
 if (isDefault) {
   console.log(

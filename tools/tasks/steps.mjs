@@ -3,7 +3,7 @@
  * the compiler.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync, utimesSync } from 'node:fs';
 
 /** npm lists the installed packages in this file, once an install is complete. */
 const INSTALLED = 'node_modules/.package-lock.json';
@@ -88,10 +88,29 @@ export function generate() {
   node(`${PROTO}/dist/generator/main.js`);
 }
 
+/**
+ * Renews the time of each source that was saved while the compiler ran. The compiler may have read the earlier text,
+ * yet would take its output for newer than the source from then on.
+ * @param {string} folder
+ * @param {number} startMs
+ */
+function touchSavedSince(folder, startMs) {
+  for (const entry of readdirSync(folder, { withFileTypes: true })) {
+    const file = `${folder}/${entry.name}`;
+    if (entry.isDirectory()) {
+      if (entry.name !== 'dist' && entry.name !== 'node_modules') touchSavedSince(file, startMs);
+    } else if (/\.tsx?$/.test(file) && modifiedMs(file) > startMs) utimesSync(file, new Date(), new Date());
+  }
+}
+
 /** @param {string} project A tsconfig file, or the folder of a tsconfig.json. */
 export function compile(project) {
   generate();
-  node(TSC, '-b', project);
+
+  const startMs = Date.now();
+  const result = spawnSync(process.execPath, [TSC, '-b', project], { stdio: 'inherit' });
+  for (const folder of ['packages', 'tools', 'bench'].filter(existsSync)) touchSavedSince(folder, startMs);
+  exitIfFailed(result);
 }
 
 export function bundle() {

@@ -62,6 +62,7 @@ test('--name runs only the tests and suites whose title contains the given text'
   const other = `test('put x', () => { throw new Error('ran'); });`;
   const sources = [`test('a put() [x] x', () => {}); ${other}`, other, `describe('put() [x]', () => { ${GOOD} });`];
   assert.equal((await run(t, sources, PATIENT, 'put() [x]')).count, '2 passed, 0 failed');
+  assert.equal((await run(t, sources, PATIENT, 'put() [x] > good')).count, '1 passed, 0 failed');
 });
 
 test('a test file that fails to load is reported even when tests are filtered with --name', async (t) => {

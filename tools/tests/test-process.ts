@@ -128,7 +128,8 @@ function parse(json: string): Event | undefined {
 function filterFlags(name: string | undefined): string[] {
   if (name === undefined) return [];
 
-  const literal = name.replaceAll(/[$()*+./?[\\\]^{|}]/g, '\\$&');
+  // A failure prints its name as `suite > test`, but Node.js 20 matches only single titles.
+  const literal = name.replace(/^.* > /, '').replaceAll(/[$()*+./?[\\\]^{|}]/g, '\\$&');
   return [`--test-name-pattern=^(?:${BOUNDARY}|${LOADING})$|${literal}`];
 }
 
