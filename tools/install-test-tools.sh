@@ -18,6 +18,7 @@
 # A program that cannot be installed is reported, but is no error here: each test decides whether it skips or fails.
 set -eu
 
+# packages/raft/test/conformance.slow.test.ts runs the cases of this release's Raft module, and names that module's version.
 ETCD_VERSION=v3.7.5
 KUBERNETES_VERSION=1.34
 SEAWEEDFS_VERSION=4.18

@@ -35,7 +35,7 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
           check-latest: true
-      # Go builds etcd 3.7. Go, Python and Java run etcd's clients.
+      # Go builds etcd 3.7, which brings etcd-io/raft's test cases. Go, Python and Java run etcd's clients.
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"

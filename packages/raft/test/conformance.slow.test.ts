@@ -1,11 +1,13 @@
 /**
- * Runs the test cases of etcd-io/raft for quorums and configuration changes. ETCD_RAFT names a checkout of
- * https://github.com/etcd-io/raft; without it these tests are skipped. The output has the format of etcd-io/raft.
+ * Runs the test cases of etcd-io/raft for quorums and configuration changes. They come with the Go module from which
+ * tools/install-test-tools.sh builds etcd. ETCD_RAFT names a checkout to use instead. The output has the format of
+ * etcd-io/raft.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
+import { TOOLS } from '@quorate/testkit/common/tools';
 import type { ConfigState, MemberId, SingleChange } from '../src/common/types.js';
 import {
   applySimpleChange,
@@ -21,12 +23,19 @@ import { committedIndex, type QuorumConfig, type VoteResult, voteResult } from '
 import { Progress } from '../src/tracking/progress.js';
 import { type DataDrivenCase, parseDataDriven } from './support/data-driven.js';
 
-const checkout = process.env['ETCD_RAFT'];
+/** The version that the installer's ETCD_VERSION requires. Change both together. */
+const MODULE = join(TOOLS, 'cache/go/modules/go.etcd.io/raft/v3@v3.7.0');
+const isRequired = process.env['CI'] === 'true' && process.platform === 'linux';
+const checkout = process.env['ETCD_RAFT'] ?? (isRequired || existsSync(MODULE) ? MODULE : undefined);
 
 /** Runs every test case file in a directory, each with a new test harness. */
 function runFolder(name: string, createHarness: () => (testCase: DataDrivenCase) => string): void {
   if (checkout === undefined) {
-    it(name, { skip: 'ETCD_RAFT is not set' }, () => undefined);
+    it(
+      name,
+      { skip: 'etcd-io/raft is not installed: run tools/install-test-tools.sh, which needs Go' },
+      () => undefined,
+    );
     return;
   }
   // A full checkout keeps the test cases in a `testdata` subfolder. Also accept a copy of the cases without that
