@@ -7,6 +7,7 @@ import { closeSync, existsSync, fstatSync, openSync, realpathSync } from 'node:f
 import { BoltReader } from '@quorate/etcd-files/bolt-reader';
 import { FileWindow } from '@quorate/etcd-files/file-window';
 import type { InitialClusterEntry } from '@quorate/server/config';
+import { shellQuote } from '../common/shell-quote.js';
 
 export interface MigratingMember {
   readonly dir: string;
@@ -95,8 +96,4 @@ function unusedPath(path: string): string {
   let free = path;
   for (let count = 2; existsSync(free); count++) free = `${path}-${count}`;
   return free;
-}
-
-function shellQuote(word: string): string {
-  return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -5,11 +5,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { acquireKernelLock } from '@quorate/io/node';
+import { acquireKernelLock, operatingSystem } from '@quorate/io/node';
 import { parseConfig } from '@quorate/server/config';
 import type { ServeModules } from '@quorate/server/running';
 import { listenAtHost, withFreePort } from '@quorate/transport/tcp';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { shellQuote } from '../common/shell-quote.js';
 import {
   DEV_DIRECTORY_PREFIX,
   DEV_LOCK,
@@ -71,6 +72,13 @@ export async function isFree(port: number): Promise<boolean> {
   }
 }
 
+/** Returns the command that starts this program from any directory. A project's own programs are not on the PATH. */
+function ownCommand(): string {
+  const [, program = 'quorate'] = process.argv;
+  if (operatingSystem().hasBatchFiles) return `node "${program}"`;
+  return `${program.endsWith('.js') ? 'node ' : ''}${shellQuote(program)}`;
+}
+
 function welcomeText(address: string): string {
   return `Quorate serves at ${address}. Its data is gone when you press Ctrl-C.
 
@@ -79,12 +87,12 @@ In a browser, with sample data at a click:
 
 In a shell:
   etcdctl --endpoints ${address} put greeting hello
-  npx quorate get greeting --endpoint ${address}
+  ${ownCommand()} get greeting --endpoint ${address}
 
 In Node.js:
   await fetch('http://${address}/key/greeting', { method: 'PUT', body: '{"value":"hello"}' });
 
-In a file such as try.mjs, after npm install of this package:
+In a file such as try.mjs, in a project that has this package:
   import { connect } from 'quorate/client';
   const store = await connect('${address}');
   await store.kv.put('greeting', 'hello');
