@@ -1,9 +1,10 @@
 /**
- * Checks what linters cannot: the layout of the packages, the names of their types, and that every cited rule and every
- * linked page exists.
+ * Checks what linters cannot: the layout of the packages, the names of their types, the suggested install commands, and
+ * that every cited rule and every linked page exists.
  */
 import { checkCitedIds } from './checks/cited-ids.js';
 import { checkCommentWidth } from './checks/comment-width.js';
+import { checkPackageCommands } from './checks/package-commands.js';
 import { checkTypeNames } from './checks/type-names.js';
 import { filesOf, ROOT, read, sources } from './files.js';
 import { layoutProblems } from './layout.js';
@@ -22,11 +23,17 @@ const pages = [
   ...manual,
   ...filesOf('packages', 'README.md'),
 ];
+const shownToUsers = [
+  ...pages,
+  ...programs.filter((file) => !file.includes('/test/')),
+  ...['examples', 'deploy', '.github', 'tools/tasks'].flatMap((folder) => filesOf(folder, '')),
+];
 const problems = [
   ...layoutProblems(),
   ...checkCommentWidth(programs, read),
   ...checkTypeNames(programs, read),
   ...checkCitedIds([...programs, ...manual], read),
+  ...checkPackageCommands(shownToUsers, read),
   ...checkLinks(ROOT, pages, programs, read),
 ];
 for (const problem of problems) console.error(problem);

@@ -1,4 +1,8 @@
-/** Builds the npm package tarball and prints its path. An argument names the directory that assemble.ts was given. */
+/**
+ * Builds the npm package tarball and prints its path. An argument names the directory that assemble.ts was given.
+ *
+ * NPM_PACKAGE gives the package another name. The file keeps its name, by which the Dockerfile and the release find it.
+ */
 import { execFileSync, execSync } from 'node:child_process';
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,18 +35,20 @@ try {
   const manifest = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as Record<string, unknown>;
   const kept = Object.fromEntries(Object.entries(manifest).filter(([field]) => !OWN_FIELDS.includes(field)));
   const source = repository();
-  const published = { ...(source === undefined ? {} : { repository: source }), ...kept };
+  const name = process.env['NPM_PACKAGE'] || manifest['name'];
+  const published = { ...(source === undefined ? {} : { repository: source }), ...kept, name };
   writeFileSync(path.join(folder, 'package.json'), `${JSON.stringify(published, undefined, 2)}\n`);
   for (const file of ['LICENSE', 'README.md']) copyFileSync(path.join(ROOT, file), path.join(folder, file));
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
   const archives = path.join(OUTPUT, 'archives');
+  const archive = path.join(archives, `quorate-${String(manifest['version'])}.tgz`);
   mkdirSync(archives, { recursive: true });
   // npm is a batch file on Windows, which only a shell can start. The command names no path, because a shell would
   // split it at a space.
   const answer = execSync('npm pack --json', { cwd: folder, encoding: 'utf8' });
   for (const { filename } of Object.values(JSON.parse(answer) as Record<string, { readonly filename: string }>)) {
-    copyFileSync(path.join(folder, filename), path.join(archives, filename));
-    process.stdout.write(`${path.join(archives, filename)}\n`);
+    copyFileSync(path.join(folder, filename), archive);
+    process.stdout.write(`${archive}\n`);
   }
 } finally {
   rmSync(folder, { recursive: true, force: true });

@@ -18,8 +18,32 @@ defaults:
   run:
     shell: bash
 
+env:
+  NPM_PACKAGE: ${{ vars.NPM_PACKAGE }}
+
 jobs:
+  npm-name:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    environment: npm
+    permissions:
+      contents: read
+      id-token: write
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - name: Check that this workflow may publish the package's name
+        run: node tools/may-publish.ts "$(npm config get registry)"
+        env:
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+
   build:
+    needs: npm-name
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     outputs:
@@ -102,17 +126,17 @@ jobs:
         env:
           VERSION: ${{ needs.build.outputs.version }}
         run: |
-          echo "::notice::Approve quorate@$VERSION: npm stage list quorate, then npm stage approve ID"
+          echo "::notice::Approve $NPM_PACKAGE@$VERSION: npm stage list $NPM_PACKAGE, then npm stage approve ID"
           sha1sum "quorate-$VERSION.tgz"
           for _ in {1..120}; do
-            if served=$(npm view "quorate@$VERSION" dist.shasum 2> npm.log) && [ -n "$served" ]; then
+            if served=$(npm view "$NPM_PACKAGE@$VERSION" dist.shasum 2> npm.log) && [ -n "$served" ]; then
               sha1sum --check <<< "$served  quorate-$VERSION.tgz"
               exit
             fi
             sleep 30
           done
           cat npm.log
-          echo "::error::npm does not serve quorate@$VERSION. Approve it, and re-run the failed jobs."
+          echo "::error::npm does not serve $NPM_PACKAGE@$VERSION. Approve it, and re-run the failed jobs."
           exit 1
 
   # Each image is built and started on its own kind of CPU.

@@ -57,7 +57,14 @@ test('the release workflow runs the tests first and publishes other artifacts on
   const writers = Object.keys(JOBS).filter((name) => Object.values(JOBS[name]?.permissions ?? {}).includes('write'));
   assert.deepEqual(
     writers.filter((name) => !jobsBefore(name).includes('npm-approval')),
-    ['npm-stage'],
+    ['npm-name', 'npm-stage'],
+  );
+});
+
+test('the release workflow checks the name of the package before every other job', () => {
+  assert.deepEqual(
+    Object.keys(JOBS).filter((name) => !jobsBefore(name).includes('npm-name')),
+    ['npm-name'],
   );
 });
 
