@@ -1,4 +1,4 @@
-/** Writes the table of docs/reference/web-page-calls.md. */
+/** Writes the table of docs/internals/web-page-calls.md. */
 import { CALLS } from '@quorate/server/page';
 import { code, table } from './markdown.js';
 
