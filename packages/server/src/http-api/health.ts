@@ -89,7 +89,8 @@ function alarmsOf(member: Member): readonly AlarmName[] {
 
 const nonLearner: Check = (member) => {
   const { role } = member.cluster.status();
-  return Promise.resolve(role === 'learner' || role === 'removed' ? `this member is ${role}` : undefined);
+  if (role === 'learner') return Promise.resolve('this member is a learner');
+  return Promise.resolve(role === 'removed' ? 'this member is removed' : undefined);
 };
 
 const LIVEZ_CHECKS: ReadonlyMap<string, Check> = new Map([['serializable_read', serializableRead]]);

@@ -413,7 +413,7 @@ test("health probes respond like etcd's", async () => {
   assert.match(excluded.body, /^\[\+\]linearizable_read excluded: ok$/m);
   member.failureMode = 'none';
   member.role = 'learner';
-  assert.match((await call(api, 'GET', '/readyz')).body, /non_learner failed: this member is learner/);
+  assert.match((await call(api, 'GET', '/readyz')).body, /non_learner failed: this member is a learner/);
 });
 
 test('/health fails on both NOSPACE and CORRUPT alarms, but /readyz fails only on CORRUPT', async () => {
