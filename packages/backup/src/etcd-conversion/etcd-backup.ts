@@ -120,7 +120,8 @@ function warningsOf(
 ): readonly string[] {
   const warnings: string[] = [];
   if (orphans > 0) {
-    warnings.push(`${orphans} keys refer to a lease that does not exist in etcd; they are imported without a lease`);
+    const subject = orphans === 1 ? '1 key refers' : `${orphans} keys refer`;
+    warnings.push(`${subject} to a lease that does not exist in etcd, and will be imported without a lease`);
   }
 
   if (oversized.length > 0) {
@@ -128,8 +129,9 @@ function warningsOf(
       .slice(0, KEYS_SHOWN_MAX)
       .map((key) => inspect(Buffer.from(key, 'latin1').toString(), { maxStringLength: 200, breakLength: Infinity }));
     const rest = oversized.length > names.length ? ', …' : '';
+    const subject = oversized.length === 1 ? '1 key exceeds' : `${oversized.length} keys exceed`;
     warnings.push(
-      `${oversized.length} keys exceed the request limit of ${COMMAND_BYTES_MAX} bytes, so they can be read, but not written or imported again at that size: ${names.join(', ')}${rest}`,
+      `${subject} the request limit of ${COMMAND_BYTES_MAX} bytes, and can be read but not written or imported again at that size: ${names.join(', ')}${rest}`,
     );
   }
 
@@ -137,7 +139,8 @@ function warningsOf(
     warnings.push("etcd's CORRUPT alarm is active: the member that wrote this file may have incorrect data");
   }
   if (lockedOut > 0) {
-    warnings.push(`${lockedOut} users need a new password: their hashes have a bcrypt cost above ${BCRYPT_COSTS.max}`);
+    const subject = lockedOut === 1 ? '1 user needs' : `${lockedOut} users need`;
+    warnings.push(`${subject} a new password: hashes with a bcrypt cost above ${BCRYPT_COSTS.max} are not supported`);
   }
   if (!isSnapshot && members > 1) {
     warnings.push(

@@ -196,7 +196,7 @@ it('importing an etcd database warns about a CORRUPT alarm and about unverifiabl
     withDigestTrailer(writeBolt([alarm, ...authBuckets(store.auth, LOCKED_HASH), keysOnly('key'), keysOnly('meta')])),
   );
   await backup.close();
-  assert.match(backup.warnings().join('\n'), /^etcd's CORRUPT alarm is active: .*\n1 users need a new password/);
+  assert.match(backup.warnings().join('\n'), /^etcd's CORRUPT alarm is active: .*\n1 user needs a new password/);
 });
 
 it('importing an etcd database warns about values that exceed the request size limit', async () => {
@@ -206,7 +206,7 @@ it('importing an etcd database warns about values that exceed the request size l
   const backup = await spoolEtcdBackup(withDigestTrailer(etcdDatabaseOf(IDS, state.freeze())));
   await inspectSnapshot(backup.pieces());
   await backup.close();
-  assert.match(backup.warnings().join(), /^1 keys exceed the request limit of 1572864 bytes.*: 'large'$/);
+  assert.match(backup.warnings().join(), /^1 key exceeds the request limit of 1572864 bytes.*: 'large'$/);
 });
 
 describe('a damaged etcd file', () => {
