@@ -1,5 +1,6 @@
 /** Defines the options of `quorate certificates`. The implementation is loaded on demand. */
 
+import path from 'node:path';
 import { stripQuotesAndComment } from '@quorate/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
@@ -60,29 +61,40 @@ export function addCertificates(program: Command, io: CliIo): void {
       '\nExamples:\n  quorate certificates\n  quorate certificates kv1 kv2 kv3 --host kv1.example.org --host kv2.example.org --host kv3.example.org\n' +
         '  quorate certificates --client alice --dir /etc/quorate/tls\n  quorate certificates --revoke alice',
     )
-    .action(async (members: readonly string[], flags: Flags) => {
-      const json = flags.json === true;
-      if (flags.revoke !== undefined) {
-        if (members.length > 0) {
-          throw new CliFailure(EXIT.usage, `--revoke must be repeated for each name: use --revoke ${members[0]}`);
-        }
-        const { revoke } = await import('./revoke.js');
-        // A revocation must reach the directory that the members read.
-        const dir = flags.dir ?? (stripQuotesAndComment(io.env['QUORATE_TLS_DIR'] ?? '') || DEFAULT_DIR);
-        await revoke(io, { dir, names: flags.revoke, json });
-        return;
-      }
+    .action((members: readonly string[], flags: Flags) => issueOrRevoke(io, members, flags));
+}
 
-      const { certificates } = await import('./certificates.js');
-      await certificates(io, {
-        ...flags,
-        dir: flags.dir ?? DEFAULT_DIR,
-        members,
-        hosts: flags.host,
-        clients: flags.client,
-        json,
-      });
-    });
+async function issueOrRevoke(io: CliIo, members: readonly string[], flags: Flags): Promise<void> {
+  const json = flags.json === true;
+  const dirInUse = stripQuotesAndComment(io.env['QUORATE_TLS_DIR'] ?? '') || DEFAULT_DIR;
+
+  if (flags.revoke !== undefined) {
+    if (members.length > 0) {
+      throw new CliFailure(EXIT.usage, `--revoke must be repeated for each name: use --revoke ${members[0]}`);
+    }
+    const { revoke } = await import('./revoke.js');
+    // A revocation must reach the directory that the members read.
+    await revoke(io, { dir: flags.dir ?? dirInUse, names: flags.revoke, json });
+    return;
+  }
+
+  const { certificates } = await import('./certificates.js');
+  await certificates(io, {
+    ...flags,
+    dir: flags.dir ?? DEFAULT_DIR,
+    members,
+    hosts: flags.host,
+    clients: flags.client,
+    json,
+  });
+
+  // A renewal in the wrong working directory succeeds with a new CA, while the certificates in use still expire.
+  if (flags.dir === undefined && path.resolve(dirInUse) !== path.resolve(DEFAULT_DIR)) {
+    io.err(
+      `warning: the certificates were written to ./${DEFAULT_DIR}, but QUORATE_TLS_DIR is ${dirInUse}. ` +
+        'To renew or add certificates for an existing cluster, --dir must name the directory with its ca.key\n',
+    );
+  }
 }
 
 function collectList(value: string, previous: readonly string[] = []): readonly string[] {

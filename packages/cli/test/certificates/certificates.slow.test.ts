@@ -103,6 +103,20 @@ test("fetching a member's status over TLS requires valid certificates from the s
   assert.match((await quorate(['status', '-e', address], { QUORATE_TLS_DIR: dir })).err, /its certificate is revoked/);
 });
 
+test('quorate certificates warns when its default directory differs from QUORATE_TLS_DIR', async (t) => {
+  const before = process.cwd();
+  t.after(() => process.chdir(before));
+  process.chdir(path.dirname(folder(t)));
+
+  const { code, err } = await quorate(['certificates', 'a'], { QUORATE_TLS_DIR: 'tls' });
+  assert.deepEqual([code, readdirSync('.')], [0, ['certificates']]);
+  assert.match(err, /^warning: .* written to \.\/certificates, but QUORATE_TLS_DIR is tls\./);
+
+  assert.equal((await quorate(['certificates'])).err, '');
+  assert.equal((await quorate(['certificates'], { QUORATE_TLS_DIR: path.resolve('certificates') })).err, '');
+  assert.equal((await quorate(['certificates', '--dir', 'certificates'], { QUORATE_TLS_DIR: 'tls' })).err, '');
+});
+
 test('rerunning quorate certificates renews the certificates without replacing the CAs', async (t) => {
   const dir = folder(t);
   const contents = (): ReadonlyMap<string, string> =>
