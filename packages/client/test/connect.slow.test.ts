@@ -21,3 +21,16 @@ test('connect() accepts options as its second argument and also works as an Arra
   await using split = await connect({ endpoints: servers.endpoints } as never, { auth });
   assert.equal(String((await split.kv.get('a'))?.value), 'b');
 });
+
+test('connect() ignores a second argument with an unknown option, and warns once', async (t) => {
+  const servers = await EtcdServers.start({ command: QUORATE_ETCD });
+  t.after(() => servers.stop());
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+
+  for (const attempt of [1, 2]) {
+    await using store = await connect(servers.endpoints, { attempt, auth: 'of another library' } as never);
+    await store.kv.put('a', 'b');
+  }
+  assert.equal(mock.callCount(), 1);
+  assert.match(String(mock.calls[0]?.arguments[0]), /unknown option "attempt"; the options are .*tls, auth/);
+});

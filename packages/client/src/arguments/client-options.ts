@@ -80,7 +80,7 @@ const checkCredentials: Check<PasswordSource> = (_, value) => {
   return { user, password };
 };
 
-const CLIENT_OPTION_CHECKS: OptionChecks<ClientOptions<Password>> = {
+export const CLIENT_OPTION_CHECKS: OptionChecks<ClientOptions<Password>> = {
   endpoints: (_, value) => originsOf(value),
   tls: (name, value) => optionsOf(name, value, TLS_CHECKS),
   auth: checkCredentials,
