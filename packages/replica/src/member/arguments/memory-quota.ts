@@ -22,8 +22,10 @@ const HISTORY_BYTES_MAX: number = 64 * MiB;
 const RESERVE_BYTES: number = 256 * MiB;
 const SHARE = 0.5;
 const HEAP_RESERVE_BYTES: number = 64 * MiB;
-/** Bytes of the old generation that the program itself needs: 15 MiB at rest, and room for requests. */
-const OLD_RESERVE_BYTES: number = 20 * MiB;
+/** Bytes of the old generation that the program itself needs. */
+const OLD_RESERVE_BYTES: number = 16 * MiB;
+/** Bytes of the old generation that stay free for requests. With less, a member can crash before its alarm. */
+const OLD_FREE_BYTES_MIN: number = 9 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
@@ -73,7 +75,8 @@ export function quotaOptions(
   { totalBytes, heapBytes, oldBytes = Infinity }: MachineMemory,
 ): QuotaOptions {
   // Keys live in the old generation. On Node.js 24 the young one may take 192 MiB, which is most of a small heap.
-  const mostBytes = (oldBytes - OLD_RESERVE_BYTES) * GROWN_SHARE;
+  const usableBytes = oldBytes - OLD_RESERVE_BYTES;
+  const mostBytes = Math.min(usableBytes * GROWN_SHARE, usableBytes - OLD_FREE_BYTES_MIN);
   const ofHeap = (share: number): number =>
     Math.max(HEAP_BYTES_MIN, Math.min(mostBytes, (heapBytes - HEAP_RESERVE_BYTES) * share));
   const heap = { heapQuotaBytes: ofHeap(HEAP_SHARE), heapQuotaGrownBytes: ofHeap(GROWN_SHARE) };
