@@ -306,14 +306,18 @@ export class RunningMember implements BareMember {
     const { replica } = this.#driver;
     if (replica.peers.length > 0 || this.#options.hasSuccessor?.() === true) return;
 
+    // A test may remove the directory before close(). That halts the member, whose pending tasks then never end.
+    await this.#saveFiles();
+    const mayContinue = (): boolean => this.#haltError === undefined && leftMs() > CATCH_UP_POLL_MS;
+
     try {
-      while (leftMs() > CATCH_UP_POLL_MS && replica.catchUp()) await sleep(CATCH_UP_POLL_MS);
+      while (mayContinue() && replica.catchUp()) await sleep(CATCH_UP_POLL_MS);
     } catch (error) {
       this.#driver.haltOnError(error);
     }
 
     const backup = this.#backup;
-    if (backup === undefined || leftMs() <= CATCH_UP_POLL_MS) return;
+    if (backup === undefined || !mayContinue()) return;
     const caughtUp = new Promise<void>((resolve) => backup.catchUp(resolve));
     await waitAtMost(Math.min(leftMs(), backup.isOverdue ? Infinity : BOOKKEEPING_UPLOAD_MS), caughtUp);
   }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { WITHOUT_NAMELESS_FILES } from '@quorate/testkit/common/capabilities';
 import { type MemberStore, open } from '../../src/index.js';
 
 const VALUE = 'x'.repeat(200_000);
@@ -54,4 +55,19 @@ test("the uptime of short-lived processes counts towards a lease's TTL", async (
   // The time for which the store is open is the subject here.
   for (let round = 0; round < 3; round += 1) await run((store) => store.ready().then(() => sleep(1_000)));
   await run(async ({ leases }) => assert.ok((await leases.timeToLive(7n)).remainingSeconds <= 597));
+});
+
+test('close() skips the overdue tasks if the directory was removed', { skip: WITHOUT_NAMELESS_FILES }, async (t) => {
+  const root = mkdtempSync(join(tmpdir(), 'quorate-brief-'));
+  t.after(() => rmSync(root, { recursive: true }));
+  const dir = join(root, 'data');
+  const store = await open({ dir, ...OPTIONS, trace: { event: () => {} } });
+  await store.kv.put('key', 'value', { ttlMs: 600_000 });
+  // A store with a lease records its uptime in close(), unless it has just written.
+  await sleep(150);
+  const { lastIndex } = store.cluster.status();
+
+  rmSync(dir, { recursive: true });
+  await store.close();
+  assert.equal(store.cluster.status().lastIndex, lastIndex);
 });
