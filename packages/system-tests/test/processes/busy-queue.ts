@@ -8,7 +8,7 @@ const GROUPS = 5;
 /** Milliseconds between two jobs, which leave CPU time to the members. */
 const PAUSE_MS = 250;
 /** A slow machine must neither end a call nor take a job from its worker. */
-const PATIENCE_MS = 60_000;
+export const PATIENCE_MS = 60_000;
 
 export class BusyQueue {
   readonly #added: string[] = [];

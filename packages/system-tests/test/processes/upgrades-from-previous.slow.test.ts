@@ -17,7 +17,7 @@ import { clusterVersionOf, previousRelease } from '@quorate/testkit/releases/fro
 import { APP_USER } from '@quorate/testkit/releases/state';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { VERSIONS } from '@quorate/transport/wire';
-import { BusyQueue } from './busy-queue.js';
+import { BusyQueue, PATIENCE_MS } from './busy-queue.js';
 import { Counters } from './counters.js';
 import { Programs, type Release } from './programs.js';
 import { SteadyWriter } from './steady-writer.js';
@@ -143,7 +143,7 @@ describe(`rolling upgrade from the previous release (${PREVIOUS})`, () => {
         await client.close();
       }
     }
-    for (const { wrongSums } of counters) assert.deepEqual(wrongSums, []);
+    for (const { wrongSums, rejections } of counters) assert.deepEqual([...wrongSums, ...rejections], []);
     for (const queue of queues) await queue.check();
     await messageArrives();
     const files = ['--cert', path.join(dir, 'root.crt'), '--key', path.join(dir, 'root.key')];
@@ -176,7 +176,8 @@ describe(`rolling upgrade from the previous release (${PREVIOUS})`, () => {
     for (const open of [await programs.connectOf(PREVIOUS), connect]) {
       const store = await open({ endpoints: cluster.members.map(urlOf), tls: tls('app'), auth: APP_USER });
       writers.push(new SteadyWriter(store.client, `app/written/${stores.push(store)}/`, IDLE_PAUSE_MS));
-      counters.push(new Counters(store.kv, `app/counted/${stores.length}/`, 1, COUNTER_PAUSE_MS));
+      const patient = { increment: (key: string) => store.kv.increment(key, { deadlineMs: PATIENCE_MS }) };
+      counters.push(new Counters(patient, `app/counted/${stores.length}/`, 1, COUNTER_PAUSE_MS));
       queues.push(new BusyQueue(store, `app/orders/${stores.length}/`, handled));
     }
     await news().subscribe((message) => heard.push(message), { onGap: () => heard.push('gap') });
