@@ -22,6 +22,7 @@ test('increment(), merge() and TTLs are emulated by the client only until the cl
   for (const clusterVersionMax of [2, 3]) {
     const store = await open({ dir, clusterVersionMax });
     await store.ready();
+    await waitUntil(() => store.cluster.status().clusterVersion === clusterVersionMax, 'the version is raised');
     assert.equal(await store.kv.increment('n'), clusterVersionMax - 1);
     assert.deepEqual(await store.kv.merge('user', { [`v${clusterVersionMax}`]: null }), {});
     await store.kv.put('session', 'x', { ttlMs: 59_500 });
