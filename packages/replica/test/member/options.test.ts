@@ -62,7 +62,7 @@ describe('open() options', () => {
       ['cluster.token is missing', { dir, cluster: { ...cluster, token: undefined } }],
       ["cluster.state is 'old'; expected one of: new, existing", { dir, cluster: { ...cluster, state: 'old' } }],
       ['cluster.members\\[0] is null', { dir, cluster: { ...cluster, members: [null] } }],
-      ["forceNewCluster is 'no'; allowed: true or false", { dir, forceNewCluster: 'no' }],
+      ["forceNewCluster is 'no'; expected true or false", { dir, forceNewCluster: 'no' }],
       ['signal is {}; expected an AbortSignal', { dir, signal: {} }],
       ["join is 'a:1'; expected a function", { dir, join: 'a:1' }],
       ['trace is null', { dir, trace: null }],
