@@ -95,8 +95,9 @@ metadata:
     helm.sh/chart: quorate-0.11.0
 data:
   leave.mjs: |
-    // Runs in a pod before it stops. If the StatefulSet is to have fewer pods than before, the member of this one leaves the cluster first:
-    // left behind, it would count towards the majority for ever. A pod that only restarts finds its number still wanted, and changes nothing.
+    // Runs in a pod before it stops. If the StatefulSet is to have fewer pods than before, the member of this one leaves
+    // the cluster first: left behind, it would count towards the majority for ever. A pod that only restarts finds its
+    // number still wanted, and changes nothing.
     //
     //   node leave.mjs <StatefulSet> <directory of the service account>
     import { spawnSync } from 'node:child_process';
@@ -163,7 +164,8 @@ data:
     const wanted = await podsWanted();
     if (wanted > 0 && Number(self.slice(set.length + 1)) >= wanted) await remove(self);
   backup.mjs: |
-    // Saves the cluster to a new file. Old files make room for it, but the newest one stays until its successor is complete.
+    // Saves the cluster to a new file. Old files make room for it, but the newest one stays until its successor is
+    // complete.
     //
     //   node backup.mjs <directory> <files to keep> [--first]
     import { spawnSync } from 'node:child_process';
@@ -196,7 +198,8 @@ data:
       return newest === undefined || bavail * bsize >= statSync(newest).size;
     }
     
-    // A release that is installed again is empty until its restore. Its first backup must not displace the file that the restore needs.
+    // A release that is installed again is empty until its restore. Its first backup must not displace the file that the
+    // restore needs.
     if (flag === '--first' && files(BACKUP).length > 0) process.exit(0);
     for (const file of files(UNFINISHED)) rmSync(file);
     while (!hasRoomForAnother() && removeOldest());
