@@ -221,7 +221,7 @@ test('a prefix that is too large for one transaction is restored in batches', as
 test('the error for an invalid argument explains what is wrong', async (t) => {
   const { page } = await runPage(t);
   const wrong: [string, object, RegExp][] = [
-    ['keys/children', { prefix: '', separators: [''] }, /separators.* is empty/],
+    ['keys/children', { prefix: '', separators: [''] }, /separators.* must not be empty/],
     ['keys/children', { prefix: '', separators: [], limit: 1001 }, /limit/],
     ['keys/children', { prefix: '', separators: [], revision: 9 }, /does not exist yet; the latest is 1/],
     ['keys/sizes', { prefixes: ['a', 'ab'] }, /overlap/],
