@@ -142,7 +142,7 @@ it("a misbehaving client can neither exhaust a member's heap nor lock out other 
   for (const { refusals } of clients) {
     assert.ok(refusals.size > 0);
     for (const text of refusals.keys()) {
-      assert.match(text, /(?:allows|at most|too many failed logins, try again in) \d+/);
+      assert.match(text, /(?:allows|at most|limited to|the limit is|too many failed logins, try again in) \d+/);
     }
   }
   for (const client of clients) client.close();

@@ -131,7 +131,9 @@ describe('recovery after losing every disk', { skip: SKIP_WITHOUT_S3 }, () => {
     for (const member of cluster.members) member.wipe();
 
     await startAll();
-    const restorers = cluster.members.filter((member) => member.logLines().some((line) => / restored /.test(line)));
+    const restorers = cluster.members.filter((member) =>
+      member.logLines().some((line) => / restored member=/.test(line)),
+    );
     assert.deepEqual(
       restorers.map(({ name }) => name),
       ['node1'],
