@@ -99,9 +99,10 @@ function touchSavedSince(folder, startMs) {
     const file = `${folder}/${entry.name}`;
     if (entry.isDirectory()) {
       if (entry.name !== 'dist' && entry.name !== 'node_modules') touchSavedSince(file, startMs);
-    } else if (/\.tsx?$/.test(file) && modifiedMs(file) > startMs && modifiedMs(file) <= Date.now()) {
+    } else if (/\.tsx?$/.test(file)) {
+      const savedMs = modifiedMs(file);
       // A file that is dated in the future needs no renewal, and may not be ours to change.
-      utimesSync(file, new Date(), new Date());
+      if (savedMs > startMs && savedMs <= Date.now()) utimesSync(file, new Date(), new Date());
     }
   }
 }
