@@ -9,8 +9,8 @@ import { assertionFailed } from '@quorate/common/assert';
 import { STALLED_MS } from './pool.js';
 
 /**
- * What a reader would send next: a `small` response, the `events` of a live stream without a backlog, or `any`
- * response.
+ * The kind of message that a reader would send next: a `small` response, the `events` of a live stream without a
+ * backlog, or `any` response.
  */
 export type ResponseKind = 'small' | 'events' | 'any';
 
