@@ -1,9 +1,9 @@
 /**
  * The first cluster version of each feature. Code asks by name, as in `clusterVersion >= SINCE.sessions`.
  *
- * The same numbers are the versions of the protocol between members, and the first byte of a log entry that uses the
- * feature. They are stored and sent, so a released row never changes. transport/src/wire/versions.ts
- * in @quorate/replica says how to add a version.
+ * These numbers are also the versions of the protocol between members, and the first byte of a log entry that uses the
+ * feature. They are stored and sent, so a released row never changes.
+ * packages/transport/src/wire/versions.ts says how to add a version.
  */
 export const SINCE = {
   /** The operation `raise-revision`. */
