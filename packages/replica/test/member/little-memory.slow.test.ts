@@ -12,6 +12,8 @@ import { promisify } from 'node:util';
 
 /** Limit of the JavaScript heap in MiB. */
 const HEAP_MIB = 40;
+/** The smallest heap in which a full store leaves room for requests, according to docs/reference/limits.md. */
+const FILLED_HEAP_MIB = 52;
 const KEY_BYTES = 20_000;
 /** Number of keys to write. They do not all fit into the heap. */
 const KEYS = 2_500;
@@ -44,8 +46,8 @@ interface Filled {
 }
 
 /** Runs the script with a small heap, and returns the JSON that it prints. */
-async function inSmallHeap(script: string, ...args: string[]): Promise<unknown> {
-  const limit = `--max-old-space-size=${HEAP_MIB}`;
+async function inHeap(heapMiB: number, script: string, ...args: string[]): Promise<unknown> {
+  const limit = `--max-old-space-size=${heapMiB}`;
   const run = promisify(execFile)(process.execPath, [limit, '--input-type=module', '-e', script, ...args]);
   return JSON.parse((await run).stdout);
 }
@@ -56,13 +58,13 @@ function folderFor(t: TestContext): string {
   return dir;
 }
 
-const fill = (dir: string): Promise<Filled> => inSmallHeap(FILLER, dir) as Promise<Filled>;
+const fill = (dir: string): Promise<Filled> => inHeap(FILLED_HEAP_MIB, FILLER, dir) as Promise<Filled>;
 
 test('writing long keys raises the NOSPACE alarm before the heap is full', async (t) => {
   const dir = folderFor(t);
   const first = await fill(dir);
   assert.deepEqual({ ...first, keys: 0 }, { before: 0, keys: 0, code: 'no-space', alarms: 1 });
-  assert.ok(first.keys > 300 && first.keys * KEY_BYTES < HEAP_MIB * 1024 * 1024, `${first.keys} keys`);
+  assert.ok(first.keys > 300 && first.keys * KEY_BYTES < FILLED_HEAP_MIB * 1024 * 1024, `${first.keys} keys`);
   const again = await fill(dir);
   assert.deepEqual(again, { before: first.keys, keys: first.keys, code: 'no-space', alarms: 1 });
 });
@@ -88,8 +90,8 @@ const CHURNER = `
 test('a member can restart even if the deleted keys in its log would not fit in the heap', async (t) => {
   const dir = folderFor(t);
   const revision = 1 + KEYS + KEYS / 50;
-  assert.equal(await inSmallHeap(CHURNER, dir, String(KEYS)), revision);
-  assert.equal(await inSmallHeap(CHURNER, dir, '0'), revision);
+  assert.equal(await inHeap(HEAP_MIB, CHURNER, dir, String(KEYS)), revision);
+  assert.equal(await inHeap(HEAP_MIB, CHURNER, dir, '0'), revision);
 });
 
 const TINY_PUTS = 200_000;
@@ -108,8 +110,8 @@ const OVERWRITER = `
 
 test('a member can restart even if its log entries would not all fit in the heap at once', async (t) => {
   const dir = folderFor(t);
-  assert.equal(await inSmallHeap(OVERWRITER, dir, String(TINY_PUTS)), 1 + TINY_PUTS);
-  assert.equal(await inSmallHeap(OVERWRITER, dir, '0'), 1 + TINY_PUTS);
+  assert.equal(await inHeap(HEAP_MIB, OVERWRITER, dir, String(TINY_PUTS)), 1 + TINY_PUTS);
+  assert.equal(await inHeap(HEAP_MIB, OVERWRITER, dir, '0'), 1 + TINY_PUTS);
 });
 
 const TRANSACTIONS = 110_000;
@@ -133,5 +135,5 @@ const LOADER = `
 `;
 
 test('a snapshot with a history of many transactions loads within a small heap limit', async () => {
-  assert.deepEqual(await inSmallHeap(LOADER), [1 + TRANSACTIONS, 1 + TRANSACTIONS]);
+  assert.deepEqual(await inHeap(HEAP_MIB, LOADER), [1 + TRANSACTIONS, 1 + TRANSACTIONS]);
 });

@@ -24,8 +24,6 @@ const SHARE = 0.5;
 const HEAP_RESERVE_BYTES: number = 64 * MiB;
 /** Bytes of the old generation that the program itself needs. */
 const OLD_RESERVE_BYTES: number = 16 * MiB;
-/** Bytes of the old generation that stay free for requests. With less, a member can crash before its alarm. */
-const OLD_FREE_BYTES_MIN: number = 9 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
@@ -75,8 +73,7 @@ export function quotaOptions(
   { totalBytes, heapBytes, oldBytes = Infinity }: MachineMemory,
 ): QuotaOptions {
   // Keys live in the old generation. On Node.js 24 the young one may take 192 MiB, which is most of a small heap.
-  const usableBytes = oldBytes - OLD_RESERVE_BYTES;
-  const mostBytes = Math.min(usableBytes * GROWN_SHARE, usableBytes - OLD_FREE_BYTES_MIN);
+  const mostBytes = (oldBytes - OLD_RESERVE_BYTES) * GROWN_SHARE;
   const ofHeap = (share: number): number =>
     Math.max(HEAP_BYTES_MIN, Math.min(mostBytes, (heapBytes - HEAP_RESERVE_BYTES) * share));
   const heap = { heapQuotaBytes: ofHeap(HEAP_SHARE), heapQuotaGrownBytes: ofHeap(GROWN_SHARE) };
