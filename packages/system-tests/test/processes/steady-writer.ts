@@ -10,32 +10,32 @@ const WRITES = 10;
 
 export class SteadyWriter {
   readonly acknowledged: string[] = [];
+  readonly errors: unknown[] = [];
   readonly #prefix: string;
   readonly #running: Promise<void>;
   readonly #idlePauseMs: number;
   /** The number of acknowledgements that goesOn() waits for. */
   #wanted = 0;
   #isStopping = false;
-  #lastError: unknown;
 
   /**
    * `idlePauseMs` is the pause while nobody waits in goesOn(). A long one keeps the CPU time of a test low on a slow
    * machine.
    */
-  constructor(client: Client, prefix: string, idlePauseMs: number = PAUSE_MS) {
+  constructor(client: Client, prefix: string, idlePauseMs: number = PAUSE_MS, deadlineMs = 3_000) {
     this.#prefix = prefix;
     this.#idlePauseMs = idlePauseMs;
-    this.#running = this.#write(client);
+    this.#running = this.#write(client, deadlineMs);
   }
 
-  async #write(client: Client): Promise<void> {
+  async #write(client: Client, deadlineMs: number): Promise<void> {
     for (let number = 0; !this.#isStopping; number += 1) {
       const key = `${this.#prefix}${number}`;
       try {
-        await client.kv.put(key, key, { deadlineMs: 3_000 });
+        await client.kv.put(key, key, { deadlineMs });
         this.acknowledged.push(key);
       } catch (error) {
-        this.#lastError = error;
+        this.errors.push(error);
       }
       await delay(this.acknowledged.length < this.#wanted ? PAUSE_MS : this.#idlePauseMs);
     }
@@ -44,7 +44,7 @@ export class SteadyWriter {
   async goesOn(): Promise<void> {
     const wanted = this.acknowledged.length + WRITES;
     this.#wanted = wanted;
-    const evidence = (): string => `last error: ${String(this.#lastError)}`;
+    const evidence = (): string => `last error: ${String(this.errors.at(-1))}`;
     await waitUntil(() => this.acknowledged.length >= wanted, 'more writes are acknowledged', { evidence });
   }
 
