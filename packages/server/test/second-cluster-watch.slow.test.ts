@@ -63,7 +63,18 @@ test('split-brain detection', { concurrency: true }, async (t) => {
       const behind = openStandalone();
       t.after(() => behind.close());
       Object.defineProperty(directDoor(behind.door), 'behind', { value: 'joining' });
+      const status = behind.cluster.status();
+      Object.assign(behind.cluster, { status: () => ({ ...status, id: status.id + 1 }) });
       assert.deepEqual(await gaveWay(t, { member: behind }, [1, 1, 0, 0]), [false, false, true, true, false]);
     }),
+    t.test(
+      'a voter that has served no read keeps refusing clients when the other cluster loses its leader',
+      async () => {
+        const restarted = openStandalone();
+        t.after(() => restarted.close());
+        Object.defineProperty(directDoor(restarted.door), 'behind', { value: 'restarted' });
+        assert.deepEqual(await gaveWay(t, { member: restarted }, [1, 1, 0, 0]), [false, false, true, true, true]);
+      },
+    ),
   ]);
 });

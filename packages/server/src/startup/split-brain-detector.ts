@@ -130,10 +130,11 @@ export class SplitBrainDetector {
     if (isNew) return CONFIRM_MS;
     if (!isPause) {
       this.#report(second);
-      // A member that has not caught up may underestimate its own cluster, so its decision to refuse clients is not
-      // persisted.
+      // A joining member may underestimate its own cluster, so its decision to refuse clients is not persisted. A
+      // restarted voter's is: that member counts as behind for as long as it serves no read.
+      const isVoter = own.members.some(({ id, voter }) => id === own.id && voter);
       if (!mustYield) this.#marker.record(undefined);
-      else if (servedDoor(member.door).behind === undefined) this.#marker.record(second);
+      else if (isVoter || servedDoor(member.door).behind === undefined) this.#marker.record(second);
     }
 
     this.#hasSeenConflict ||= second !== undefined;
