@@ -654,7 +654,7 @@ export class Replica implements NetworkInput {
    * Begins the overdue background tasks of a drained member. Call it repeatedly, until it returns false: none is left.
    */
   catchUp(): boolean {
-    return !this.#halted && (this.#storeTasks.catchUp() || this.#requests.pending > 0 || this.#snapshots.catchUp());
+    return !this.#halted && (this.#storeTasks.catchUp() || this.#snapshots.catchUp());
   }
 
   /** Fails all pending work, writes the commit index and closes the log, then calls `closed`. */

@@ -83,6 +83,7 @@ export class StoreTasks {
   #nowTick = 0;
   #leaderTerm: number | undefined;
   #leaderSinceTick = 0;
+  #proposalsInFlight = 0;
   #clockSyncsInFlight = 0;
   #isCompacting = false;
   #isAlarmInFlight = false;
@@ -221,7 +222,7 @@ export class StoreTasks {
     this.#reviewAlarms(store, isNew);
   }
 
-  /** Frees space without waiting for a tick. Returns true while the sweep may still end an alarm. */
+  /** Frees space without waiting for a tick. Returns true while a task runs, or the sweep may still end an alarm. */
   catchUp(): boolean {
     const term = this.#establishedLeaderTerm();
     if (term === undefined) return false;
@@ -232,7 +233,7 @@ export class StoreTasks {
     this.#lessor.recordStop();
     this.#compact(store);
     this.#reviewAlarms(store, term !== this.#leaderTerm);
-    return store.alarms().length > 0 && !store.isSwept;
+    return this.#proposalsInFlight > 0 || (store.alarms().length > 0 && !store.isSwept);
   }
 
   /** True if the command needs a cluster version that may be reached in a moment. */
@@ -373,13 +374,18 @@ export class StoreTasks {
     const result = (mayDelete ? this.dateEntries.propose() : undefined) ?? this.#deps.raft.propose(data);
     if (!result.accepted) return false;
 
+    this.#proposalsInFlight++;
+    const settle = (): void => {
+      this.#proposalsInFlight--;
+      onSettled();
+    };
     const deadlineTick = this.#nowTick + this.#options.requestTimeoutTicks;
     this.#deps.requests.propose(result.index, {
       term: result.term,
       deadlineTick,
-      applied: onSettled,
-      overwritten: onSettled,
-      fail: onSettled,
+      applied: settle,
+      overwritten: settle,
+      fail: settle,
     });
     this.#deps.requestTurn();
     return true;

@@ -71,3 +71,15 @@ test('close() skips the overdue tasks if the directory was removed', { skip: WIT
   await store.close();
   assert.equal(store.cluster.status().lastIndex, lastIndex);
 });
+
+test('close() does not wait for a program that keeps writing', async (t) => {
+  const { run } = setUp(t);
+  let writing: Promise<void> | undefined;
+  await run(async ({ kv }) => {
+    await kv.put('key', '');
+    writing = assert.rejects(async () => {
+      for (let count = 0; count < 5_000; count += 1) await kv.put('key', '');
+    }, /closed|stop|outcome is unknown/);
+  });
+  await writing;
+});
