@@ -9,7 +9,9 @@ export class KeyOrder {
   readonly #store: () => Promise<Store>;
   /** For each key with a write in flight: the end of that write, or the calls that wait for it. */
   readonly #pending = new Map<string, Promise<void> | WaitingCalls>();
-  /** Resolves when the latest clear() has ended. */
+  /** Resolves when all calls before the latest clear() have ended, apart from other clears. */
+  #beforeClear: Promise<void> = Promise.resolve();
+  /** Resolves when every clear() so far has ended. */
   #clearing: Promise<void> | undefined;
 
   constructor(store: () => Promise<Store>) {
@@ -38,22 +40,27 @@ export class KeyOrder {
     await Promise.all([Promise.resolve(this.#clearing), ...waits]);
   }
 
-  /** Runs a deletion of many keys after all earlier writes, and before all later calls. */
+  /** Runs a deletion of many keys after all earlier writes, and before all later calls. Clears may overlap. */
   async clear(send: () => Promise<unknown>): Promise<void> {
     const earlier = Array.from(this.#pending.values(), (one) => (one instanceof WaitingCalls ? one.ended : one));
     this.#pending.clear();
+    this.#beforeClear = Promise.all([this.#beforeClear, ...earlier]).then(() => {});
 
     let isAbandoned = false;
-    const result = Promise.all([Promise.resolve(this.#clearing), ...earlier]).then(() => isAbandoned || send());
+    const result = this.#beforeClear.then(() => isAbandoned || send());
     const end = (): void => {
       if (this.#clearing === clearing) this.#clearing = undefined;
     };
-    const clearing = result.then(end, end);
+    const clearing = Promise.allSettled([Promise.resolve(this.#clearing), result]).then(end);
     this.#clearing = clearing;
 
-    const store = await this.#store();
-    const limited = bounded(store.clock, { deadlineMs: store.defaultDeadlineMs }, 'unknown', () => result);
-    await store.task(limited).finally(() => (isAbandoned = true));
+    const opening = this.#store();
+    // A program's wrapper of the store may lack task(). Its close() then does not wait for the deletion.
+    opening.then((store) => store.task(clearing)).catch(() => {});
+    const { clock, defaultDeadlineMs } = await opening;
+    await bounded(clock, { deadlineMs: defaultDeadlineMs }, 'unknown', () => result).finally(
+      () => (isAbandoned = true),
+    );
   }
 
   /** Returns undefined if a call for this key need not wait. */

@@ -36,7 +36,7 @@ export class WaitingCalls {
   /** Sends the calls once `earlier` has resolved, and then calls `onEmpty`. */
   constructor(earlier: Promise<void>, store: Promise<Store>, onEmpty: () => void) {
     this.ended = this.#sendAll(earlier, onEmpty);
-    store.then((opened) => opened.task(this.#expireCalls(opened))).catch(() => {});
+    store.then((opened) => Promise.all([this.#expireCalls(opened), this.#delayClose(opened)])).catch(() => {});
   }
 
   /** Adds a write or a read. A call with neither only waits for the earlier writes. */
@@ -94,7 +94,16 @@ export class WaitingCalls {
     }
   }
 
-  async #expireCalls({ clock, defaultDeadlineMs }: Store): Promise<void> {
+  /** Makes the store's close() wait for the writes that were called before it. Later ones might never end. */
+  async #delayClose(store: Store): Promise<void> {
+    const forget = store.hold(async () => {
+      if ([...this.#calls].some(({ write }) => write !== undefined)) await this.add();
+    });
+    await this.ended;
+    forget();
+  }
+
+  async #expireCalls({ clock, defaultDeadlineMs = Infinity }: Store): Promise<void> {
     const tick = (): void => {
       for (const call of this.#calls) {
         if (++call.ticks < DEADLINE_TICKS) continue;

@@ -93,3 +93,48 @@ test("a queued call's deadline starts when the call is made", async (t) => {
   const calls = [cache.set('a', '2'), cache.get('a'), cache.clear()];
   await Promise.all([...calls.map((call) => assert.rejects(call, { code: 'timeout' })), store.clock.advance(1_000)]);
 });
+
+test('concurrent clears take one round trip together, after the earlier writes', async () => {
+  for (const seed of SEEDS) {
+    const store = testStore({ seed, delayMs: 20 });
+    const driver = storageDriver(store);
+    const calls = [driver.setItem('9:a', '1'), ...Array.from({ length: 10 }, (_, n) => driver.clear(`${n}:`))];
+
+    await Promise.all(calls);
+    assert.ok(store.clock.nowMs() <= 80, `${store.clock.nowMs()} ms`);
+    assert.deepEqual(await driver.getKeys(), []);
+  }
+});
+
+test('clear() works through a Proxy of the store', async () => {
+  const driver = storageDriver(new Proxy(testStore(), {}));
+  await Promise.all([driver.setItem('a', '1'), driver.setItem('a', '2'), driver.clear('')]);
+  assert.deepEqual(await driver.getKeys(), []);
+});
+
+test('close() does not wait for later writes to a hot key', async () => {
+  const store = testStore({ delayMs: 5 });
+  const driver = storageDriver(store);
+  const write = async (): Promise<never> => {
+    for (;;) await driver.setItem('a', '1');
+  };
+  const writers = Promise.allSettled([write(), write(), write()]);
+  await driver.setItem('a', '1');
+
+  await store.close({ timeoutMs: 1_000 });
+  assert.ok(store.clock.nowMs() < 100, `${store.clock.nowMs()} ms`);
+  await writers;
+});
+
+for (const fault of ['crash', 'pause'] as const) {
+  test(`a test store with waiting writes closes after ${fault}()`, async () => {
+    const store = testStore();
+    const driver = storageDriver(store);
+    await driver.setItem('a', '1');
+    store[fault]();
+    void Promise.allSettled([driver.setItem('a', '2'), driver.setItem('a', '3')]);
+
+    await store.close();
+    await assert.rejects(store.kv.get('a'), /closed/);
+  });
+}

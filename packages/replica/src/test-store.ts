@@ -65,8 +65,16 @@ export class TestStore extends Store {
 
   /** Shuts this simulated process down gracefully. The data remains available to the other processes. */
   override async close(options?: CloseOptions): Promise<void> {
-    await this.leave(STORE_CLOSED, options?.timeoutMs ?? CLOSE_TIMEOUT_MS);
-    this.#process.end();
+    const timeoutMs = options?.timeoutMs ?? CLOSE_TIMEOUT_MS;
+    const end = (): void => this.#process.end();
+    // The timers of a paused or crashed process do not fire, so the shared clock has to end the wait.
+    const cancel = this.#process.isRunning ? undefined : this.#shared.clock.after(timeoutMs, end);
+    try {
+      await this.leave(STORE_CLOSED, timeoutMs);
+    } finally {
+      cancel?.();
+    }
+    end();
   }
 }
 

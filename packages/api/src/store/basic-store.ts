@@ -38,6 +38,8 @@ export class BasicStore {
   readonly clock: Clock;
   /** Name that identifies this process to other processes: host name and process ID. */
   readonly processName: string;
+  /** The deadline in milliseconds of a call that has none of its own. A getter would fail in a Proxy. @internal */
+  readonly defaultDeadlineMs: number;
   readonly #backend: Backend;
   readonly #writes: Writes;
   readonly #draining = new AbortController();
@@ -60,6 +62,7 @@ export class BasicStore {
     this.kv = kvOf(backend, this.#writes);
     this.clock = backend.clock;
     this.processName = backend.name;
+    this.defaultDeadlineMs = backend.callTimeoutMs ?? Infinity;
     onAbort(backend.closed, () => {
       for (const stage of [this.#draining, this.#drained, this.#closing]) stage.abort(backend.closed.reason);
     });
@@ -96,11 +99,6 @@ export class BasicStore {
   /** Aborted after `draining`, once no job runs. Background tasks must then end. @internal */
   get closing(): AbortSignal {
     return this.#closing.signal;
-  }
-
-  /** The deadline in milliseconds of a call that has none of its own. @internal */
-  get defaultDeadlineMs(): number {
-    return this.#backend.callTimeoutMs ?? Infinity;
   }
 
   /** A signal that is aborted once the store accepts no more calls. @internal */
