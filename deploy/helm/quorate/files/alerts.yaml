@@ -261,11 +261,13 @@ groups:
           description: The workers are too few, hang, or are at their rate limit. The queue's web page says which. See docs/operating/alerts.md#jobs-wait.
       # A grouped job's age starts at its turn, so QuorateQueueBehind misses a backlog inside groups.
       # The comparison exempts a busy queue that keeps up, and the median bridges moments without a ready job.
+      # Totals of all queues include the jobs of paused ones, which are no backlog.
       - alert: QuorateQueueGroupsBehind
         expr: |-
           max by (namespace, job, queue) (
             quorate_queue_jobs{job="quorate",state="waiting"} > ignoring (state) (quorate_queue_ready_jobs{job="quorate"} + 100)
             and quantile_over_time(0.5, quorate_queue_ready_jobs{job="quorate"}[10m]) > 0
+            unless quorate_queue_paused{job="quorate"} > 0
           )
         for: 30m
         labels:

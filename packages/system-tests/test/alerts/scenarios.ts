@@ -280,6 +280,15 @@ export const SCENARIOS: readonly Scenario[] = [
     minutes: 60,
   },
   { name: 'a busy queue always has a few new jobs', change: () => ({ [WAITING]: 20, [READY]: 5 }), minutes: 60 },
+  {
+    name: 'the totals of all queues include a paused queue and a busy one',
+    change: () => ({
+      'quorate_queue_jobs{state="waiting"}': 1_000,
+      quorate_queue_ready_jobs: 5,
+      quorate_queue_paused: 1,
+    }),
+    minutes: 60,
+  },
   { name: 'a group is postponed', change: () => ({ [WAITING]: 1_000, [READY]: 0 }), minutes: 60 },
   {
     name: 'there are too many queues to report',
