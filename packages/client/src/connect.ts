@@ -63,8 +63,7 @@ let hasWarned = false;
 
 /**
  * Returns the second argument of connect() if it consists of options. As a callback, connect() gets an index from
- * map(), or a context from a retry library. No part of such an object is used: beside a misspelt `tls`, `auth` would
- * send its password unencrypted.
+ * map(), or a context from a retry library. No part of such an object is used.
  */
 function optionsIn(second: unknown): object | undefined {
   if (typeof second !== 'object' || second === null) return undefined;

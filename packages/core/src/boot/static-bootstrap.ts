@@ -66,7 +66,7 @@ export function decideBootstrap(
   const responded = new Set([memberId, ...sameCluster.map((view) => view.memberId)]).size;
   const quorum = majorityOf(size);
   if (responded >= size || (isLastCall && responded >= quorum)) return { kind: 'go', value: undefined };
-  return { kind: 'wait', reason: `only ${responded} of ${size} members are up, and a quorum requires ${quorum}` };
+  return { kind: 'wait', reason: `${responded} of ${size} members are up, and a quorum requires ${quorum}` };
 }
 
 export interface JoiningPlan {

@@ -52,7 +52,7 @@ describe('bootstrap from a static member list', () => {
 
   it('a member keeps waiting as long as no other member responds', () => {
     const verdict = decideBootstrap(plan, [], true);
-    assert.deepEqual(verdict, { kind: 'wait', reason: 'only 1 of 3 members are up, and a quorum requires 2' });
+    assert.deepEqual(verdict, { kind: 'wait', reason: '1 of 3 members are up, and a quorum requires 2' });
   });
 
   it('a member can start for the first time after the other members have formed the cluster', () => {

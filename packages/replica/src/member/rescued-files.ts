@@ -52,7 +52,8 @@ export async function findRescuedFile(dataDir: string, restoreFrom?: RestoreSour
     `this member lost its data directory and saved the data in ${file}, so it ${effect}. ` +
     'If other members still have the data, replace the member ("Replace a lost disk" in docs/operating/membership.md; ' +
     'under quorate-etcd, remove and add it, and start it with --initial-cluster-state existing). ' +
-    'Only if all members have lost it, run the `quorate snapshot restore` command that the member logged at the time ' +
+    'Only if all members have lost it, stop this one, set aside anything in its directory, ' +
+    'and run the `quorate snapshot restore` command that the member logged at the time ' +
     '("A removed directory" in docs/operating/emergencies/member-differs.md). ' +
     'To discard that data, delete the file and restart the member';
   return { file, refusal };

@@ -231,8 +231,8 @@ class RestoreGuard {
    * Logs, once, recovery advice for bootstrap members that have joined a restored member and never received its state.
    */
   warnIfStuck(responses: readonly ProbeResultWithReason[], waitedMs: number): void {
-    const { readBackup, log, waitForOthersMs = WAIT_FOR_OTHERS_MS } = this.#options;
-    if (readBackup === undefined || bootstrapSizeOf(this.#options) === undefined) return;
+    const { readBackup, advice, log, waitForOthersMs = WAIT_FOR_OTHERS_MS } = this.#options;
+    if (readBackup === undefined || advice !== undefined || bootstrapSizeOf(this.#options) === undefined) return;
     const members = responses.filter(({ kind, isStarting }) => kind === 'member' && isStarting !== true);
     if (this.#hasExplained || members.length === 0 || waitedMs < waitForOthersMs) return;
     this.#hasExplained = true;
