@@ -71,9 +71,13 @@ export async function warnOfRescuedFile(dataDir: string): Promise<void> {
 
 async function restoreRefusal(file: string, { backup, signal, waiting }: RestoreSource): Promise<string | undefined> {
   try {
-    const { openArchive, readCatalog } = await import('@quorate/backup');
+    const { currentTimeline, openArchive, readCatalog } = await import('@quorate/backup');
     const archive = await openArchive(backup, { mustExist: true, waiting });
-    const { highestRevision } = await readCatalog(archive, signal);
+    const catalog = await readCatalog(archive, signal);
+    // An abandoned timeline can have higher revisions, if an older backup file was restored without a bump.
+    const timeline = currentTimeline(catalog);
+    const { highestRevision } = timeline instanceof Error ? catalog : timeline;
+
     const { revision } = await inspectSnapshot(createReadStream(file));
     if (revision <= highestRevision) return undefined;
     return `will not restore the continuous backup, which ends at revision ${highestRevision} instead of ${revision}`;

@@ -159,6 +159,31 @@ test('restoring from a bucket is refused if the local emergency backup contains 
   assert.match((await start('data', ...flags)).text, /"restored"/);
 });
 
+test("an abandoned timeline's higher revision does not hide the newer data of a rescued backup", async (t) => {
+  const { cwd, address, start } = await machine(t, 'serve');
+  const [dir, file] = [path.join(cwd, 'data'), path.join(cwd, 'old.db')];
+  mkdirSync(path.join(cwd, 'bucket'));
+  const flags = [`--backup-url=file://${cwd}/bucket`, '--restore=if-empty'];
+  const first = await start('data', ...flags);
+  await waitUntil(() => first.text.includes('backup-full'), 'the bucket has a backup');
+  await quorate(['snapshot', 'save', file, '-e', address]);
+  for (const key of 'abc') await quorate(['put', key, 'mistake', '-e', address]);
+  first.child.kill('SIGTERM');
+  await first.ended;
+
+  rmSync(dir, { recursive: true });
+  await quorate(['snapshot', 'restore', file, '--data-dir', dir, '--name', 'a']);
+  const restored = await start('data', ...flags);
+  await waitUntil(() => restored.text.includes('backup-full'), 'the bucket has a second timeline');
+  await restored.stop();
+  const { ended } = await start('data');
+  await quorate(['put', 'order', 'paid', '-e', address]);
+  rmSync(dir, { recursive: true, maxRetries: 3 });
+  await ended;
+
+  assert.match((await start('data', ...flags)).text, /ends at revision 1 instead of 2/);
+});
+
 test('the error for a missing certificate file says which setting refers to the file', async (t) => {
   const { start } = await machine(t, 'serve');
   assert.match(
