@@ -5,14 +5,18 @@
 import { type Bytes, bounded, type Store } from '@quorate/api';
 import { type KeyRead, type KeyWrite, WaitingCalls } from './waiting-calls.js';
 
+/** The running deletions of one prefix. */
+interface Clears {
+  /** Resolves when the earlier writes below the prefix have ended. */
+  readonly started: Promise<void>;
+  readonly ended: Promise<void>;
+}
+
 export class KeyOrder {
   readonly #store: () => Promise<Store>;
   /** For each key with a write in flight: the end of that write, or the calls that wait for it. */
   readonly #pending = new Map<string, Promise<void> | WaitingCalls>();
-  /** Resolves when all calls before the latest clear() have ended, apart from other clears. */
-  #beforeClear: Promise<void> = Promise.resolve();
-  /** Resolves when every clear() so far has ended. */
-  #clearing: Promise<void> | undefined;
+  readonly #clears = new Map<string, Clears>();
 
   constructor(store: () => Promise<Store>) {
     this.#store = store;
@@ -31,32 +35,43 @@ export class KeyOrder {
 
   /** Reads after the key's pending writes, or returns undefined if there are none. Several calls may get one value. */
   readAfterWrites(key: string, read: KeyRead): Promise<Bytes | undefined> | undefined {
-    return this.#callsOf(key)?.add(undefined, read);
+    if (this.#pending.has(key)) return this.#callsOf(key)?.add(undefined, read);
+    // A read behind a clear is not pending, or the next clear would wait for both.
+    const cleared = this.#clearsOf(key);
+    return cleared && new WaitingCalls(cleared, this.#store(), () => {}).add(undefined, read);
   }
 
   /** Resolves when all writes that were called so far have settled. */
   async settled(): Promise<void> {
     const waits = Array.from(this.#pending.keys(), async (key) => await this.#callsOf(key)?.add());
-    await Promise.all([Promise.resolve(this.#clearing), ...waits]);
+    await Promise.all([...Array.from(this.#clears.values(), ({ ended }) => ended), ...waits]);
   }
 
-  /** Runs a deletion of many keys after all earlier writes, and before all later calls. Clears may overlap. */
-  async clear(send: () => Promise<unknown>): Promise<void> {
-    const earlier = Array.from(this.#pending.values(), (one) => (one instanceof WaitingCalls ? one.ended : one));
-    this.#pending.clear();
-    this.#beforeClear = Promise.all([this.#beforeClear, ...earlier]).then(() => {});
+  /** Runs a deletion of the keys below `prefix` after their earlier writes, and before their later calls. */
+  async clear(prefix: string, send: () => Promise<unknown>): Promise<void> {
+    // Deletions need no order among themselves, but an earlier one has taken its keys out of #pending.
+    const earlier: Promise<void>[] = [];
+    for (const [other, clears] of this.#clears) {
+      if (prefix.startsWith(other) || other.startsWith(prefix)) earlier.push(clears.started);
+    }
+    for (const [key, calls] of this.#pending) {
+      if (!key.startsWith(prefix)) continue;
+      earlier.push(calls instanceof WaitingCalls ? calls.ended : calls);
+      this.#pending.delete(key);
+    }
 
     let isAbandoned = false;
-    const result = this.#beforeClear.then(() => isAbandoned || send());
-    const end = (): void => {
-      if (this.#clearing === clearing) this.#clearing = undefined;
+    const started = Promise.all(earlier).then(() => {});
+    const result = started.then(() => isAbandoned || send());
+    const forget = (): void => {
+      if (this.#clears.get(prefix)?.ended === ended) this.#clears.delete(prefix);
     };
-    const clearing = Promise.allSettled([Promise.resolve(this.#clearing), result]).then(end);
-    this.#clearing = clearing;
+    const ended = Promise.allSettled([Promise.resolve(this.#clears.get(prefix)?.ended), result]).then(forget);
+    this.#clears.set(prefix, { started, ended });
 
     const opening = this.#store();
     // A program's wrapper of the store may lack task(). Its close() then does not wait for the deletion.
-    opening.then((store) => store.task(clearing)).catch(() => {});
+    opening.then((store) => store.task(ended)).catch(() => {});
     const { clock, defaultDeadlineMs } = await opening;
     await bounded(clock, { deadlineMs: defaultDeadlineMs }, 'unknown', () => result).finally(
       () => (isAbandoned = true),
@@ -65,11 +80,18 @@ export class KeyOrder {
 
   /** Returns undefined if a call for this key need not wait. */
   #callsOf(key: string): WaitingCalls | undefined {
-    const earlier = this.#pending.get(key) ?? this.#clearing;
+    const earlier = this.#pending.get(key) ?? this.#clearsOf(key);
     if (earlier === undefined || earlier instanceof WaitingCalls) return earlier;
     const calls: WaitingCalls = new WaitingCalls(earlier, this.#store(), () => this.#forget(key, calls));
     this.#pending.set(key, calls);
     return calls;
+  }
+
+  /** Resolves when the running deletions that cover the key have ended. Returns undefined if there are none. */
+  #clearsOf(key: string): Promise<void> | undefined {
+    const ends: Promise<void>[] = [];
+    for (const [prefix, { ended }] of this.#clears) if (key.startsWith(prefix)) ends.push(ended);
+    return ends.length > 1 ? Promise.all(ends).then(() => {}) : ends[0];
   }
 
   #forget(key: string, ended: unknown): void {

@@ -34,7 +34,7 @@ export class PrefixedStore {
     const isPending = typeof (source as Partial<PromiseLike<Store>> | undefined)?.then === 'function';
     // The promise may reject before the first call, and an unhandled rejection would end the process.
     if (isPending) this.store.catch((error: unknown) => warnOfRejection(prefix, error));
-    else checkStore('store', source);
+    else this.#store = Promise.resolve(checkStore('store', source));
   }
 
   /** The store. Calls share one attempt to get it, and the first call after a failure makes another. */
@@ -92,7 +92,9 @@ export class PrefixedStore {
 
   /** Deletes the keys that begin with `subPrefix`. */
   async clear(subPrefix: string): Promise<void> {
-    await this.order.clear(() => this.write(({ kv }) => kv.deleteRange({ prefix: this.prefix + subPrefix })));
+    await this.order.clear(subPrefix, () =>
+      this.write(({ kv }) => kv.deleteRange({ prefix: this.prefix + subPrefix })),
+    );
   }
 
   /** Yields the keys that begin with `subPrefix`, and their values. */

@@ -94,16 +94,16 @@ export class WaitingCalls {
     }
   }
 
-  /** Makes the store's close() wait for the writes that were called before it. Later ones might never end. */
+  /** Makes the store's close() wait for the calls that were made before it. Later ones might never end. */
   async #delayClose(store: Store): Promise<void> {
     const forget = store.hold(async () => {
-      if ([...this.#calls].some(({ write }) => write !== undefined)) await this.add();
+      if (this.#calls.size > 0) await this.add();
     });
     await this.ended;
     forget();
   }
 
-  async #expireCalls({ clock, defaultDeadlineMs = Infinity }: Store): Promise<void> {
+  async #expireCalls({ clock, defaultDeadlineMs }: Store): Promise<void> {
     const tick = (): void => {
       for (const call of this.#calls) {
         if (++call.ticks < DEADLINE_TICKS) continue;
@@ -112,7 +112,7 @@ export class WaitingCalls {
       }
       stop = clock.after(defaultDeadlineMs / DEADLINE_TICKS, tick);
     };
-    let stop = defaultDeadlineMs === Infinity ? undefined : clock.after(defaultDeadlineMs / DEADLINE_TICKS, tick);
+    let stop = Number.isFinite(defaultDeadlineMs) ? clock.after(defaultDeadlineMs / DEADLINE_TICKS, tick) : undefined;
 
     await this.ended;
     stop?.();

@@ -106,6 +106,48 @@ test('concurrent clears take one round trip together, after the earlier writes',
   }
 });
 
+test('reads and unrelated writes between clears do not make the clears wait for each other', async () => {
+  const store = testStore({ delayMs: 20 });
+  const driver = storageDriver(store);
+  const calls = SEEDS.flatMap((n) => [driver.clear('a:'), driver.getItem(`a:${n}`), driver.setItem(`b:${n}`, '1')]);
+
+  await Promise.all(calls);
+  assert.ok(store.clock.nowMs() <= 80, `${store.clock.nowMs()} ms`);
+});
+
+test('writes and clears of nested prefixes take effect in order', async () => {
+  const keys = ['a:a:a', 'a:b:a', 'b:a:a'];
+  for (let seed = 1; seed <= 100; seed++) {
+    const store = testStore({ seed, delayMs: 20 });
+    const [driver, model] = [storageDriver(store), new Map<string, string>()];
+    const draw = (): number => Math.floor(store.random() * 3);
+    for (let n = 0; n < 8; n++) {
+      const key = keys[draw()] ?? '';
+      const prefix = key.slice(0, 2 * draw());
+      if (draw() === 0) {
+        void driver.clear(prefix);
+        for (const other of keys) if (other.startsWith(prefix)) model.delete(other);
+      } else {
+        void driver.setItem(key, `${n}`);
+        model.set(key, `${n}`);
+      }
+    }
+
+    const expected = keys.map((key) => model.get(key) ?? null);
+    const read = () => Promise.all(keys.map((key) => driver.getItem(key)));
+    assert.deepEqual(await read(), expected, `seed ${seed}`);
+    await store.clock.advance(5_000);
+    assert.deepEqual(await read(), expected, `seed ${seed}`);
+  }
+});
+
+test("close() waits for a new adapter's first calls", async () => {
+  const store = testStore({ delayMs: 5 });
+  const driver = storageDriver(store);
+  const calls = [driver.setItem('a', '1'), driver.setItem('a', '2'), driver.getItem('a'), store.close()];
+  assert.equal((await Promise.all(calls))[2], '2');
+});
+
 test('clear() works through a Proxy of the store', async () => {
   const driver = storageDriver(new Proxy(testStore(), {}));
   await Promise.all([driver.setItem('a', '1'), driver.setItem('a', '2'), driver.clear('')]);
@@ -134,7 +176,7 @@ for (const fault of ['crash', 'pause'] as const) {
     store[fault]();
     void Promise.allSettled([driver.setItem('a', '2'), driver.setItem('a', '3')]);
 
-    await store.close();
+    await store.close({ timeoutMs: 5_000 });
     await assert.rejects(store.kv.get('a'), /closed/);
   });
 }

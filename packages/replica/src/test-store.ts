@@ -68,7 +68,7 @@ export class TestStore extends Store {
     const timeoutMs = options?.timeoutMs ?? CLOSE_TIMEOUT_MS;
     const end = (): void => this.#process.end();
     // The timers of a paused or crashed process do not fire, so the shared clock has to end the wait.
-    const cancel = this.#process.isRunning ? undefined : this.#shared.clock.after(timeoutMs, end);
+    const cancel = this.#process.isRunning ? undefined : this.#shared.clock.after(CLOSE_TIMEOUT_MS, end);
     try {
       await this.leave(STORE_CLOSED, timeoutMs);
     } finally {
