@@ -100,6 +100,7 @@ export {
   RequestIdIssuer,
   type RetryVerdict,
 } from './store/request-ids.js';
+export { runOutsideTransactionScope } from './store/transaction-scope.js';
 export type { CommitOptions, Txn } from './store/txn.js';
 export { StoreWatch, type StoreWatchOptions, type WatchOptions } from './store/watches.js';
 export { type Fence, type Guards, type TxnSender, Writes } from './store/writes.js';

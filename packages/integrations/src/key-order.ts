@@ -3,7 +3,7 @@
  * one Redis connection, which keeps that order, while a store's retries do not.
  */
 import { type Bytes, bounded, type Store } from '@quorate/api';
-import { type KeyRead, type KeyWrite, WaitingCalls } from './waiting-calls.js';
+import { delayClose, type KeyRead, type KeyWrite, WaitingCalls } from './waiting-calls.js';
 
 /** The running deletions of one prefix. */
 interface Clears {
@@ -70,8 +70,7 @@ export class KeyOrder {
     this.#clears.set(prefix, { started, ended });
 
     const opening = this.#store();
-    // A program's wrapper of the store may lack task(). Its close() then does not wait for the deletion.
-    opening.then((store) => store.task(ended)).catch(() => {});
+    delayClose(opening, ended, () => ended);
     const { clock, defaultDeadlineMs } = await opening;
     await bounded(clock, { deadlineMs: defaultDeadlineMs }, 'unknown', () => result).finally(
       () => (isAbandoned = true),

@@ -2,7 +2,7 @@
  * The calls that wait for an earlier write of their key. A write replaces the earlier ones whose effect it would
  * overwrite, and reads share a request, so a hot key needs few requests.
  */
-import { type Bytes, type Store, StoreError } from '@quorate/api';
+import { type Bytes, runOutsideTransactionScope, type Store, StoreError } from '@quorate/api';
 
 /** The part of an entry that a write overwrites. Each part includes those with lower numbers, except `unknown`. */
 export const EXTENT = { unknown: 0, expiry: 1, existingValue: 2, all: 3 } as const;
@@ -35,8 +35,10 @@ export class WaitingCalls {
 
   /** Sends the calls once `earlier` has resolved, and then calls `onEmpty`. */
   constructor(earlier: Promise<void>, store: Promise<Store>, onEmpty: () => void) {
-    this.ended = this.#sendAll(earlier, onEmpty);
-    store.then((opened) => Promise.all([this.#expireCalls(opened), this.#delayClose(opened)])).catch(() => {});
+    // The first caller may be a transaction's function, which must not be blamed for the writes of later callers.
+    this.ended = runOutsideTransactionScope(() => this.#sendAll(earlier, onEmpty));
+    store.then((opened) => this.#expireCalls(opened)).catch(() => {});
+    delayClose(store, this.ended, () => this.#flush());
   }
 
   /** Adds a write or a read. A call with neither only waits for the earlier writes. */
@@ -94,13 +96,9 @@ export class WaitingCalls {
     }
   }
 
-  /** Makes the store's close() wait for the calls that were made before it. Later ones might never end. */
-  async #delayClose(store: Store): Promise<void> {
-    const forget = store.hold(async () => {
-      if (this.#calls.size > 0) await this.add();
-    });
-    await this.ended;
-    forget();
+  /** Waits for the calls that were made so far. Later ones might never end. */
+  async #flush(): Promise<void> {
+    if (this.#calls.size > 0) await this.add();
   }
 
   async #expireCalls({ clock, defaultDeadlineMs }: Store): Promise<void> {
@@ -122,4 +120,15 @@ export class WaitingCalls {
     this.#calls.delete(call);
     return call;
   }
+}
+
+/** Makes the store's close() wait for `flush`, until `ended` resolves. */
+export function delayClose(store: Promise<Store>, ended: Promise<void>, flush: () => Promise<void>): void {
+  const register = async ({ flushes }: Store): Promise<void> => {
+    flushes.add(flush);
+    await ended;
+    flushes.delete(flush);
+  };
+  // The calls themselves report a store that fails to open. A program's stand-in for a store may lack `flushes`.
+  store.then(register).catch(() => {});
 }

@@ -180,3 +180,33 @@ for (const fault of ['crash', 'pause'] as const) {
     await assert.rejects(store.kv.get('a'), /closed/);
   });
 }
+
+test('close() waits for the queued writes of an adapter that has a Proxy of the store', async () => {
+  const store = testStore();
+  const driver = storageDriver(new Proxy(store, {}));
+  const writes = [driver.setItem('a', '1'), driver.clear(''), driver.setItem('b', '2'), driver.setItem('b', '3')];
+  await Promise.all([...writes, store.close()]);
+
+  const other = storageDriver(store.another());
+  assert.deepEqual([await other.getKeys(), await other.getItem('b')], [['b'], '3']);
+});
+
+test("a transaction that reads through an adapter is not blamed for another caller's queued write", async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  const store = testStore({ delayMs: 20 });
+  const driver = storageDriver(store);
+  const calls: Promise<unknown>[] = [driver.setItem('a', '1')];
+
+  await new Promise<void>((hasRead) => {
+    const read = async (): Promise<void> => {
+      await Promise.all([driver.getItem('a'), Promise.resolve(hasRead())]);
+    };
+    calls.push(store.transact(read));
+  });
+  await Promise.all([...calls, driver.setItem('a', '2')]);
+
+  assert.deepEqual(
+    warn.mock.calls.map((call) => call.arguments[0]),
+    [],
+  );
+});

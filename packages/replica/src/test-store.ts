@@ -4,7 +4,7 @@
  * Commands behave as in a real store, but the test controls the clock, so it never has to wait for leases, delays or
  * schedules.
  */
-import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
+import { type CloseOptions, onAbort, STORE_CLOSED, Store } from '@quorate/api';
 import { type MovableClock, type TestNetwork, TestProcess } from './embedded/test-process.js';
 import { type TestStoreOptions, type TestWorld, testWorld } from './embedded/test-world.js';
 
@@ -27,6 +27,11 @@ export class TestStore extends Store {
     super(process);
     this.#shared = shared;
     this.#process = process;
+
+    // A paused or crashed process gets no responses and fires no timers, so a wait for queued writes would never end.
+    onAbort(this.closing, () => {
+      if (!process.isRunning) this.flushes.clear();
+    });
   }
 
   /** Returns a new simulated process that shares this store's data and, by default, its network settings. */
@@ -65,16 +70,8 @@ export class TestStore extends Store {
 
   /** Shuts this simulated process down gracefully. The data remains available to the other processes. */
   override async close(options?: CloseOptions): Promise<void> {
-    const timeoutMs = options?.timeoutMs ?? CLOSE_TIMEOUT_MS;
-    const end = (): void => this.#process.end();
-    // The timers of a paused or crashed process do not fire, so the shared clock has to end the wait.
-    const cancel = this.#process.isRunning ? undefined : this.#shared.clock.after(CLOSE_TIMEOUT_MS, end);
-    try {
-      await this.leave(STORE_CLOSED, timeoutMs);
-    } finally {
-      cancel?.();
-    }
-    end();
+    await this.leave(STORE_CLOSED, options?.timeoutMs ?? CLOSE_TIMEOUT_MS);
+    this.#process.end();
   }
 }
 

@@ -40,6 +40,8 @@ export class BasicStore {
   readonly processName: string;
   /** The deadline in milliseconds of a call that has none of its own. A getter would fail in a Proxy. @internal */
   readonly defaultDeadlineMs: number;
+  /** Callbacks with which close() waits for the adapters' queued writes. A method would fail in a Proxy. @internal */
+  readonly flushes: Set<() => Promise<void>> = new Set();
   readonly #backend: Backend;
   readonly #writes: Writes;
   readonly #draining = new AbortController();
@@ -155,7 +157,11 @@ export class BasicStore {
 
     this.#closing.abort(reason);
     const done = linkSignals(this.#backend.closed);
-    const all = Promise.allSettled([...this.#tasks, ...Array.from(this.#closeHooks, (release) => release())]);
+    const all = Promise.allSettled([
+      ...this.#tasks,
+      ...Array.from(this.#closeHooks, (release) => release()),
+      ...Array.from(this.flushes, (flush) => flush()),
+    ]);
     const waitMs = timeoutMs === undefined ? CLEANUP_TIMEOUT_MS : Math.max(0, begunMs + timeoutMs - this.clock.nowMs());
     await Promise.race([all.finally(() => done.abort()), pause(this.clock, waitMs, done.signal)]);
     done.end();

@@ -1,0 +1,24 @@
+/** Tests the shutdown of a test store's simulated process. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { testStore } from '../../src/test-store.js';
+
+test('close() of a paused store lets a job finish within timeoutMs', async () => {
+  const store = testStore();
+  const queue = store.queue('jobs');
+  await queue.add('a');
+  const working = queue.work(async () => {
+    await new Promise<void>((resolve) => store.clock.after(1_500, resolve));
+    await store.kv.put('finished', 'yes');
+  });
+  await store.clock.advance(200);
+
+  store.pause();
+  const closed = store.close({ timeoutMs: 5_000 });
+  await store.clock.advance(1_000);
+  store.resume();
+  await store.clock.advance(1_000);
+  await Promise.all([closed, working]);
+
+  assert.equal((await store.another().kv.get('finished'))?.value.toString(), 'yes');
+});
