@@ -1,6 +1,6 @@
 /** Defines the options of `quorate certificates`. The implementation is loaded on demand. */
 
-import path from 'node:path';
+import { existsSync, realpathSync } from 'node:fs';
 import { stripQuotesAndComment } from '@quorate/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
@@ -89,7 +89,7 @@ async function issueOrRevoke(io: CliIo, members: readonly string[], flags: Flags
   });
 
   // A renewal in the wrong working directory succeeds with a new CA, while the certificates in use still expire.
-  if (flags.dir === undefined && path.resolve(dirInUse) !== path.resolve(DEFAULT_DIR)) {
+  if (flags.dir === undefined && !(existsSync(dirInUse) && realpathSync(dirInUse) === realpathSync(DEFAULT_DIR))) {
     io.err(
       `warning: the certificates were written to ./${DEFAULT_DIR}, but QUORATE_TLS_DIR is ${dirInUse}. ` +
         'To renew or add certificates for an existing cluster, --dir must name the directory with its ca.key\n',

@@ -2,7 +2,17 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -115,6 +125,9 @@ test('quorate certificates warns when its default directory differs from QUORATE
   assert.equal((await quorate(['certificates'])).err, '');
   assert.equal((await quorate(['certificates'], { QUORATE_TLS_DIR: path.resolve('certificates') })).err, '');
   assert.equal((await quorate(['certificates', '--dir', 'certificates'], { QUORATE_TLS_DIR: 'tls' })).err, '');
+
+  symlinkSync(path.resolve('certificates'), 'tls', 'junction');
+  assert.equal((await quorate(['certificates'], { QUORATE_TLS_DIR: 'tls' })).err, '');
 });
 
 test('rerunning quorate certificates renews the certificates without replacing the CAs', async (t) => {
