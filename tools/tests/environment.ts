@@ -51,6 +51,8 @@ export async function prepareEnvironments(scratch: string, hasBundles: boolean):
     ...(!IS_NIGHTLY && { FEWER_ROUNDS: 'true' }),
     ...(isPrecompiled && { PRECOMPILED_PROGRAMS: scratch }),
     ...(certificates !== undefined && { INSTALLER_CA_CERTS: certificates }),
+    // By default, npm waits five minutes before it repeats a request that the registry does not answer.
+    npm_config_fetch_timeout: '90000',
     ...inherited,
     TEST_SEED: SEED,
   };

@@ -18,6 +18,8 @@ import { installerEnvironment } from '@quorate/testkit';
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 const APPLICATIONS = path.join(ROOT, 'packages', 'system-tests', 'test', 'package', 'applications');
 const RUN_MS_MAX = 1_200_000;
+/** The time after which an install without a build counts as stalled. */
+const INSTALL_MS_MAX = 300_000;
 
 export interface Application {
   /** The application's directory, which is removed when the test ends. */
@@ -29,8 +31,16 @@ export interface Application {
   node(args: readonly string[], env?: NodeJS.ProcessEnv): Promise<string>;
 }
 
+class RunTimeout extends Error {}
+
 /** Runs a program, and resolves with its standard output. */
-export function run(program: string, args: readonly string[], cwd: string, more?: NodeJS.ProcessEnv): Promise<string> {
+export function run(
+  program: string,
+  args: readonly string[],
+  cwd: string,
+  more?: NodeJS.ProcessEnv,
+  timeoutMs: number = RUN_MS_MAX,
+): Promise<string> {
   // With NODE_TEST_CONTEXT, an application's own tests would report to this process's test runner.
   const env = { ...installerEnvironment(), NODE_TEST_CONTEXT: undefined, NO_COLOR: '1', ...more };
   const shell = process.platform === 'win32' && program === 'npm';
@@ -38,13 +48,32 @@ export function run(program: string, args: readonly string[], cwd: string, more?
     execFile(
       program,
       shell ? args.map((arg) => `"${arg}"`) : args,
-      { cwd, env, shell, timeout: RUN_MS_MAX },
+      { cwd, env, shell, timeout: timeoutMs, killSignal: 'SIGKILL' },
       (error, stdout) => {
         if (error === null) resolve(stdout);
+        else if (error.killed) reject(new RunTimeout(`Killed after ${timeoutMs} ms. ${error.message}\n${stdout}`));
         else reject(new Error(`${error.message}\n${stdout}`));
       },
     );
   });
+}
+
+/**
+ * Runs an `npm install` that executes none of Quorate's code, and repeats it once if it stalls. The error of a second
+ * stall lists npm's requests.
+ */
+export async function runInstall(
+  program: string,
+  args: readonly string[],
+  cwd: string,
+  more?: NodeJS.ProcessEnv,
+): Promise<string> {
+  try {
+    return await run(program, args, cwd, more, INSTALL_MS_MAX);
+  } catch (error) {
+    if (!(error instanceof RunTimeout)) throw error;
+    return await run(program, args, cwd, { ...more, npm_config_loglevel: 'http' });
+  }
 }
 
 let archive: Promise<string> | undefined;
@@ -93,7 +122,7 @@ export async function installApplication(t: TestContext, name: string): Promise<
   await addAddresses(path.join(folder, 'package-lock.json'));
   const options = ['--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund'];
   try {
-    await run('npm', ['install', ...options, file], folder);
+    await runInstall('npm', ['install', ...options, file], folder);
   } catch (error) {
     if (process.env['CI'] === 'true') throw error;
     t.skip(`npm could not install the application ${name}\n${String(error)}`);

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { ROOT } from '../deploy/tools.js';
-import { packedArchive, run } from './application.js';
+import { packedArchive, run, runInstall } from './application.js';
 
 /** A build from git takes over a minute of CPU, so the older npm gets a repository that holds the finished package. */
 const NPMS = [
@@ -38,11 +38,14 @@ for (const { version, oldestNode, builds } of NPMS) {
     const at = (...names: readonly string[]): string => path.join(folder, ...names);
 
     /** Runs a command line with this npm, in a subdirectory that it creates if necessary. */
-    function shell(directory: string, line: string): Promise<string> {
+    function shell(directory: string, line: string, runner = run): Promise<string> {
       mkdirSync(at(directory), { recursive: true });
       const PATH = `${at('npm', 'node_modules', '.bin')}${path.delimiter}${process.env['PATH']}`;
-      return run('sh', ['-c', line], at(directory), { ...FEWER_REQUESTS, PATH });
+      return runner('sh', ['-c', line], at(directory), { ...FEWER_REQUESTS, PATH });
     }
+
+    /** `exec` makes a timeout kill npm, and not only its shell. */
+    const install = (directory: string, command: string) => shell(directory, `exec ${command}`, runInstall);
 
     async function assertWorks(project: string): Promise<void> {
       assert.match(await shell(project, 'node_modules/.bin/quorate --version'), /^\d+\.\d+\.\d+\n$/);
@@ -59,7 +62,7 @@ for (const { version, oldestNode, builds } of NPMS) {
 
     before(async () => {
       folder = mkdtempSync(path.join(tmpdir(), 'quorate-installs-'));
-      await shell('npm', `npm install --prefix . npm@${version}`);
+      await install('npm', `npm install --prefix . npm@${version}`);
       assert.equal(await shell('npm', 'npm --version'), `${version}\n`);
       // Each npm makes its own archive, because the output of `npm pack` differs between versions.
       cpSync(path.join(await packedArchive(), '..', '..', 'dist'), at('clone', 'dist'), { recursive: true });
@@ -68,18 +71,19 @@ for (const { version, oldestNode, builds } of NPMS) {
     after(() => rmSync(folder, { recursive: true, force: true }));
 
     it('the package tarball can be installed from a clone of the repository', async () => {
-      await shell('clone', documented('README.md', '../my-app'));
+      await install('clone', documented('README.md', '../my-app'));
       await assertWorks('my-app');
     });
 
     it('the package tarball can be installed in a new project', async () => {
-      await shell('new', `npm init -y && ${documented('docs/start.md', 'PATH-OF-THE-ARCHIVE', `"${archive}"`)}`);
+      await shell('new', 'npm init -y');
+      await install('new', documented('docs/start.md', 'PATH-OF-THE-ARCHIVE', `"${archive}"`));
       await assertWorks('new');
     });
 
     it('the package tarball and the AWS SDK can be installed globally for use with systemd', async () => {
       for (const page of ['deploying', 'continuous-backup']) {
-        await shell('clone/archives', documented(`docs/operating/${page}.md`, '/usr/local', `"${at('global')}"`));
+        await install('clone/archives', documented(`docs/operating/${page}.md`, '/usr/local', `"${at('global')}"`));
       }
       for (const name of ['quorate', 'quorate-etcd']) {
         assert.match(await shell('global', `bin/${name} --version`), /\d+\.\d+\.\d+/);
@@ -93,7 +97,8 @@ for (const { version, oldestNode, builds } of NPMS) {
       assert.equal(documented('docs/start.md', GIT_URL), documented('README.md', GIT_URL));
       if (!existsSync(path.join(ROOT, '.git'))) return t.skip('this is not a git repository');
       const { href } = pathToFileURL(builds ? ROOT : await commitArchive());
-      await shell('git', `npm init -y && ${documented('README.md', GIT_URL, `"git+${href}"`)}`);
+      await shell('git', 'npm init -y');
+      await (builds ? shell : install)('git', documented('README.md', GIT_URL, `"git+${href}"`));
       await assertWorks('git');
     });
   });
