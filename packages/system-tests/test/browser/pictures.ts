@@ -69,6 +69,10 @@ async function makeTraffic(): Promise<void> {
 }
 
 async function fill(): Promise<void> {
+  // A failed job's panel shows its stack trace, and the pictures should not show this machine's paths.
+  const root = new URL('../../', IMAGES).href;
+  Error.prepareStackTrace = (error, frames) => [error, ...frames].map(String).join('\n    at ').replaceAll(root, '');
+
   await site.addUser('checkout', { 'shop/': 'readwrite' });
   await site.addUser('support', { 'shop/orders/': 'read', 'shop/config/': 'read' });
   await startSample((name) => {
