@@ -1,6 +1,7 @@
 /** Tests that the adapters keep the order of one key's calls, on a network that reorders requests. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { testStore } from '@quorate/replica/test-store';
 import type { SessionData } from 'express-session';
@@ -209,4 +210,18 @@ test("a transaction that reads through an adapter is not blamed for another call
     warn.mock.calls.map((call) => call.arguments[0]),
     [],
   );
+});
+
+test('close() waits for writes that reach the adapter while it releases a lock', async () => {
+  for (const seed of SEEDS) {
+    const store = testStore({ seed, delayMs: 10 });
+    const driver = storageDriver(store);
+    await store.lock('lock');
+
+    const closed = store.close();
+    await setImmediate();
+    await Promise.all([driver.setItem('a', '1'), driver.clear(''), driver.setItem('a', '2'), closed]);
+
+    assert.equal(await storageDriver(store.another()).getItem('a'), '2');
+  }
 });

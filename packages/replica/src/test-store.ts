@@ -4,7 +4,7 @@
  * Commands behave as in a real store, but the test controls the clock, so it never has to wait for leases, delays or
  * schedules.
  */
-import { type CloseOptions, onAbort, STORE_CLOSED, Store } from '@quorate/api';
+import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
 import { type MovableClock, type TestNetwork, TestProcess } from './embedded/test-process.js';
 import { type TestStoreOptions, type TestWorld, testWorld } from './embedded/test-world.js';
 
@@ -27,11 +27,6 @@ export class TestStore extends Store {
     super(process);
     this.#shared = shared;
     this.#process = process;
-
-    // A paused or crashed process gets no responses and fires no timers, so a wait for queued writes would never end.
-    onAbort(this.closing, () => {
-      if (!process.isRunning) this.flushes.clear();
-    });
   }
 
   /** Returns a new simulated process that shares this store's data and, by default, its network settings. */
@@ -66,6 +61,11 @@ export class TestStore extends Store {
       handlers.delete(job);
       clock.noteActivity();
     });
+  }
+
+  /** A paused or crashed process gets no responses and fires no timers, so its wait would never end. @internal */
+  protected override async flushWrites(): Promise<void> {
+    if (this.#process.isRunning) await super.flushWrites();
   }
 
   /** Shuts this simulated process down gracefully. The data remains available to the other processes. */

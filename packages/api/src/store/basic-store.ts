@@ -157,14 +157,20 @@ export class BasicStore {
 
     this.#closing.abort(reason);
     const done = linkSignals(this.#backend.closed);
-    const all = Promise.allSettled([
-      ...this.#tasks,
-      ...Array.from(this.#closeHooks, (release) => release()),
-      ...Array.from(this.flushes, (flush) => flush()),
-    ]);
+    const all = Promise.allSettled([...this.#tasks, ...Array.from(this.#closeHooks, (release) => release())]);
     const waitMs = timeoutMs === undefined ? CLEANUP_TIMEOUT_MS : Math.max(0, begunMs + timeoutMs - this.clock.nowMs());
-    await Promise.race([all.finally(() => done.abort()), pause(this.clock, waitMs, done.signal)]);
+    const timeout = pause(this.clock, waitMs, done.signal);
+    await Promise.race([all, timeout]);
+
+    // The queued writes come last, because a library such as Keyv passes a call to its adapter only after some awaits.
+    await Promise.race([this.flushWrites(), timeout]);
+    done.abort();
     done.end();
+  }
+
+  /** Waits for the writes that the adapters have queued so far. @internal */
+  protected async flushWrites(): Promise<void> {
+    await Promise.allSettled(Array.from(this.flushes, (flush) => flush()));
   }
 
   /** Returns a random number in [0, 1), like Math.random(). Seeded in a `testStore`. */
