@@ -1,10 +1,12 @@
 /** Evaluates cron patterns. Schedules load this module lazily. */
-import { Cron, CronDate, CronPattern } from 'croner';
+import { Cron } from 'croner';
 import { invalid, messageOf } from '../common/errors.js';
 import { TEXT_CHARS_MAX } from '../common/records.js';
 
 /** Number of years that are searched for a stored pattern's next time. Weekdays and leap years repeat after 28. */
 const YEARS_MAX = 29;
+/** The last year that a pattern can name. */
+const LAST_YEAR = 9999;
 /** Maximum length of a stored pattern's year field. Parsing each of its ranges loops over thousands of years. */
 const YEAR_CHARS_MAX = 40;
 
@@ -29,30 +31,47 @@ export function storedTimesAfter(
   timeZone: string,
   datesMs: readonly number[],
 ): readonly (number | undefined)[] | string {
-  const years = pattern.trim().split(/\s+/)[6] ?? '';
-  if (pattern.length >= TEXT_CHARS_MAX || years.length > YEAR_CHARS_MAX) {
+  const fields = pattern.trim().split(/\s+/);
+  if (pattern.length >= TEXT_CHARS_MAX || (fields[6] ?? '').length > YEAR_CHARS_MAX) {
     return 'the pattern is too long to compute its next run';
   }
 
+  let times: Cron;
   try {
-    const times = new Cron(pattern, { timezone: timeZone });
-    const isDate = times.getOnce() !== null;
-    return datesMs.map((dateMs) => {
-      const date = new Date(dateMs);
-      return isDate || hasTimeSoon(times, pattern, timeZone, date) ? times.nextRun(date)?.getTime() : undefined;
-    });
+    times = new Cron(pattern, { timezone: timeZone });
+    // The constructor accepts an unknown time zone. match() refuses it, and searches for nothing.
+    times.match(new Date(0));
   } catch {
     return 'the pattern is invalid, or this runtime does not support its time zone';
   }
+
+  // A single date needs no search, and a nickname such as @daily matches every year.
+  const isBounded = times.getOnce() !== null || fields.length < 5;
+  try {
+    return datesMs.map((dateMs) => {
+      const date = new Date(dateMs);
+      return (isBounded ? times : withNearYears(fields, timeZone, date))?.nextRun(date)?.getTime();
+    });
+  } catch (error) {
+    return `the library croner failed to compute the next run: ${messageOf(error)}`;
+  }
 }
 
-/** Whether the pattern has a time in the first YEARS_MAX years that it allows after `date`. */
-function hasTimeSoon({ options }: Cron, pattern: string, timeZone: string, date: Date): boolean {
-  const near = new CronPattern(pattern, timeZone);
-  let end = Math.max(0, date.getUTCFullYear() - 1);
-  for (let left = YEARS_MAX + 1; left > 0 && end < near.year.length; end += 1) if (near.year[end] === 1) left -= 1;
-  // Zero the later years instead of truncating the array, because croner allows every year beyond its end.
-  near.year.fill(0, end);
-  near.starYear = false;
-  return new CronDate(date, timeZone).increment(near, options, false) !== null;
+/** Limits a pattern to the first YEARS_MAX years that it allows after `date`. Returns undefined if it allows none. */
+function withNearYears(fields: readonly string[], timeZone: string, date: Date): Cron | undefined {
+  const [second, minute, hour, day, month, weekday, allowed = '*'] = fields.length === 5 ? ['0', ...fields] : fields;
+  // The time zone may still be in the previous year.
+  const years = nearYears(allowed, date.getUTCFullYear() - 1);
+  if (years === '') return undefined;
+  return new Cron([second, minute, hour, day, month, weekday, years].join(' '), { timezone: timeZone });
+}
+
+/** Returns a year field with the year `first` and the YEARS_MAX later ones, counting only those that are `allowed`. */
+function nearYears(allowed: string, first: number): string {
+  if (allowed === '*' && first + YEARS_MAX <= LAST_YEAR) return `${first}-${first + YEARS_MAX}`;
+  const ends = new Cron(`0 0 0 31 12 * ${allowed}`, { utcOffset: 0 }).nextRuns(
+    YEARS_MAX + 1,
+    new Date(Date.UTC(first)),
+  );
+  return ends.map((end) => end.getUTCFullYear()).join(',');
 }

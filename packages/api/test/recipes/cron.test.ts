@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Cron } from 'croner';
+import { storedTimesAfter } from '../../src/recipes/cron.js';
+
+const NOW_MS = Date.parse('2030-01-01T02:00:00Z');
+
+test('a stored pattern of any form has the next run that its schedule has', () => {
+  const patterns = [
+    '0 3 * * *',
+    ' 0\t23 31 12 * ',
+    '15 0 3 * * *',
+    '0 0 29 2 +1',
+    '0 0 0 1 1 * 2999',
+    '0 0 23 31 12 * 2029,2031',
+    '0 0 0 1 1 * */7',
+    '0 0 0 1 1 * 2020',
+    '@monthly',
+    '2999-01-01T00:00:00',
+  ];
+  for (const timezone of ['UTC', 'America/Los_Angeles', 'Pacific/Kiritimati']) {
+    for (const pattern of patterns) {
+      const next = new Cron(pattern, { timezone }).nextRun(new Date(NOW_MS))?.getTime();
+      assert.deepEqual(storedTimesAfter(pattern, timezone, [NOW_MS]), [next], `${pattern} in ${timezone}`);
+    }
+  }
+});
+
+test('a failure of the cron library is not blamed on the pattern', (t) => {
+  assert.match(String(storedTimesAfter('soon', 'UTC', [NOW_MS])), /^the pattern is invalid/);
+  assert.match(String(storedTimesAfter('0 3 * * *', 'Mars/Olympus', [NOW_MS])), /its time zone$/);
+
+  t.mock.method(Cron.prototype, 'nextRun', () => {
+    throw new TypeError('out of order');
+  });
+  assert.equal(
+    storedTimesAfter('0 3 * * *', 'UTC', [NOW_MS]),
+    'the library croner failed to compute the next run: out of order',
+  );
+});
