@@ -1,4 +1,4 @@
-/** Tests that producers and workers of releases 0.6.0 to 0.11.0 share a queue with the present ones. */
+/** Tests that producers and workers of releases 0.6.0 to 0.12.0 share a queue with the present ones. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { connect, op } from '@quorate/client';
@@ -6,7 +6,9 @@ import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { disablePrefetch } from '@quorate/testkit/common/dispatch-requests';
 import { Programs } from '../processes/programs.js';
 
-async function storesOf(t: TestContext, release: '0.6.0' | '0.7.0' | '0.8.0' | '0.9.0' | '0.10.0' | '0.11.0') {
+const RELEASES = ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0', '0.12.0'] as const;
+
+async function storesOf(t: TestContext, release: (typeof RELEASES)[number]) {
   const programs = new Programs();
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   const old = await (await programs.connectOf(release))(servers.endpoints);
@@ -31,7 +33,7 @@ test('a 0.7.0 worker skips grouped jobs so that newer workers can run them in or
   assert.deepEqual(runs, ['old plain', 'new a 1', 'new b 1']);
 });
 
-for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0'] as const) {
+for (const release of RELEASES) {
   test(`every job runs exactly once when workers from ${release} and the current release share a queue`, async (t) => {
     const { old, ours } = await storesOf(t, release);
     // The mixed round comes first, because prefetching stays off once a lone worker has run.
@@ -82,6 +84,8 @@ for (const [release, server] of [
   ['0.10.0', 'present'],
   ['0.11.0', '0.11.0'],
   ['0.11.0', 'present'],
+  ['0.12.0', '0.12.0'],
+  ['0.12.0', 'present'],
 ] as const) {
   test(`jobs in a group run in order when producers and workers use release ${release} (server: ${server})`, async (t) => {
     const programs = new Programs();
