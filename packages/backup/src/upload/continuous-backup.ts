@@ -303,12 +303,13 @@ export class ContinuousBackup {
   #saveProgress({ timeline, uploadedIndex, writer }: UploadProgress, finished: (() => void) | undefined): void {
     const { lastSeen, clock, limits, replica } = this.#context;
     if (lastSeen === undefined) return finished?.();
-    if (
-      finished === undefined &&
-      (uploadedIndex === 0 || clock.nowMs() - this.#progressSavedAtMs < limits.progressMs)
-    ) {
-      return;
-    }
+
+    // An early snapshot needs a record that covers the whole log. With a write each second, the next periodic record
+    // would always be stale.
+    const isAwaited = replica.window.isSnapshotWaiting && uploadedIndex >= replica.state.appliedIndex;
+    const isDue = isAwaited || clock.nowMs() - this.#progressSavedAtMs >= limits.progressMs;
+    if (finished === undefined && (uploadedIndex === 0 || !isDue)) return;
+
     this.#progressSavedAtMs = clock.nowMs();
     void lastSeen.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex, writer }).then(() => {
       replica.window.recordedUploadIndex = uploadedIndex;

@@ -1,9 +1,11 @@
 /** Tests the option `backup` of real members, with a directory as the bucket. */
+
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { type MemberStore, open, restore } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit/common/waiting';
@@ -106,5 +108,20 @@ test('invalid backup options make open() fail with a reason that reveals no secr
       code: 'invalid-argument',
       message,
     });
+  }
+});
+
+test('an early snapshot comes although writes follow each other faster than the periodic record', async (t) => {
+  const { root, backup } = setUp(t);
+  await using member = await open({ dir: join(root, 'data'), backup, trace: QUIET });
+  await member.kv.put('first', 'value');
+  await waitUntil(() => (member.cluster.status().backup?.uploadedIndex ?? 0) > 0);
+  for (let round = 0; round < 24; round += 1) await member.kv.put('work', Buffer.alloc(2 ** 20, round));
+  await member.kv.compact((await member.kv.delete('work')).revision);
+
+  for (let writes = 0; member.cluster.status().snapshotIndex < 24; writes += 1) {
+    assert.ok(writes < 20, 'no early snapshot was taken');
+    await member.kv.put('heartbeat', String(writes));
+    await sleep(700);
   }
 });

@@ -19,6 +19,8 @@ export class LogWindow {
   neededFrom: number = Number.POSITIVE_INFINITY;
   /** Index of the last upload that the data directory records. Infinite if the member records no uploads. */
   recordedUploadIndex: number = Number.POSITIVE_INFINITY;
+  /** True while an early snapshot would pay, and so waits for the backup. */
+  isSnapshotWaiting = false;
 
   constructor(stepBytesMax: number = LOG_MEMORY_STEP_BYTES) {
     this.#blockBytesMax = stepBytesMax;

@@ -388,7 +388,11 @@ export class Snapshots {
 
   #maybeTake(): void {
     if (this.#taker.active || this.#receiver.active) return;
-    if (!(this.#isRequested || this.#isDue() || (this.#wouldHalveRestart() && this.#mayDropLogEarly()))) return;
+    const isNeeded = this.#isRequested || this.#isDue();
+    const isEarly = !isNeeded && this.#wouldHalveRestart();
+    this.#deps.window.isSnapshotWaiting = isEarly && !this.#mayDropLogEarly();
+    if (!(isNeeded || isEarly) || this.#deps.window.isSnapshotWaiting) return;
+
     this.#isRequested = false;
     this.#isOnDemand = !this.#isDue();
     this.#ticksSinceBegun = 0;
