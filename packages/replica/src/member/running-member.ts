@@ -133,7 +133,8 @@ export class RunningMember implements BareMember {
     this.#options = options;
     this.#directory = directory;
     this.#times = times;
-    this.#network = options.listen === undefined ? undefined : makeNetwork(options, options.listen, () => this.#driver);
+    const { listen } = options;
+    this.#network = listen === undefined ? undefined : makeNetwork(options, listen, directory, () => this.#driver);
     this.stopped = new Promise((resolve) => {
       this.#settleStopped = resolve;
     });
@@ -429,7 +430,12 @@ export class RunningMember implements BareMember {
   }
 }
 
-function makeNetwork(options: RunningOptions, listen: string, driver: () => Driver): TcpNetwork {
+function makeNetwork(
+  options: RunningOptions,
+  listen: string,
+  { ownership }: OpenDirectory,
+  driver: () => Driver,
+): TcpNetwork {
   const { clusterId, memberId, peerAddress, trace, directoryOfGivenId, clusterVersionMax: highest } = options;
   const { host: listenHost, port: listenPort } = parseAddress(listen);
   const directory = (): Driver['replica']['state']['directory'] => driver().replica.state.directory;
@@ -446,7 +452,9 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
     memberId,
     currentAddress: () => (directoryOfGivenId === undefined ? undefined : directory().get(memberId)?.peerAddress),
     alsoListen: options.alsoListen.map(parseAddress),
-    view: (about) => encodePeerView(driver().replica.peerView(about)),
+    // If this member's network volume hangs, a replacement may take the volume over. A view would tell the replacement
+    // that its directory is a copy.
+    view: (about) => (ownership.mayBeLost ? new Uint8Array(0) : encodePeerView(driver().replica.peerView(about))),
     replace: (request, respond) => handleReplacementRequest(driver().replica, clusterId, request, respond),
     clusterVersion: () => driver().replica.state.store.clusterVersion,
     ...peerChecks(driver),

@@ -1,10 +1,12 @@
 /** Tests copies of the data directories of running members, over TCP with and without TLS. */
+
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { STEADY_ELECTION_MS, TestCa } from '@quorate/testkit';
+import { LockRenewer } from '@quorate/io';
+import { STEADY_ELECTION_MS, TestCa, waitUntil } from '@quorate/testkit';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { type Member, type OpenOptions, open } from '../../src/index.js';
 
@@ -71,4 +73,21 @@ test('a copied data directory can start as a separate cluster with forceNewClust
 test('a copy of a single-member cluster can start alongside its original', async (t) => {
   const copy = await (await clonedCluster(t, 1, false)).start('copy', 0);
   assert.equal(String((await copy.kv.get('place'))?.value), 'original');
+});
+
+test('a member that may have lost its directory does not make its replacement count as a copy', async (t) => {
+  const { start } = await clonedCluster(t, 2, false);
+  // Only the originals' locks have been renewed too long ago.
+  const originals = new Set<LockRenewer>();
+  const confirm = t.mock.method(LockRenewer.prototype, 'confirm', function (this: LockRenewer) {
+    originals.add(this);
+  });
+  await waitUntil(() => originals.size === 2);
+  confirm.mock.restore();
+  const mayBeLost = t.mock.getter(LockRenewer.prototype, 'mayBeLost', function (this: LockRenewer) {
+    return originals.has(this);
+  });
+
+  const replacement = await start('copy', 0).finally(() => mayBeLost.mock.restore());
+  assert.equal(replacement.cluster.status().name, 'm0');
 });
