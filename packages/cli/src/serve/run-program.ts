@@ -1,6 +1,5 @@
 /** Process setup and exit handling, shared by `quorate` and `quorate-etcd`. */
-import { closeSync, writeFileSync } from 'node:fs';
-import { Socket } from 'node:net';
+import { closeSync, fstatSync, writeFileSync } from 'node:fs';
 import { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
@@ -69,7 +68,8 @@ export async function runProgram(
 
 /** Node.js ignores a short write to a file, as on a nearly full disk. writeFileSync() writes the rest, or throws. */
 function standardOutput(): Writable {
-  if (process.stdout instanceof Socket) return process.stdout;
+  // A pipe may be non-blocking, as under Bun. writeFileSync() then throws when the reader is slow.
+  if (!fstatSync(1).isFile()) return process.stdout;
 
   return new Writable({
     write(bytes: Buffer, _encoding, done): void {

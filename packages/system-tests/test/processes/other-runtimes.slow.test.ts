@@ -1,14 +1,17 @@
 /** Tests the server on Deno and Bun, if they are installed. */
+
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
+import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
+import { promisify } from 'node:util';
 import { waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { runEtcd } from '@quorate/testkit/servers/server';
 import { expectStatus, serveCommand, startCluster } from './support.js';
 
 const [, ...SERVE] = serveCommand();
@@ -55,4 +58,15 @@ it('the server refuses to run on Bun and explains why', { skip: skipWithout('bun
   });
   assert.equal(status, 1);
   assert.match(stderr, /^quorate: the server does not run on Bun .*: start it with Node\.js or Deno$/m);
+});
+
+it('a command on Bun waits for a slow reader of its output', { skip: skipWithout('bun') }, async (t) => {
+  const { address, member } = await runEtcd(t);
+  const value = 'x'.repeat(1_000_000);
+  await member.kv.put('page', value);
+
+  const script = `bun "$0" export -e ${address} | (sleep 1; cat)`;
+  const { stdout, stderr } = await promisify(execFile)('sh', ['-c', script, SERVE[0] ?? '']);
+  assert.equal(stderr, 'exported 1 key\n');
+  assert.deepEqual(JSON.parse(stdout), { key: 'page', value });
 });
