@@ -119,7 +119,8 @@ function refuseUsedMemberId(
 ): { kind: 'refuse'; reason: string } | undefined {
   if (views.some((view) => view.isRemoved)) {
     return refuse(
-      `the member ${memberIdText(memberId)} has been permanently removed from the cluster; its id can never be used again`,
+      `the member ${memberIdText(memberId)} has been permanently removed from the cluster; its id can never be used again. ` +
+        'With --bootstrap-expect, the other members replace the id of a member that stalls during the bootstrap: restart this member, and it joins under a new id',
     );
   }
 

@@ -66,7 +66,10 @@ describe('bootstrap from a static member list', () => {
 
   it('a member refuses to start if it was removed or if its peers belong to another cluster', () => {
     const removed = decideBootstrap(plan, [member(2, [], { isRemoved: true, members: [known(2, true)] })], true);
-    assert.match(removed.kind === 'refuse' ? removed.reason : removed.kind, /permanently removed/);
+    assert.match(
+      removed.kind === 'refuse' ? removed.reason : removed.kind,
+      /permanently removed.*: restart this member/,
+    );
     const foreign = decideBootstrap(plan, [member(2, [], { clusterId: 78 })], true);
     assert.match(foreign.kind === 'refuse' ? foreign.reason : foreign.kind, /cluster ID mismatch/);
   });
