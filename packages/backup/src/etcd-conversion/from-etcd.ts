@@ -16,8 +16,8 @@ import { decodeRevision } from '@quorate/etcd-files/key-rows';
 import { nodePlatform } from '@quorate/io/node';
 import { BCRYPT_COSTS, LOCKED_HASH } from '@quorate/io/passwords';
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { LEASE_TTL_SECONDS_MAX, StateReader, type StateSink, StateWriter } from '@quorate/store';
-import { SnapshotFramer, type SnapshotHeader, SnapshotUnframer } from '@quorate/wal';
+import { LEASE_TTL_SECONDS_MAX, StateReader, type StateSink, StateWriter, StoreCodecError } from '@quorate/store';
+import { SnapshotFramer, type SnapshotHeader, SnapshotUnframer, WalError } from '@quorate/wal';
 
 /** Number of rows that are read between two pauses. */
 const SLICE_ROWS = 1024;
@@ -150,12 +150,17 @@ export class EtcdDatabase {
     const unframer = new SnapshotUnframer(nodePlatform, 'the Quorate metadata at the end of the file', (block) =>
       stream.push(block),
     );
-    for (const piece of backup) unframer.push(piece);
 
-    const { ids, metadata } = unframer.finish();
-    store.finish();
-    this.#memberList = stream.finish();
-    return { ids, metadata };
+    try {
+      for (const piece of backup) unframer.push(piece);
+      const { ids, metadata } = unframer.finish();
+      store.finish();
+      this.#memberList = stream.finish();
+      return { ids, metadata };
+    } catch (cause) {
+      if (!(cause instanceof WalError || cause instanceof StoreCodecError)) throw cause;
+      throw new EtcdFileError(`the file cannot be read: ${cause.message}`, { cause });
+    }
   }
 }
 

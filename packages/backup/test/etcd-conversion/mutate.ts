@@ -54,7 +54,9 @@ try {
       }
     } catch (error) {
       const inner = error instanceof QuorateError ? error.cause : error;
-      const isRefusal = inner instanceof EtcdFileError || /^(StoreCodec|Wal)Error$/.test((inner as Error).name);
+      // The command line prints a stack trace for any other error.
+      const isDamage = error instanceof QuorateError && /^(StoreCodec|Wal)Error$/.test((inner as Error).name);
+      const isRefusal = inner instanceof EtcdFileError || isDamage;
       if (!isRefusal) throw new Error(`seed ${seed}`, { cause: error });
       cause = (inner as Error).message.replaceAll(/\d+/g, 'N');
     }
