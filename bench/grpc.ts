@@ -15,7 +15,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { GrpcServer } from '@quorate/grpc';
-import { requireTools } from './etcd/cluster.js';
+import { installTools } from './etcd/cluster.js';
 import { median } from './etcd/statistics.js';
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'bench', 'results');
@@ -111,7 +111,7 @@ async function measure(system: System, bodyFile: string): Promise<Sample[]> {
 }
 
 async function main(): Promise<void> {
-  requireTools();
+  installTools('debian');
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-bench-'));
   const bodyFile = path.join(folder, 'body');
   writeFileSync(

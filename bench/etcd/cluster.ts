@@ -141,9 +141,7 @@ export async function withCluster<T>(
  * unfit.
  */
 export function requireTools(): void {
-  const installer = path.join(ROOT, 'tools', 'install-test-tools.sh');
-  if (!process.env['ETCD']) execFileSync('sh', [installer, 'benchmarks'], { cwd: ROOT, stdio: ['ignore', 2, 2] });
-  process.env['PATH'] = `${path.join(ROOT, '.tools', 'bin')}${path.delimiter}${process.env['PATH']}`;
+  installTools(process.env['ETCD'] ? 'debian' : 'benchmarks');
 
   for (const program of ['h2load', ETCD]) {
     try {
@@ -159,6 +157,13 @@ export function requireTools(): void {
   if (existsSync(ETCD) && /\nbuild\t-gcflags=.*-N\b/.test(readFileSync(ETCD, 'latin1'))) {
     throw new Error(`${ETCD} was built without optimization: set ETCD to the path of a release`);
   }
+}
+
+/** Installs h2load, with `benchmarks` also etcd, and puts them on the PATH. */
+export function installTools(selection: 'debian' | 'benchmarks'): void {
+  const installer = path.join(ROOT, 'tools', 'install-test-tools.sh');
+  execFileSync('sh', [installer, selection], { cwd: ROOT, stdio: ['ignore', 2, 2] });
+  process.env['PATH'] = `${path.join(ROOT, '.tools', 'bin')}${path.delimiter}${process.env['PATH']}`;
 }
 
 export function machine(): string {
