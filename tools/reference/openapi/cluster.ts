@@ -63,6 +63,7 @@ export const CLUSTER_SCHEMAS: Parts = {
       matchIndex: mapOf(INTEGER),
     },
     {
+      release: { ...STRING, description: "The member's release of Quorate, such as 1.2.3." },
       lastTerm: INTEGER,
       clusterVersion: INTEGER,
       check: ref('CheckStatus'),

@@ -38,6 +38,8 @@ const RETRY_TIMEOUT_MS = 10_000;
 
 /** The response to `GET /cluster/status`. */
 interface StatusResponse extends MemberStatus {
+  /** The member's release of Quorate. */
+  readonly release?: string | undefined;
   /** Set if the member has stopped serving in favour of a second cluster (split brain): the reason. */
   readonly givesWay?: string;
   readonly lacksJoinAddress?: boolean;
@@ -92,7 +94,7 @@ export async function status(
   isStrict = false,
 ): Promise<void> {
   const collectWithin = (timeoutMs: number): Promise<StatusReport> =>
-    collectReport((address) => fetchStatus(context, address, timeoutMs), context.addresses, fallbackEndpoints);
+    collectReport((address) => fetchWithRelease(context, address, timeoutMs), context.addresses, fallbackEndpoints);
   const quick = await collectWithin(MEMBER_TIMEOUT_MS);
   const mayMissSurvivor = !quick.isAlive && quick.remarks.some((remark) => remark.endsWith('no response in time'));
   const { rows, remarks, hasResponse, survivor } = mayMissSurvivor ? await collectWithin(RETRY_TIMEOUT_MS) : quick;
@@ -275,7 +277,7 @@ export async function fetchStatus(
   connection: ConnectionSettings,
   address: string,
   timeoutMs: number = RETRY_TIMEOUT_MS,
-): Promise<MemberStatus | StatusFailure> {
+): Promise<StatusResponse | StatusFailure> {
   const limited = { ...connection, timeoutMs: Math.min(timeoutMs, connection.timeoutMs) };
 
   try {
@@ -294,6 +296,23 @@ export async function fetchStatus(
   }
 }
 
+/** Like fetchStatus(), but also learns the release of members up to 0.12.0, which report it only at `/version`. */
+async function fetchWithRelease(
+  connection: ConnectionSettings,
+  address: string,
+  timeoutMs: number,
+): Promise<StatusResponse | StatusFailure> {
+  const view = await fetchStatus(connection, address, timeoutMs);
+  if ('problem' in view || view.release !== undefined) return view;
+
+  const limited = { ...connection, timeoutMs: Math.min(timeoutMs, connection.timeoutMs) };
+  const release = await http
+    .requestMember(limited, address, { method: 'GET', path: '/version' })
+    .then(({ body }) => (JSON.parse(body) as { readonly quorate?: string }).quorate)
+    .catch(() => undefined);
+  return { ...view, release };
+}
+
 function statusTable(rows: readonly MemberRow[]): string {
   const nameOf = (id: number): string =>
     id === 0 ? 'none' : (rows.find((one) => one.id === id)?.name ?? memberIdText(id));
@@ -302,15 +321,15 @@ function statusTable(rows: readonly MemberRow[]): string {
     const { status: view } = one;
     const head = [memberIdText(one.id), one.name, one.address === '' ? '-' : one.address];
     if (view === undefined) {
-      return [...head, one.seenBy === undefined ? 'unreachable' : 'connected', '-', '-', '-', '-', '-'];
+      return [...head, one.seenBy === undefined ? 'unreachable' : 'connected', '-', '-', '-', '-', '-', '-'];
     }
     const numbers = [view.term, view.commitIndex, view.appliedIndex, lagOf(view.appliedIndex, statusesOf(rows))].map(
       String,
     );
-    return [...head, view.role, ...numbers, nameOf(view.leaderId)];
+    return [...head, view.role, ...numbers, nameOf(view.leaderId), view.release ?? '-'];
   });
 
-  const header = ['ID', 'NAME', 'ADDRESS', 'ROLE', 'TERM', 'COMMIT', 'APPLIED', 'LAG', 'LEADER'];
+  const header = ['ID', 'NAME', 'ADDRESS', 'ROLE', 'TERM', 'COMMIT', 'APPLIED', 'LAG', 'LEADER', 'RELEASE'];
   return table([header, ...lines]);
 }
 
@@ -334,6 +353,7 @@ function jsonRow(one: MemberRow, _index: number, rows: readonly MemberRow[]): un
     quotaBytes,
     alarms,
     clusterVersion,
+    release: view.release,
     backup: view.backup,
   };
   return { id, name, address, reachable: true, ...shown };

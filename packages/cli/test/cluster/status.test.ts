@@ -1,7 +1,9 @@
-/** Tests what `quorate status` says about a failing backup, and to whom. */
+/** Tests what `quorate status` says about a member's release and a failing backup, and to whom. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type BackupStatus, openStandalone } from '@quorate/replica';
+import { QUORATE_VERSION } from '@quorate/server';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd } from '@quorate/testkit/servers/server';
@@ -29,4 +31,15 @@ test('status --strict exits with code 1 when the continuous backup is failing', 
   assert.match(strict.out, /backup to s3:\/\/vault\/app is failing: storage\.example refuses/);
   assert.match(outsider.out, /is failing/);
   assert.doesNotMatch(outsider.out + outsider.err, /vault|storage\.example/);
+});
+
+test("status and /cluster/status show a member's release", async (t) => {
+  const { address } = await runEtcd(t);
+
+  const response = await fetch(`http://${address}/cluster/status`);
+  assert.equal(((await response.json()) as { release: string }).release, QUORATE_VERSION);
+  const [header, row] = (await quorate(['status', '-e', address])).out.split('\n').map((line) => line.split(/ +/));
+  assert.deepEqual([header?.at(-1), row?.at(-1)], ['RELEASE', QUORATE_VERSION]);
+  const { members } = JSON.parse((await quorate(['status', '--json', '-e', address])).out);
+  assert.equal(members[0].release, QUORATE_VERSION);
 });

@@ -6,11 +6,13 @@
  * send. Otherwise this route responds in plain text, like the HTTP API at /key. The status is then 400 for a body that
  * cannot be decoded, and 500 for other rejections.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { excessOf } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo, MemberStatus, ServedDoor } from '@quorate/replica';
 import { redactLocation } from '../common/backup-problems.js';
 import { findMember, memberIdText } from '../common/member-id.js';
+import { QUORATE_VERSION } from '../common/version.js';
 import * as responses from '../http/responses.js';
 import type { HttpRequest, HttpResponse } from '../http/types.js';
 import { BODY_LIMITS, bodyLimitMessage, decodeStringFields } from './json-body.js';
@@ -96,6 +98,7 @@ export class ClusterRoutes {
     const connectedTo = ids?.filter((id) => peers?.versionWith(id) !== undefined);
     const status = {
       ...this.#cluster.status(),
+      release: QUORATE_VERSION,
       ...(connectedTo !== undefined && connectedTo.length > 0 && { connectedTo }),
       ...(givesWay !== undefined && { givesWay }),
       ...(lacksJoinAddress && { lacksJoinAddress }),

@@ -64,6 +64,12 @@ describe(`rolling upgrade from the previous release (${PREVIOUS})`, () => {
     });
   }
 
+  function asRoot(...words: string[]) {
+    const files = ['--cert', path.join(dir, 'root.crt'), '--key', path.join(dir, 'root.key')];
+    const env = { QUORATE_CACERT: path.join(dir, 'ca.crt'), QUORATE_ENDPOINTS: cluster.members.map(urlOf).join() };
+    return quorate([...words, ...files], env);
+  }
+
   async function versionAt(member: ProcessMember): Promise<number | undefined> {
     return (JSON.parse((await ask(member, '/cluster/status')) ?? '{}') as Partial<MemberStatus>).clusterVersion;
   }
@@ -95,6 +101,9 @@ describe(`rolling upgrade from the previous release (${PREVIOUS})`, () => {
       await restart(member, release, versionMax);
       await messageArrives();
       await ready(member, release);
+      const { out } = await asRoot('status');
+      assert.equal(out.match(/ \d+\.\d+\.\d+$/gm)?.length, 3, out);
+      assert.match(out, new RegExp(`${member.name} .* ${release === 'present' ? QUORATE_VERSION : release}$`, 'm'));
       await Promise.all([...writers.map((writer) => writer.goesOn()), ...counters.map((one) => one.goOn())]);
     }
   }
@@ -147,9 +156,7 @@ describe(`rolling upgrade from the previous release (${PREVIOUS})`, () => {
     for (const { wrongSums, rejections } of counters) assert.deepEqual([...wrongSums, ...rejections], []);
     for (const queue of queues) await queue.check();
     await messageArrives();
-    const files = ['--cert', path.join(dir, 'root.crt'), '--key', path.join(dir, 'root.key')];
-    const env = { QUORATE_CACERT: path.join(dir, 'ca.crt'), QUORATE_ENDPOINTS: cluster.members.map(urlOf).join() };
-    const { out, err } = await quorate(['check', ...files], env);
+    const { out, err } = await asRoot('check');
     assert.match(out, /all 3 members are equal/, err);
   }
 
