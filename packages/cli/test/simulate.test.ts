@@ -12,7 +12,7 @@ test('simulate --check-history reads UTF-16 and rejects Latin-1 with a clear err
   const file = path.join(dir, 'history.jsonl');
   const line = '{"key":"Zürich","outcome":"ok","kind":"put","value":"a","invokedMs":1,"endedMs":2}\r\n';
   writeFileSync(file, `\ufeff${line}`, 'utf16le');
-  assert.equal((await quorate(['simulate', '--check-history', file])).out, '1 operations on 1 keys: linearizable\n');
+  assert.equal((await quorate(['simulate', '--check-history', file])).out, '1 operation on 1 key: linearizable\n');
   writeFileSync(file, line, 'latin1');
   const { code, err } = await quorate(['simulate', '--check-history', file]);
   assert.deepEqual([code, err], [2, `${file}: contains invalid UTF-8 on line 1: save the file as UTF-8\n`]);

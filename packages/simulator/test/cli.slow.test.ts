@@ -111,7 +111,7 @@ test('--check-history exits with 0 for a linearizable history, 1 for a violation
     writeFileSync(file, written + line({ kind: 'get', found: 'a', invokedMs: 3, endedMs: 4 }));
     assert.deepEqual(await simulate('--check-history', file), {
       code: 0,
-      out: '2 operations on 1 keys: linearizable\n',
+      out: '2 operations on 1 key: linearizable\n',
       err: '',
     });
     writeFileSync(file, written + line({ kind: 'get', found: null, invokedMs: 3, endedMs: 4 }));
@@ -119,7 +119,7 @@ test('--check-history exits with 0 for a linearizable history, 1 for a violation
     assert.equal(code, 1);
     assert.match(
       out,
-      /^no linearizable order explains .*: get k: found null.*\n2 operations on 1 keys: NOT linearizable\n$/,
+      /^no linearizable order explains .*: get k: found null.*\n2 operations on 1 key: NOT linearizable\n$/,
     );
     const json = await simulate('--check-history', file, '--json');
     assert.equal((JSON.parse(json.out) as { violations: unknown[] }).violations.length, 1);

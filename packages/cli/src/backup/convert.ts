@@ -1,5 +1,7 @@
 /** `quorate snapshot convert`: writes a backup as a snapshot that etcd restores. */
+
 import { convertToEtcd } from '@quorate/backup/etcd';
+import { pluralize } from '@quorate/common/plural';
 import { printable } from '@quorate/server/common';
 import type { CliIo } from '../common/io.js';
 import { inspectBackup, withBackup } from './opened-backup.js';
@@ -39,6 +41,6 @@ export async function snapshotConvert(io: CliIo, source: string, file: string, o
     return;
   }
 
-  print(`converted ${source} to ${file}: revision ${revision}, ${keys} keys\n`);
+  print(`converted ${source} to ${file}: revision ${revision}, ${pluralize(keys, 'key')}\n`);
   print(`Quorate restores all of it. At etcd:\n${losses.map((loss) => `  - ${printable(loss)}\n`).join('')}`);
 }

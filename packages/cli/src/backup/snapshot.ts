@@ -1,7 +1,9 @@
 /** `quorate snapshot save`, `status` and `restore`. */
+
 import { fstatSync, statSync } from 'node:fs';
 import path from 'node:path';
 import type { SnapshotPiece } from '@quorate/client';
+import { pluralize } from '@quorate/common/plural';
 import { isBolt } from '@quorate/etcd-files/bolt-format';
 import type { SnapshotSummary } from '@quorate/replica';
 import { memberIdText, printable } from '@quorate/server/common';
@@ -164,7 +166,7 @@ export async function snapshotRestore(io: CliIo, file: string, options: Snapshot
   if (result.hadCorruptAlarm) io.err(`quorate: warning: ${SAVED_DURING_ALARM}\n`);
   const text =
     `restored ${file} into ${dir}: member ${plan.name} (${memberIdText(memberId)}) of ${plan.members.length} ` +
-    `in the new cluster ${memberIdText(clusterId)}, revision ${revision}, ${keys} keys\n`;
+    `in the new cluster ${memberIdText(clusterId)}, revision ${revision}, ${pluralize(keys, 'key')}\n`;
   io.out(options.json ? `${JSON.stringify({ dataDir: dir, name: plan.name, ...result })}\n` : text);
 }
 

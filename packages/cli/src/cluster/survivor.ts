@@ -1,4 +1,5 @@
 /** Says what the backup of a surviving member lacks (docs/operating/emergencies/lost-majority.md). */
+import { pluralize } from '@quorate/common/plural';
 import type { SnapshotSummary } from '@quorate/replica';
 import type { MemberLogEnd } from '@quorate/server/common';
 
@@ -14,7 +15,7 @@ export function backupWarning(
   const lack =
     view === undefined
       ? "the backup may be missing the last entries in the member's log"
-      : `the backup is missing the last ${view.lastIndex - backup.index} entries in ${view.name}'s log`;
+      : `the backup is missing the last ${pluralize(view.lastIndex - backup.index, 'entry', 'entries')} in ${view.name}'s log`;
   return (
     `${lack}, which may include acknowledged writes. Keep the member's data directory: ` +
     '--force-new-cluster can recover them (docs/operating/emergencies/lost-majority.md)'

@@ -182,22 +182,27 @@ function entryOf(fields: Fields, location: string, omissions: SkippedCounts): Ke
   let holder: unknown;
   if (isEtcdEntry(fields)) {
     entry = { key: readBase64Field('key'), value: readBase64Field('value', '') };
-    holder = Number(fields['lease'] ?? 0) || undefined;
+    holder = numberOf(fields['lease']) || undefined;
   } else if (isConsulEntry(fields)) {
     const [key, value, flags] =
       'Flags' in fields ? (['Key', 'Value', 'Flags'] as const) : (['key', 'value', 'flags'] as const);
     entry = { key: read(key, false), value: readBase64Field(value, '') };
     holder = fields['Session'] || undefined;
-    if (holder === undefined && Number(fields[flags]) !== 0) omissions.flagged += 1;
+    if (holder === undefined && numberOf(fields[flags]) !== 0) omissions.flagged += 1;
   } else {
     entry = { key: readQuorateField('key'), value: readQuorateField('value'), ...expiryOf(fields, location) };
   }
 
   if (entry.key.length === 0) throw importError(location, 'has an empty key');
-  const modRevision = Number(fields['order'] ?? fields['mod_revision']);
+  const modRevision = numberOf(fields['order'] ?? fields['mod_revision']);
   if (holder === undefined) return modRevision > 0 ? { ...entry, modRevision } : entry;
   omissions.leased += 1;
   return undefined;
+}
+
+/** Returns NaN for an object, for which Number() throws if it has a field named `toString`. */
+function numberOf(field: unknown): number {
+  return field instanceof Object ? Number.NaN : Number(field ?? 0);
 }
 
 function bytesOf(text: unknown, name: string, isBase64: boolean, location: string): Buffer {

@@ -1,4 +1,5 @@
 /** `quorate import`: writes the keys of a file or of standard input. */
+import { pluralize } from '@quorate/common/plural';
 import { printable } from '@quorate/server/common';
 import { decodeLines, TextFileError } from '@quorate/server/config';
 import { sizeOfFile, streamOfFile } from '../common/input.js';
@@ -38,7 +39,9 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
     }
 
     const count = await batches.end();
-    io.out(options.json === true ? `${JSON.stringify({ imported: count })}\n` : `imported ${count} keys\n`);
+    io.out(
+      options.json === true ? `${JSON.stringify({ imported: count })}\n` : `imported ${pluralize(count, 'key')}\n`,
+    );
     warnAboutSkipped(io, omissions);
   });
 }
@@ -46,9 +49,9 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
 function warnAboutSkipped(io: CliIo, { leased, flagged }: SkippedCounts): void {
   if (leased > 0) {
     io.err(
-      `quorate: warning: skipped ${leased} keys attached to leases or sessions, because the export ` +
+      `quorate: warning: skipped ${pluralize(leased, 'key')} attached to leases or sessions, because the export ` +
         'does not include their TTLs; use `quorate migrate` to copy an etcd cluster with its leases\n',
     );
   }
-  if (flagged > 0) io.err(`quorate: warning: ${flagged} keys were imported without their flags\n`);
+  if (flagged > 0) io.err(`quorate: warning: ignored the flags of ${pluralize(flagged, 'key')}\n`);
 }

@@ -2,6 +2,7 @@
 
 import { sequenceOf } from '@quorate/api/internal';
 import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
+import { pluralize } from '@quorate/common/plural';
 import { SERVICES } from '@quorate/proto';
 import { printable } from '@quorate/server/common';
 import { bytesOfArgument } from '../common/argument-bytes.js';
@@ -85,10 +86,10 @@ export async function exportKeys(io: CliIo, prefix: string, options: ListOptions
       });
     });
 
-    if (io.outputClosed?.aborted !== true) io.err(`exported ${count} keys\n`);
+    if (io.outputClosed?.aborted !== true) io.err(`exported ${pluralize(count, 'key')}\n`);
     if (selection.revision > 0 && omitted.count > 0) {
       io.err(
-        `quorate: warning: skipped ${omitted.count} keys whose leases no longer exist; use \`quorate get --prefix\` to see them\n`,
+        `quorate: warning: skipped ${pluralize(omitted.count, 'key whose lease no longer exists', 'keys whose leases no longer exist')}; \`quorate get --prefix\` shows such keys\n`,
       );
     }
   });

@@ -1,4 +1,5 @@
 /** `quorate del --prefix` and `quorate compact`: the two steps that free space in a store. */
+import { pluralize } from '@quorate/common/plural';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
@@ -14,7 +15,7 @@ export async function deletePrefix(io: CliIo, argument: string, options: ClientF
   const prefix = bytesOfArgument(argument);
   const { deleted, revision } = await withStore(io, options, (store) => store.kv.deleteRange({ prefix }));
   if (deleted === 0) throw new CliFailure(EXIT.notFound, 'no key has this prefix');
-  const text = `deleted ${deleted} keys, which last existed at revision ${revision - 1}\n`;
+  const text = `deleted ${pluralize(deleted, 'key')}, which last existed at revision ${revision - 1}\n`;
   print(io, options, { ...jsonField('prefix', prefix), deleted, revision }, text);
 }
 

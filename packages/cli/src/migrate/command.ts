@@ -4,8 +4,10 @@
  * - The first SIGINT starts the cut-over to the target cluster. From then on, clients must not write to the source.
  * - A second SIGINT aborts the migration. Running the command again resumes it.
  */
+
 import { appendFileSync } from 'node:fs';
 import { Client } from '@quorate/client';
+import { pluralize } from '@quorate/common/plural';
 import type { ClientResponse } from '@quorate/server/calling';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
@@ -68,7 +70,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
   try {
     const users = usersFile === undefined ? {} : userCopyHooks(io, source, target, usersFile);
     const onReplace = ({ deleted, targetKeys }: TargetReplacement): void =>
-      io.err(`deleting ${deleted} of the target's ${targetKeys} keys and overwriting the rest\n`);
+      io.err(`deleting ${deleted} of the target's ${pluralize(targetKeys, 'key')} and overwriting the rest\n`);
 
     const raise = createRevisionRaiser(target, { ...to, timeoutMs: DEFAULT_TIMEOUT_MS });
     const raiseRevision = async (above: number): Promise<boolean> => {
@@ -92,7 +94,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
 
     const { keys, leases, sourceRevision, targetRevision, hash, writtenSince } = result;
     const text =
-      `migrated: ${keys} keys, ${leases} leases, equal on both sides (SHA-256 ${hash}); ` +
+      `migrated: ${pluralize(keys, 'key')}, ${pluralize(leases, 'lease')}, equal on both sides (SHA-256 ${hash}); ` +
       `source revision ${sourceRevision}, target revision ${targetRevision}\n`;
     io.out(json ? `${JSON.stringify(result)}\n` : text);
     if (writtenSince) {
@@ -152,7 +154,7 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
 
   const { added, withoutPassword, roles, isEnabled } = copied;
   const where = added.length === withoutPassword.length ? '' : `; the new passwords are in ${file}`;
-  io.err(`copied ${roles} roles and ${added.length} new users${where}\n`);
+  io.err(`copied ${pluralize(roles, 'role')} and ${pluralize(added.length, 'new user')}${where}\n`);
   if (withoutPassword.length > 0) {
     const names = withoutPassword.map((name) => printable(name)).join(', ');
     io.err(`users without a password need QUORATE_TLS_CLIENT_CERT_AUTH at the target: ${names}\n`);
@@ -228,7 +230,8 @@ function terminalProgress(display: ProgressLine): (progress: MigrationProgress) 
 
     changesSoFar = changes;
     const done = changes - changesBefore;
-    if (phase === 'follow') display.rename(`following, lag ${Math.max(0, sourceRevision - revision)} revisions`);
+    if (phase === 'follow')
+      display.rename(`following, lag ${pluralize(Math.max(0, sourceRevision - revision), 'revision')}`);
     display.set(done, phase === 'copy' ? done + keysLeft : undefined);
   };
 }
@@ -240,7 +243,12 @@ function logProgress(io: CliIo): (progress: MigrationProgress) => void {
     const nowMs = performance.now();
     if (phase !== 'verify' && nowMs - reportedAtMs < REPORT_INTERVAL_MS) return;
     reportedAtMs = nowMs;
-    const lag = phase === 'copy' ? `${keysLeft} keys left` : `lag ${Math.max(0, sourceRevision - revision)} revisions`;
-    io.err(`${phase}: ${changes} changes, ${leases} leases, revision ${revision} of ${sourceRevision}, ${lag}\n`);
+    const lag =
+      phase === 'copy'
+        ? `${pluralize(keysLeft, 'key')} left`
+        : `lag ${pluralize(Math.max(0, sourceRevision - revision), 'revision')}`;
+    io.err(
+      `${phase}: ${pluralize(changes, 'change')}, ${pluralize(leases, 'lease')}, revision ${revision} of ${sourceRevision}, ${lag}\n`,
+    );
   };
 }

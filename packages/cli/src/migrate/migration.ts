@@ -19,10 +19,12 @@
  * in the target. The migration also resynchronizes this way if the source compacts unread revisions or the target loses
  * a lease.
  */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { withIdleTimeout } from '@quorate/api/common';
 import { groupPrefixOf, sequenceOf } from '@quorate/api/internal';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
+import { pluralize } from '@quorate/common/plural';
 import { CopyBatch } from './batch.js';
 import { type SourceKey, TargetDifference, type TargetKey } from './difference.js';
 import { MigrationFailure } from './failure.js';
@@ -134,7 +136,7 @@ export class Migration {
       const { replaceTarget, source, onReplace } = options;
       if (replaceTarget === false) {
         throw new MigrationFailure(
-          `the target is not empty: it has ${keys} keys; use --replace-target to replace them with a copy of the source`,
+          `the target is not empty: it has ${pluralize(keys, 'key')}; use --replace-target to replace them with a copy of the source`,
         );
       }
       const deletedMax = replaceTarget === true ? undefined : replaceTarget;
@@ -389,7 +391,7 @@ export class Migration {
 
     if (there.keys !== here.keys || there.hash !== here.hash) {
       throw new MigrationFailure(
-        `the target does not match the source: it has ${here.keys} keys (${here.hash.slice(0, 16)}), ` +
+        `the target does not match the source: it has ${pluralize(here.keys, 'key')} (${here.hash.slice(0, 16)}), ` +
           `and the source has ${there.keys} (${there.hash.slice(0, 16)}) at revision ${end}; did another client write to the target?`,
       );
     }

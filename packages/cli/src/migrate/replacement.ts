@@ -2,7 +2,9 @@
  * Counts the keys that a migration would delete from the target, as a safeguard against swapping source and target by
  * mistake.
  */
+
 import type { Client } from '@quorate/client';
+import { pluralize } from '@quorate/common/plural';
 import { MigrationFailure } from './failure.js';
 
 export interface TargetReplacement {
@@ -25,12 +27,12 @@ export async function checkReplacement(
   const { deleted, targetKeys, sourceKeys } = replacement;
   if (sourceKeys === 0) {
     throw new MigrationFailure(
-      `the source is empty, and the target has ${targetKeys} keys, which would be deleted: are --from and --to swapped?`,
+      `the source is empty, and the target has ${pluralize(targetKeys, 'key')}, which would be deleted: are --from and --to swapped?`,
     );
   }
   if (deleted > (deletedMax ?? sourceKeys)) {
     throw new MigrationFailure(
-      `this would delete ${deleted} of the target's ${targetKeys} keys, and the source has ${sourceKeys}: ` +
+      `this would delete ${deleted} of the target's ${pluralize(targetKeys, 'key')}, and the source has ${sourceKeys}: ` +
         `are --from and --to swapped? Use --replace-target=${deleted} to confirm the deletion`,
     );
   }

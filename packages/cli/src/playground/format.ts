@@ -6,10 +6,6 @@ export function formatList(names: readonly string[]): string {
   return LIST.format(names.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true })));
 }
 
-export function pluralize(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
-}
-
 export function formatSeconds(durationMs: number): string {
   return `${Number((durationMs / 1000).toFixed(2))} s`;
 }

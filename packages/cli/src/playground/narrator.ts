@@ -2,10 +2,11 @@
  * Explains what the members do. Every sentence follows from evidence: messages on the links, lines of a member's log,
  * or a change of its status. Nothing is predicted from the user's clicks.
  */
+import { pluralize } from '@quorate/common/plural';
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '@quorate/server/common';
 import type { PlaygroundEvent } from '@quorate/ui/protocol/playground';
-import { formatList, formatSeconds, majorityOf, pluralize } from './format.js';
+import { formatList, formatSeconds, majorityOf } from './format.js';
 import { LogTerms, type Position } from './log-terms.js';
 import type { LogLine } from './member.js';
 import type { SentMessage } from './network.js';

@@ -1,7 +1,8 @@
 /** Says in one sentence how the playground's cluster is doing, and what was lost if it cannot recover. */
+import { pluralize } from '@quorate/common/plural';
 import type { MemberInfo } from '@quorate/replica';
 import type { PlaygroundState } from '@quorate/ui/protocol/playground';
-import { formatList, majorityOf, pluralize } from './format.js';
+import { formatList, majorityOf } from './format.js';
 import type { LogTerms, Position } from './log-terms.js';
 import type { MemberProcess } from './member.js';
 import { lastLogPosition } from './narrator.js';

@@ -2,6 +2,7 @@
  * `quorate queue list`, `show`, `jobs` and `get`. All stored text goes through table(), which escapes control
  * characters.
  */
+
 import { isAgeSampled } from '@quorate/api/internal';
 import {
   type ClientStore,
@@ -11,6 +12,7 @@ import {
   type QueueWorker,
   StoreError,
 } from '@quorate/client';
+import { pluralize } from '@quorate/common/plural';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table, whileOutputIsOpen } from '../common/io.js';
 import { formatDuration, formatUtcTime } from '../common/times.js';
@@ -70,7 +72,7 @@ export async function jobs(io: CliIo, name: string, options: JobsFlags): Promise
     let count = 0;
     for await (const job of whileOutputIsOpen(io, store.queue(name).jobs(filter))) {
       if (count === limit && limit > 0) {
-        io.err(`showing the first ${limit} jobs; use --limit 0 to show all\n`);
+        io.err(`showing the first ${pluralize(limit, 'job')}; use --limit 0 to show all\n`);
         break;
       }
       count += 1;

@@ -91,7 +91,8 @@ function settingOption(key: SettingKey): Option {
   const remark = unset === '' ? '' : ` (default: ${unset})`;
   const option = new Option(`--${flag} ${value}`, `${doc}${remark} [${variable}]`);
 
-  // Commander accepts `short` as a second spelling, and leaves it out of the help, which prints `flags`.
+  // Commander accepts `short` as a second spelling, and leaves it out of the help, which prints `flags`. That is
+  // undocumented, so package.json pins commander: the documented second flag would clutter the help and the errors.
   if (flag !== flagName(name)) option.short = `--${flagName(name)}`;
   if (key === 'settingsFile') return refuseRepeated(option);
 

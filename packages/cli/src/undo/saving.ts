@@ -3,10 +3,12 @@
  *
  * The writing is synchronous, so that it also works while the process exits.
  */
+
 import { randomBytes } from 'node:crypto';
 import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { pluralize } from '@quorate/common/plural';
 import type { CliIo } from '../common/io.js';
 import { jsonField } from '../keys/keys.js';
 import type { UndoWrite } from './plan.js';
@@ -24,13 +26,13 @@ export function saveUnwritten(io: CliIo, revision: number, what: string, differe
   if (values.length > 0) {
     const location = writeToFileOrStdout(io, `${name}.jsonl`, values);
     const use = '`quorate import` restores them, overwriting any later changes';
-    io.err(`quorate: the old values of ${values.length} keys that ${what} are in ${location}; ${use}\n`);
+    io.err(`quorate: the old values of ${pluralize(values.length, 'key')} that ${what} are in ${location}; ${use}\n`);
   }
 
   if (deletions.length > 0) {
     const location = writeToFileOrStdout(io, `${name}-to-delete.jsonl`, deletions);
     io.err(
-      `quorate: ${deletions.length} keys that ${what} did not exist at revision ${revision}; their names are in ${location}\n`,
+      `quorate: ${pluralize(deletions.length, 'key')} that ${what} did not exist at revision ${revision}; their names are in ${location}\n`,
     );
   }
 }

@@ -1,6 +1,8 @@
 /** `quorate undo`: compares a prefix with its past, shows the difference, asks, and writes it as new revisions. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClientStore, op, StoreError } from '@quorate/client';
+import { pluralize } from '@quorate/common/plural';
 import { printable } from '@quorate/server/common';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
@@ -110,7 +112,7 @@ async function requireSameCluster(
   if (missing.length === 0) return;
 
   if (source === 'history') saveUnwritten(context.io, revision, 'may be missing', missing);
-  const problem = `${missing.length} keys may differ from their state at revision ${revision}`;
+  const problem = `${pluralize(missing.length, 'key')} may differ from the state at revision ${revision}`;
   if (isReplaced) throw new CliFailure(EXIT.failed, `the cluster has been restored or replaced, so ${problem}`);
   const causes = 'clients may have deleted the keys again, or the cluster may be unavailable or have lost writes';
   if (raftTerm !== identity.raftTerm) {
@@ -238,7 +240,7 @@ async function confirm(io: CliIo, plan: UndoPlan): Promise<void> {
   if (io.ask === undefined) {
     throw new CliFailure(EXIT.usage, 'nothing was changed: cannot ask for confirmation without a terminal; add --yes');
   }
-  const reply = await io.ask(`Write ${plan.writes} keys? [y/N] `);
+  const reply = await io.ask(`Write ${pluralize(plan.writes, 'key')}? [y/N] `);
   if (!/^y(?:es)?$/i.test(reply.trim())) throw new CliFailure(EXIT.failed, 'nothing was changed');
 }
 
@@ -365,11 +367,11 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
     removeHandlers();
   }
 
-  const rest = `${written} of ${plan.writes} keys were put back; ${adviceOf(past, isSaved, comparison)}`;
+  const rest = `${written} of ${pluralize(plan.writes, 'key was', 'keys were')} put back; ${adviceOf(past, isSaved, comparison)}`;
   if (failure !== undefined) throw failure.cause instanceof StoreError ? failureOf(failure.cause, rest) : failure.cause;
   if (isUnfinished) throw new CliFailure(EXIT.failed, `interrupted. ${rest}`);
 
-  const text = `put back ${written} keys; the state before this undo is revision ${presentRevision}\n`;
+  const text = `put back ${pluralize(written, 'key')}; the state before this undo is revision ${presentRevision}\n`;
   print(io, options, { source, revision, presentRevision, ...plan.counts, written, conflicts: conflicts.length }, text);
 
   if (tooLarge.length > 0) {
@@ -378,10 +380,13 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
       : `${rerunFlag} --dry-run --json lists their values`;
     throw new CliFailure(
       EXIT.failed,
-      `${tooLarge.length} keys are too large for a transaction and must be restored individually with a put request; ${values}`,
+      `${pluralize(tooLarge.length, 'key is', 'keys are')} too large for a transaction and must be restored individually with a put request; ${values}`,
     );
   }
   if (conflicts.length > 0) {
-    throw new CliFailure(EXIT.failed, `${conflicts.length} keys were changed concurrently and were not reverted`);
+    throw new CliFailure(
+      EXIT.failed,
+      `${pluralize(conflicts.length, 'key was', 'keys were')} changed concurrently and not reverted`,
+    );
   }
 }

@@ -1,5 +1,7 @@
 /** `quorate user leases` and `revoke-leases`: root finds the user who holds too many leases, and ends them. */
+
 import { type Client, ClientError } from '@quorate/client';
+import { pluralize } from '@quorate/common/plural';
 import { SERVICES } from '@quorate/proto';
 import { printable } from '@quorate/server/common';
 import { type CliIo, print, table } from '../common/io.js';
@@ -54,5 +56,5 @@ export async function revokeLeases(io: CliIo, name: string, options: ClientFlags
     await Promise.all(Array.from({ length: REVOCATIONS_MAX }, revokeNext));
   });
 
-  print(io, options, { user: name, revoked }, `revoked ${revoked} leases of ${printable(name)}\n`);
+  print(io, options, { user: name, revoked }, `revoked ${pluralize(revoked, 'lease')} of ${printable(name)}\n`);
 }

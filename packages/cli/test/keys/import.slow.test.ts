@@ -66,7 +66,7 @@ testModes('import reads an export that was re-saved with Windows encodings and l
   const { out } = await run('export');
   for (const encode of ENCODERS) {
     const loaded = await load(encode(out.replace('\n', '\r\n')));
-    assert.deepEqual(loaded, { code: 0, out: 'imported 1 keys\n', err: '', stored: { city: value } });
+    assert.deepEqual(loaded, { code: 0, out: 'imported 1 key\n', err: '', stored: { city: value } });
   }
   assert.deepEqual((await load(`[${out},{"key":"b","value":"blue"}]`)).stored, { b: 'blue', city: value });
 });
@@ -96,8 +96,16 @@ testModes('import reads etcdctl and Consul exports', async (t, mode) => {
   assert.equal((await load('{"header":{"revision":1}}')).out, 'imported 0 keys\n');
   const locked = await load(JSON.stringify({ kvs: [kvs[0], { ...kvs[1], lease: 7 }] }));
   assert.deepEqual(locked.stored, { 'app/colour': 'blue' });
-  assert.match(locked.err, /warning: skipped 1 keys attached to leases/);
-  assert.match((await load('[{"key":"a","flags":4,"value":""}]')).err, /warning: 1 keys .* without their flags/);
+  assert.match(locked.err, /warning: skipped 1 key attached to leases/);
+  assert.match((await load('[{"key":"a","flags":4,"value":""}]')).err, /warning: ignored the flags of 1 key\n/);
+});
+
+testModes('import ignores an object in a field that other formats use for a number', async (t, mode) => {
+  const { load } = await importer(t, mode);
+  for (const order of [{ id: 7 }, { toString: 1 }]) {
+    const loaded = await load(JSON.stringify({ key: 'a', value: 'b', order }));
+    assert.deepEqual(loaded, { code: 0, out: 'imported 1 key\n', err: '', stored: { a: 'b' } });
+  }
 });
 
 testModes('import rejects invalid input with a specific error', async (t, mode) => {

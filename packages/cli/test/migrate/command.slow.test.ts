@@ -156,7 +156,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
     await withBoth(async ({ source, target, migrate }) => {
       await source.kv.put('a', '1');
       await target.kv.put('b', '2');
-      await assert.rejects(migrate(), /not empty: it has 1 keys; use --replace-target/);
+      await assert.rejects(migrate(), /not empty: it has 1 key; use --replace-target/);
       await assert.rejects(migrate({ target: source }), /the same cluster/);
       await migrate({ replaceTarget: true });
       assert.deepEqual(await contents(target), ['a=1@0']);
@@ -181,7 +181,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
       const words = ['migrate', '--from', endpoints.from, '--to', endpoints.to, '--until-synced'];
       const run = (): Promise<number> => runCli(words, io, () => Promise.reject(new Error('no member is opened here')));
       assert.equal(await run(), 0, err);
-      assert.match(out, /^migrated: 1 keys, 0 leases, equal on both sides/);
+      assert.match(out, /^migrated: 1 key, 0 leases, equal on both sides/);
       assert.equal((await target.kv.get('a'))?.value.toString(), '1');
       assert.equal(await run(), 1);
       assert.match(err, /quorate: the target is not empty/);

@@ -39,7 +39,7 @@ testModes('the queue commands can inspect and modify jobs', async (t, mode) => {
     const first = await run('jobs', 'mail', '--json', '--limit', '1');
     assert.deepEqual(
       [JSON.parse(first.out), first.err],
-      [await queue.get('b'), 'showing the first 1 jobs; use --limit 0 to show all\n'],
+      [await queue.get('b'), 'showing the first 1 job; use --limit 0 to show all\n'],
     );
     assert.equal(await out('retry', 'mail', '--all'), 'retried 1 job\n');
     assert.deepEqual(await run('promote', 'mail', 'a', 'b'), {

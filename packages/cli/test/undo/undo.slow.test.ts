@@ -125,7 +125,7 @@ test('undo does not overwrite keys that were changed while it waited for confirm
     [
       '! a/0007  skipped: changed meanwhile',
       '! a/new  skipped: changed meanwhile',
-      'quorate: 2 keys were changed concurrently and were not reverted',
+      'quorate: 2 keys were changed concurrently and not reverted',
     ],
   );
   assert.deepEqual([code, await contents(store)], [1, { ...many(250), ...concurrent }]);
@@ -323,7 +323,7 @@ test('undo skips a key that is too large for a transaction and restores the othe
   const { code, out, err } = await undo(revision, ['--yes']);
   assert.deepEqual([code, await contents(store)], [1, values]);
   assert.match(out, /put back 30 keys/);
-  assert.match(err, new RegExp(`^! ${large}  skipped: too large.*\\n.*\\n.* 1 keys .* at revision ${revision}`));
+  assert.match(err, new RegExp(`^! ${large}  skipped: too large.*\\n.*\\n.* 1 key .* at revision ${revision}`));
   assert.equal(JSON.parse(readFileSync(savedIn(err)[0] as string, 'utf8')).key, large);
 });
 
@@ -387,7 +387,7 @@ test('undo requires read and write permission on every key under the prefix', as
   assert.match((await undo('', '--dry-run')).err, /allowed to read every key under ""/);
   assert.match((await undo('a/', '--yes')).err, /allowed to read and write every key under "a\/"; nothing was changed/);
   assert.match((await undo('a/', '--dry-run')).out, /2 to bring back/);
-  assert.match((await undo('a/mine/', '--yes')).out, /put back 1 keys/);
+  assert.match((await undo('a/mine/', '--yes')).out, /put back 1 key;/);
   assert.match((await anna('ls', 'a/', '--at', '1d ago')).err, /the history does not go back to/);
   assert.equal((await fetch(`http://${address}/cluster/revision?at=1`)).status, 401);
 });

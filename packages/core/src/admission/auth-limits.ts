@@ -5,6 +5,7 @@
  * A member checks a change before submitting it. The leader checks the change again, together with the other changes in
  * flight. The state machine does not enforce the limit, because existing logs must replay with the same results.
  */
+import { pluralize } from '@quorate/common/plural';
 import { type AuthChange, type AuthState, isSameRange, ROOT, type Store } from '@quorate/store';
 import { type Failure, failure } from '../common/failure.js';
 import type { QuotaOptions } from '../common/options.js';
@@ -55,7 +56,7 @@ export class AuthLimits {
     const leases = store.usageOf(user).leases + pending;
     if (leases < this.#leasesMax || store.auth.users.get(user)?.roles.includes(ROOT) === true) return undefined;
     const message =
-      `this user has ${leases} leases and the limit is ${this.#leasesMax}: ` +
+      `this user has ${pluralize(leases, 'lease')} and the limit is ${this.#leasesMax}: ` +
       'revoke unused leases, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)';
     return failure('configuration-refused', 'rejected', message);
   }

@@ -6,6 +6,7 @@
  * still had its log [B35] [B66], so one configuration change removes its old id and adds a new one.
  */
 
+import { pluralize } from '@quorate/common/plural';
 import { type ConfigChange, type ConfigState, isLearner, isVoter, type MemberId, majorityOf } from '@quorate/raft';
 import { ADDRESS_CHARS_MAX } from '@quorate/transport/wire';
 import { type Failure, failure } from '../common/failure.js';
@@ -335,7 +336,7 @@ function checkRemoval(view: ClusterView, removed: MemberId): RefusedPlan | undef
   const isDown = removed !== view.self && (view.isUnreachable(removed) || !view.isActive(removed));
   const stable = currentAndFutureVoters(view).filter((id) => view.isStable(id)).length;
   if (!isDown && stable - 1 < quorum) {
-    const message = `only ${stable} voters have been connected for at least ${STABLE_MS / 1000} s`;
+    const message = `only ${pluralize(stable, 'voter has', 'voters have')} been connected for at least ${STABLE_MS / 1000} s`;
     return refused(
       'unhealthy',
       `cannot remove a voter: ${message}, but ${quorum} connected voters must remain afterwards`,

@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { messageOf } from '@quorate/api/common';
+import { pluralize } from '@quorate/common/plural';
 import { backupScenarioOf, runBackups } from '../backups/run.js';
 import { type JudgedHistory, judgeHistory, readHistory } from '../checks/history-file.js';
 import { RECIPE_NAMES, type RecipeName, recipeScenarioOf, runRecipe } from '../recipes/run.js';
@@ -174,7 +175,7 @@ async function checkHistory(file: string, asJson: boolean, io: SimulateIo): Prom
   else {
     for (const violation of violations) io.out(`${violation}\n`);
     io.out(
-      `${operations} operations on ${keys} keys: ${violations.length === 0 ? 'linearizable' : 'NOT linearizable'}\n`,
+      `${pluralize(operations, 'operation')} on ${pluralize(keys, 'key')}: ${violations.length === 0 ? 'linearizable' : 'NOT linearizable'}\n`,
     );
   }
   return violations.length === 0 ? 0 : 1;

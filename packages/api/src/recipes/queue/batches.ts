@@ -1,4 +1,5 @@
 /** Adds any number of jobs, in as few transactions as the store's limits allow. */
+import { pluralize } from '@quorate/common/plural';
 import type { CallOptions } from '../../arguments/call-options.js';
 import { shareDeadline } from '../../common/bounds.js';
 import { isTooLarge, StoreError } from '../../common/errors.js';
@@ -61,6 +62,6 @@ function batchOf(jobs: readonly PreparedJob[]): readonly PreparedJob[] {
 function withProgress(error: unknown, done: number, sent: number, all: number): unknown {
   if (!(error instanceof StoreError) || (done === 0 && error.outcome !== 'unknown')) return error;
   const doubt = error.outcome === 'unknown' ? `, the next ${sent} may have been added` : '';
-  const progress = `the first ${done} of ${all} jobs were added${doubt}, and the rest were not`;
+  const progress = `the first ${done} of ${pluralize(all, 'job was', 'jobs were')} added${doubt}, and the rest were not`;
   return new StoreError(error.code, 'unknown', `${error.message}; ${progress}`, { cause: error });
 }

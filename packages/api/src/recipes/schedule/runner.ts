@@ -1,4 +1,5 @@
 /** One attempt at a run: takes the lock, calls the function, and records the result. */
+import { pluralize } from '@quorate/common/plural';
 import { textOf } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
@@ -259,7 +260,9 @@ export class Runner {
     const writes = this.#endRunWrites(state, begun, runs);
     const record = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [], { signal });
     if ((await retryUntilAborted(store, signal, record, isRetryable))?.succeeded !== true) return;
-    onError(new Error(`schedule ${name} abandoned a run after ${begun.attempt} attempts: ${CRASHED_MESSAGE}`));
+    onError(
+      new Error(`schedule ${name} abandoned a run after ${pluralize(begun.attempt, 'attempt')}: ${CRASHED_MESSAGE}`),
+    );
   }
 
   /**

@@ -3,6 +3,7 @@
  * ordinary transaction of the store, whose conditions say that nothing read has changed since. It is then as if the
  * whole function had run at the commit's revision.
  */
+import { pluralize } from '@quorate/common/plural';
 import { checks } from '../../arguments/store-checks.js';
 import { type Bounds, bounded, shareDeadline } from '../../common/bounds.js';
 import { CONFLICT, isOutOfTime, type OptimisticWrite } from '../../common/contention.js';
@@ -182,7 +183,7 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
         throw withDetail(cause, OUTCOME_UNKNOWN_ADVICE);
       }
       if (!isTooLarge(cause)) throw withRefusedKey(cause, transaction.success);
-      const size = `it has ${transaction.compare.length} reads and ${transaction.success.length} writes`;
+      const size = `it has ${pluralize(transaction.compare.length, 'read')} and ${pluralize(transaction.success.length, 'write')}`;
       const allowed =
         'by default 1.5 MiB, 1,024 reads and 1,024 writes (128 each on etcd and quorate-etcd, 16,384 each when embedded)';
       const message = `the transaction is too large (${messageOf(cause)}): ${size}; allowed: ${allowed}`;
