@@ -51,8 +51,8 @@ testModes('status lists all members, including unreachable ones', async (t, mode
   assert.equal(shown.code, 0);
   const lines = shown.out.split('\n');
   assert.match(lines[0] ?? '', /^ID +NAME +ADDRESS +ROLE +TERM +COMMIT +APPLIED +LAG +LEADER +RELEASE$/);
-  assert.match(lines[1] ?? '', new RegExp(`^1 +node1 +${address} +leader +3 +12 +11 +1 +node1$`));
-  assert.match(lines[2] ?? '', new RegExp(`^2 +node2 +${nobody} +unreachable +- +- +- +- +-$`));
+  assert.match(lines[1] ?? '', new RegExp(`^1 +node1 +${address} +leader +3 +12 +11 +1 +node1 +[\\d.]+$`));
+  assert.match(lines[2] ?? '', new RegExp(`^2 +node2 +${nobody} +unreachable +- +- +- +- +- +-$`));
   assert.match(lines[3] ?? '', /^3 +node3 +- +unreachable/);
   assert.equal(lines[4], `node2: ${nobody}: connection refused`);
   assert.equal(lines[5], 'node3: address unknown');
