@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { lchown, link, lstat, mkdir, open, readdir, readFile, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { syncHandle } from '@quorate/io/node';
 import { BucketError, type BucketErrorKind } from '../common/errors.js';
 import { type Bucket, type ListedFile, PAGE_FILES_MAX } from './bucket.js';
 import { DiskQueue } from './disk-queue.js';
@@ -63,7 +64,7 @@ async function sync(path: string, bytes?: Uint8Array): Promise<void> {
   const handle = await open(path, bytes === undefined ? 'r' : 'wx', 0o600);
   try {
     if (bytes !== undefined) await handle.writeFile(bytes);
-    await handle.sync();
+    await syncHandle(handle);
   } finally {
     await handle.close();
   }

@@ -11,6 +11,7 @@ import path from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import { openEtcdBackup } from '@quorate/backup/etcd';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
+import { datasyncHandle, syncHandle } from '@quorate/io/node';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
 import { CliFailure, EXIT } from '../common/io.js';
 import { writeWithPeriodicSync } from './syncing-writer.js';
@@ -113,7 +114,11 @@ export async function saveStream(
 async function writeAndInspect(pieces: AsyncIterable<Uint8Array>, file: string): Promise<SnapshotSummary> {
   // Let only the owner read the backup file, because it contains all of the store's data.
   const handle = await open(file, 'wx', 0o600);
-  const written = writeWithPeriodicSync(pieces, handle);
+  const written = writeWithPeriodicSync(pieces, {
+    writeFile: (bytes) => handle.writeFile(bytes),
+    datasync: () => datasyncHandle(handle),
+    sync: () => syncHandle(handle),
+  });
 
   try {
     const next = await written.next();
@@ -227,7 +232,7 @@ function requireReplaceable(file: string, present: Stats | undefined, overwrite:
 async function syncDirectory(folder: string): Promise<void> {
   const handle = await open(folder, 'r');
   try {
-    await handle.sync();
+    await syncHandle(handle);
   } catch (error) {
     if (!isSystemError(error) || !['EINVAL', 'EPERM', 'EISDIR', 'ENOTSUP'].includes(error.code ?? '')) throw error;
   } finally {

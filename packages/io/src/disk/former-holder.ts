@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import type { ForeignLockFiles } from '../ownership/takeover.js';
 import { operatingSystem } from '../system/operating-system.js';
 import { listRevokedLockFiles, REVOKED_SUFFIX, removeLockFile } from './lock-file.js';
+import { syncHandle } from './sync-handle.js';
 
 const LOG_FOLDER = 'wal';
 const LOG_FILE = /^\d+\.log$/;
@@ -111,7 +112,7 @@ function logFiles(directory: string): readonly string[] {
 async function sync(path: string, flags: string): Promise<void> {
   const handle = await open(path, flags);
   try {
-    await handle.sync();
+    await syncHandle(handle);
   } finally {
     await handle.close();
   }

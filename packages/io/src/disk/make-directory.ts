@@ -8,6 +8,7 @@
 import { mkdir, open, readdir, stat } from 'node:fs/promises';
 import { dirname, relative, sep } from 'node:path';
 import { operatingSystem } from '../system/operating-system.js';
+import { syncHandle } from './sync-handle.js';
 
 /**
  * Creates the directory, and its missing parents below `base`. On failure, rejects with an error that names the path
@@ -64,7 +65,7 @@ async function syncParent(directory: string): Promise<void> {
   try {
     const above = await open(dirname(directory), 'r');
     try {
-      await above.sync();
+      await syncHandle(above);
     } finally {
       await above.close();
     }
