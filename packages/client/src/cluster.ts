@@ -32,12 +32,12 @@ export interface MembersOptions extends CallOptions {
    * Whether the member list must include every change acknowledged before the call. Default: true. etcd 3.4 ignores
    * this option.
    */
-  readonly linearizable?: boolean;
+  readonly linearizable?: boolean | undefined;
 }
 
 export interface AddOptions extends CallOptions {
   /** Whether to add the member as a learner, which replicates data but does not vote until promoted. Default: false. */
-  readonly isLearner?: boolean;
+  readonly isLearner?: boolean | undefined;
 }
 
 const MEMBERS_CHECKS: OptionChecks<MembersOptions> = { ...CALL_CHECKS, linearizable: checks.flag };

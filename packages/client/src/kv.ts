@@ -22,7 +22,7 @@ export interface PutOptions extends CallOptions, PutSettings {
    * Only Quorate servers support this option. With etcd, use the store that connect() returns, which emulates the
    * option.
    */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
 }
 
 export interface PutResult {
@@ -40,7 +40,7 @@ export interface SetResult {
 
 export interface DeleteOptions extends CallOptions {
   /** Whether to return the deleted pairs. Default: false. */
-  readonly previous?: boolean;
+  readonly previous?: boolean | undefined;
 }
 
 export interface DeleteResult {
@@ -52,7 +52,7 @@ export interface DeleteResult {
 
 export interface CompactOptions extends CallOptions {
   /** Whether to wait until the old revisions are gone from storage. Default: false. */
-  readonly physical?: boolean;
+  readonly physical?: boolean | undefined;
 }
 
 const COMPACT_CHECKS: OptionChecks<CompactOptions> = { ...CALL_CHECKS, physical: checks.flag };

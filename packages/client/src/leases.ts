@@ -7,14 +7,14 @@ import type { CallOptions } from './arguments/options.js';
 
 export interface GrantOptions extends CallOptions {
   /** ID of the new lease. Default: the server chooses one. */
-  readonly id?: bigint;
+  readonly id?: bigint | undefined;
   /** Whether the client renews the lease until you revoke it or close the client. Default: true. */
-  readonly keepAlive?: boolean;
+  readonly keepAlive?: boolean | undefined;
 }
 
 export interface TimeToLiveOptions extends CallOptions {
   /** Whether to return the keys that are attached to the lease. Default: false. */
-  readonly keys?: boolean;
+  readonly keys?: boolean | undefined;
 }
 
 /** A lease that the server granted to this client. */

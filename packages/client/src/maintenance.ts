@@ -45,7 +45,7 @@ export interface HashResult {
 
 export interface HashOptions extends CallOptions {
   /** Revision up to which to hash. Default: the newest. */
-  readonly revision?: number;
+  readonly revision?: number | undefined;
 }
 
 /** One chunk of a backup. The backup's last 32 bytes are the SHA-256 of all preceding bytes. */

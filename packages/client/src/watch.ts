@@ -41,7 +41,7 @@ import { abandonCall, type GrpcCall } from './transport/grpc-call.js';
 /** The watch reports every key unless you set `key`, `prefix`, `from` or `to`. */
 export interface WatchOptions extends CommonWatchOptions {
   /** Whether to fail over to another member when the connected member has no leader. Default: true. */
-  readonly requireLeader?: boolean;
+  readonly requireLeader?: boolean | undefined;
 }
 
 type Stream = ClientStream<WatchRequest, WatchResponse>;

@@ -5,9 +5,9 @@ import { checks } from './store-checks.js';
 
 export interface CallOptions {
   /** Timeout in milliseconds. Default: 10 s for a remote store, `requestTimeoutMs` for an embedded member. */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   /** Ends the call when aborted. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export const CALL_OPTION_CHECKS: OptionChecks<CallOptions> = {

@@ -5,8 +5,8 @@ import { onAbort } from './signals.js';
 
 /** A call's timeout and abort signal. */
 export interface Bounds {
-  readonly deadlineMs?: number;
-  readonly signal?: AbortSignal;
+  readonly deadlineMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**

@@ -17,7 +17,7 @@ export function withIdleTimeout<Options extends object>(options: Options, onProg
 
 /** Returns the progress listener that withIdleTimeout() has set, unless the options have a deadline. */
 export function onProgressOf(options: {
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   readonly [ON_PROGRESS]?: OnProgress;
 }): OnProgress | undefined {
   return options.deadlineMs === undefined ? options[ON_PROGRESS] : undefined;

@@ -22,9 +22,9 @@ export interface CacheOptions {
    * Timeout in milliseconds for the initial read. `Infinity` waits until the store is reachable. Default: fails after
    * 10,000 ms without receiving data.
    */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   /** Stops updating the cache when aborted. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 const CACHE_CHECKS: OptionChecks<CacheOptions> = { prefix: checks.bytes, ...CALL_OPTION_CHECKS };

@@ -24,19 +24,19 @@ type Turn = Lock;
 
 export interface LeadOptions extends Omit<HoldOptions, 'waitMs'> {
   /** Name by which others see this process. Default: its host and process ID. */
-  readonly as?: string;
+  readonly as?: string | undefined;
   /**
    * Timeout in milliseconds for joining the election initially. It does not limit the wait to become leader. Default:
    * no limit.
    */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
 }
 
 export interface LeaderOptions {
   /** Timeout in milliseconds for the first result. Default: no limit. */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   /** Ends the iteration when aborted. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Callback that runs while this process is the leader. It must return soon after `leadership.signal` is aborted. */

@@ -39,13 +39,13 @@ export interface Initial<Output> {
 
 export interface FollowSettings {
   /** Abort this signal to stop following the value's changes. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Timeout in milliseconds for reading the current value; it does not limit the wait for changes. Default: none. */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   /**
    * Called for each value that fails decoding or validation; the value is skipped. Default: emits a process warning.
    */
-  readonly onError?: (error: unknown) => void;
+  readonly onError?: ((error: unknown) => void) | undefined;
 }
 
 const FOLLOW_CHECKS: OptionChecks<FollowSettings> = { ...CALL_OPTION_CHECKS, onError: checks.callback() };

@@ -32,16 +32,16 @@ export type { Hold };
 
 export interface HoldOptions {
   /** Lease TTL in milliseconds: if this process dies, others can take over after this time. Default: 10,000. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /** Maximum milliseconds to wait for other processes before rejecting with `conflict`. Default: no limit. */
-  readonly waitMs?: number;
+  readonly waitMs?: number | undefined;
   /**
    * Timeout in milliseconds for acquiring the lock, not for holding it. Default: no limit. The error is `conflict` if
    * the time ran out while waiting for other processes, or `timeout` if the store did not respond.
    */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   /** Ends the wait when aborted. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export const HOLD_CHECKS: OptionChecks<HoldOptions> = {

@@ -181,8 +181,8 @@ export interface DeleteResult {
 }
 
 export interface PlainPutOptions extends CallOptions {
-  readonly lease?: bigint;
-  readonly ttlMs?: number;
+  readonly lease?: bigint | undefined;
+  readonly ttlMs?: number | undefined;
 }
 
 /**
@@ -192,13 +192,16 @@ export interface PlainPutOptions extends CallOptions {
 export interface FastPaths {
   get?(
     key: Bytes,
-    options: CallOptions & { readonly revision?: number; readonly consistency?: 'linearizable' | 'serializable' },
+    options: CallOptions & {
+      readonly revision?: number | undefined;
+      readonly consistency?: 'linearizable' | 'serializable' | undefined;
+    },
   ): Promise<KeyValue | undefined>;
   /** Returns undefined, and does nothing, if the put needs txn(). */
   put?(key: Bytes, value: Bytes, options: PlainPutOptions): Promise<PutResult> | undefined;
   /** Like `put`, but writes only if the key has this modRevision. */
   putIf?(key: Bytes, modRevision: number, value: Bytes, options: PlainPutOptions): Promise<TxnResult> | undefined;
-  delete?(range: KeyRange, options: CallOptions & { readonly previous?: boolean }): Promise<DeleteResult>;
+  delete?(range: KeyRange, options: CallOptions & { readonly previous?: boolean | undefined }): Promise<DeleteResult>;
 }
 
 /** Sends a request to a queue's dispatcher. @internal */

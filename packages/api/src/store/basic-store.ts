@@ -24,7 +24,7 @@ export interface CloseOptions {
    * Longest wait for running jobs and for the release of locks, in milliseconds. Default: 30,000 for jobs, then 2,000
    * for the rest.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 const checkTimeout = checks.optional(checks.milliseconds(0));

@@ -20,38 +20,38 @@ export interface ReadOptions extends CallOptions {
    * A `linearizable` read (the default) sees every write acknowledged before it began. A `serializable` read sees one
    * member's possibly stale state.
    */
-  readonly consistency?: 'linearizable' | 'serializable';
+  readonly consistency?: 'linearizable' | 'serializable' | undefined;
 }
 
 export interface GetOptions extends ReadOptions {
   /** Revision to read at. Default: the newest. */
-  readonly revision?: number;
+  readonly revision?: number | undefined;
 }
 
 export interface Sort {
   readonly by: 'key' | 'version' | 'create' | 'mod' | 'value';
-  readonly descending?: boolean;
+  readonly descending?: boolean | undefined;
 }
 
 /** A read returns every key unless you set `key`, `prefix`, `from` or `to`. */
 export interface RangeOptions extends GetOptions, SelectionOptions {
   /** Maximum number of keys in the result. Default: no limit. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** Whether to leave out the values. Default: false. */
-  readonly keysOnly?: boolean;
+  readonly keysOnly?: boolean | undefined;
   /** Whether to return only `count` and `revision`. Default: false. */
-  readonly countOnly?: boolean;
+  readonly countOnly?: boolean | undefined;
   /** Whether to begin with the last key. Default: false. */
-  readonly descending?: boolean;
+  readonly descending?: boolean | undefined;
   /** The last key of the previous page. The read continues after it, in its direction. Default: the first page. */
   readonly after?: Bytes | undefined;
   /** A sort order other than by key. The store then visits the whole range, whatever the limit. */
-  readonly sort?: Sort;
+  readonly sort?: Sort | undefined;
 }
 
 export interface ScanOptions extends Omit<RangeOptions, 'limit' | 'countOnly' | 'sort'> {
   /** Maximum number of keys in a request. Default: 1,000. */
-  readonly pageKeys?: number;
+  readonly pageKeys?: number | undefined;
 }
 
 export interface AllPutOptions extends CallOptions, PutSettings, Guards {}
@@ -59,9 +59,12 @@ export interface AllPutOptions extends CallOptions, PutSettings, Guards {}
 /** Options of a put. `ttlMs`, `lease` and `keepLease` are mutually exclusive. */
 export type PutOptions = Omit<AllPutOptions, 'ttlMs' | 'lease' | 'keepLease'> &
   (
-    | (Pick<AllPutOptions, 'ttlMs'> & { readonly lease?: undefined; readonly keepLease?: undefined })
-    | (Pick<AllPutOptions, 'lease'> & { readonly ttlMs?: undefined; readonly keepLease?: false })
-    | (Pick<AllPutOptions, 'keepLease'> & { readonly ttlMs?: undefined; readonly lease?: 0n })
+    | (Pick<AllPutOptions, 'ttlMs'> & {
+        readonly lease?: undefined;
+        readonly keepLease?: undefined;
+      })
+    | (Pick<AllPutOptions, 'lease'> & { readonly ttlMs?: undefined; readonly keepLease?: false | undefined })
+    | (Pick<AllPutOptions, 'keepLease'> & { readonly ttlMs?: undefined; readonly lease?: 0n | undefined })
   );
 
 export interface SetResult {
@@ -72,7 +75,7 @@ export interface SetResult {
 
 export interface DeleteOptions extends CallOptions, Guards {
   /** Whether to return the deleted pairs. Default: false. */
-  readonly previous?: boolean;
+  readonly previous?: boolean | undefined;
 }
 
 /** Options of `append` and `merge`. */
@@ -80,7 +83,7 @@ export interface UpdateOptions extends CallOptions, Guards, UpdateSettings {}
 
 export interface IncrementOptions extends UpdateOptions, IncrementSettings {
   /** Number to add, which may be negative. Default: 1. */
-  readonly by?: number;
+  readonly by?: number | undefined;
 }
 
 export const SORT_TARGETS = { key: 'KEY', version: 'VERSION', create: 'CREATE', mod: 'MOD', value: 'VALUE' } as const;

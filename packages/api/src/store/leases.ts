@@ -10,16 +10,16 @@ import type { LeaseBackend, TimeToLive } from './backend.js';
 
 export interface GrantOptions extends CallOptions {
   /** Time to live in milliseconds. The store counts in whole seconds and rounds up. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /** ID of the new lease. Default: the store chooses one. */
-  readonly id?: bigint;
+  readonly id?: bigint | undefined;
   /** Whether this process renews the lease until you revoke it or close the store. Default: true. */
-  readonly keepAlive?: boolean;
+  readonly keepAlive?: boolean | undefined;
 }
 
 export interface TimeToLiveOptions extends CallOptions {
   /** Whether to return the keys that are attached to the lease. Default: false. */
-  readonly keys?: boolean;
+  readonly keys?: boolean | undefined;
 }
 
 /** A lease held by this process. Attached keys are deleted when the lease ends. */

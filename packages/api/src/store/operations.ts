@@ -72,16 +72,16 @@ export interface PutSettings {
    * Lease to attach the key to; the key is deleted when the lease ends. Default: none, which detaches any existing
    * lease.
    */
-  readonly lease?: bigint;
+  readonly lease?: bigint | undefined;
   /** Whether to keep the key's current lease. The key must exist. Default: false. */
-  readonly keepLease?: boolean;
+  readonly keepLease?: boolean | undefined;
   /** Whether to return the previous key-value pair. Default: false. */
-  readonly previous?: boolean;
+  readonly previous?: boolean | undefined;
   /**
    * Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`. Rounded up to seconds on
    * etcd.
    */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
 }
 
 export const PUT_CHECKS: OptionChecks<PutSettings> = {
@@ -134,10 +134,10 @@ const INCREMENT_BY_CHECKS: OptionChecks<IncrementSettings & { readonly by?: numb
 export type JsonPatch = object | string;
 
 export interface RangeSettings extends SelectionOptions {
-  readonly limit?: number;
-  readonly revision?: number;
-  readonly keysOnly?: boolean;
-  readonly countOnly?: boolean;
+  readonly limit?: number | undefined;
+  readonly revision?: number | undefined;
+  readonly keysOnly?: boolean | undefined;
+  readonly countOnly?: boolean | undefined;
 }
 
 const RANGE_CHECKS: OptionChecks<RangeSettings> = {
@@ -150,7 +150,7 @@ const RANGE_CHECKS: OptionChecks<RangeSettings> = {
 
 export interface DeleteSettings {
   /** Whether to return the deleted pairs. Default: false. */
-  readonly previous?: boolean;
+  readonly previous?: boolean | undefined;
 }
 
 const DELETE_CHECKS: OptionChecks<DeleteSettings> = { previous: checks.flag };
@@ -167,7 +167,7 @@ export interface Operations {
    * settings, as in `kv.increment()`.
    */
   readonly increment: {
-    (key: Bytes, settings: IncrementSettings & { readonly by?: number }): Operation;
+    (key: Bytes, settings: IncrementSettings & { readonly by?: number | undefined }): Operation;
     (key: Bytes, by?: number, settings?: IncrementSettings): Operation;
   };
   /** Adds bytes at the end of the value. A missing key counts as empty. */

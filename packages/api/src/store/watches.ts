@@ -14,15 +14,15 @@ import type { Backend, WatchBatch, WatchEvent, WatchSettings } from './backend.j
 /** If no key, prefix or range is given, the watch reports every key. */
 export interface WatchOptions extends SelectionOptions {
   /** First revision to report. By default, only changes made after the watch is established are reported. */
-  readonly startRevision?: number;
+  readonly startRevision?: number | undefined;
   /** Whether events include the previous key-value pair. Default: false. */
-  readonly previous?: boolean;
+  readonly previous?: boolean | undefined;
   /** Whether to leave out puts. Default: false. */
-  readonly noPut?: boolean;
+  readonly noPut?: boolean | undefined;
   /** Whether to leave out deletes. Default: false. */
-  readonly noDelete?: boolean;
+  readonly noDelete?: boolean | undefined;
   /** Abort this signal to end the watch. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 const WATCH_CHECKS: OptionChecks<WatchOptions> = {
@@ -40,7 +40,7 @@ export interface StoreWatchOptions extends WatchOptions {
    * Timeout in milliseconds for establishing the watch once iteration starts; it does not limit the wait for events.
    * Default: none.
    */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
 }
 
 const STORE_WATCH_CHECKS: OptionChecks<StoreWatchOptions> = { ...WATCH_CHECKS, ...CALL_OPTION_CHECKS };

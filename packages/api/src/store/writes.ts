@@ -31,12 +31,12 @@ export interface Guards {
    * A lock or leadership that the write depends on. If it is no longer held, the store rejects the write with
    * `lock-lost`. Passing `undefined` disables this check, just like omitting the option.
    */
-  readonly fence?: Fence;
+  readonly fence?: Fence | undefined;
   /**
    * Idempotency key, such as a request id. For at least ten minutes, repeating the write with the same id has no
    * effect. The id is scoped to the keys written, so writes to different keys can share an id.
    */
-  readonly once?: string;
+  readonly once?: string | undefined;
 }
 
 /** Property under which a lock offers its fence. Reading a lock's own `key` would keep its lease from being reused. */

@@ -15,36 +15,36 @@ export interface BackupOptions {
    * File with the encryption keys, one a line: the first encrypts, and any may decrypt. S3 requires a file, or `none`
    * for no encryption.
    */
-  readonly keyFile?: string;
+  readonly keyFile?: string | undefined;
   /** Milliseconds for which every revision stays restorable. Default 7 days. */
-  readonly keepMs?: number;
+  readonly keepMs?: number | undefined;
   /** Milliseconds between uploads. Default 1,000. A longer interval costs fewer requests, and risks more writes. */
-  readonly intervalMs?: number;
-  readonly s3?: BackupS3Options;
+  readonly intervalMs?: number | undefined;
+  readonly s3?: BackupS3Options | undefined;
 }
 
 /** Access to a bucket of Amazon S3 or a compatible service. */
 export interface BackupS3Options {
   /** URL of a service other than Amazon's, such as `https://s3.example.org`. */
-  readonly endpoint?: string;
-  readonly region?: string;
+  readonly endpoint?: string | undefined;
+  readonly region?: string | undefined;
   /**
    * Whether the bucket's name goes in the URL's host or path. Default: `host` for Amazon, and `path` with an
    * `endpoint`.
    */
-  readonly addressing?: 'path' | 'host';
+  readonly addressing?: 'path' | 'host' | undefined;
   /** File with the certificate authorities of the endpoint, in place of the system's. */
-  readonly caFile?: string;
-  readonly accessKeyId?: string;
-  readonly secretAccessKey?: string;
-  readonly sessionToken?: string;
+  readonly caFile?: string | undefined;
+  readonly accessKeyId?: string | undefined;
+  readonly secretAccessKey?: string | undefined;
+  readonly sessionToken?: string | undefined;
   /** File with the credentials, which is read again when it changes. */
-  readonly credentialsFile?: string;
+  readonly credentialsFile?: string | undefined;
   /**
    * True to get the credentials from the package `@aws-sdk/credential-provider-node`, which also finds the role of an
    * EC2 instance.
    */
-  readonly awsSdk?: boolean;
+  readonly awsSdk?: boolean | undefined;
   /** Amazon's variables from a server's env file. @internal */
   readonly variables?: Readonly<Record<string, string>>;
 }

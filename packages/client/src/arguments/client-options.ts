@@ -21,37 +21,37 @@ export interface ClientOptions<Secret = string> {
    */
   readonly endpoints: readonly string[];
   /** TLS options for `https://` endpoints. */
-  readonly tls?: TlsOptions;
+  readonly tls?: TlsOptions | undefined;
   /**
    * Credentials for a cluster with authentication enabled. The client calls a `password` function before each login, so
    * that the password can change while the program runs.
    */
-  readonly auth?: Credentials<Secret>;
+  readonly auth?: Credentials<Secret> | undefined;
   /** Timeout for calls without `deadlineMs`, including retries. Default: 10,000 ms. */
-  readonly callTimeoutMs?: number;
+  readonly callTimeoutMs?: number | undefined;
   /** Timeout for connecting to an endpoint. Default: 2,000 ms. */
-  readonly connectTimeoutMs?: number;
+  readonly connectTimeoutMs?: number | undefined;
   /**
    * The client pings a connection that has active calls but has received nothing for this long. Default: 10,000 ms.
    * etcd servers require at least 5,000 ms. A call that waits causes a ping much sooner.
    */
-  readonly keepAliveMs?: number;
+  readonly keepAliveMs?: number | undefined;
   /** How long to wait for data after a ping before closing the connection. Default: 5,000 ms. */
-  readonly keepAliveTimeoutMs?: number;
+  readonly keepAliveTimeoutMs?: number | undefined;
   /** Pause after all endpoints have failed. It doubles each time, up to `backoffMaxMs`. Default: 50 ms. */
-  readonly backoffMs?: number;
+  readonly backoffMs?: number | undefined;
   /** Longest pause after all endpoints have failed. Default: 2,000 ms. */
-  readonly backoffMaxMs?: number;
+  readonly backoffMaxMs?: number | undefined;
   /**
    * Maximum number of concurrent calls and streams. Further calls wait, up to their deadline. They are rejected at once
    * if streams, such as watches, take up the whole number. Default: 8,192.
    */
-  readonly callsMax?: number;
+  readonly callsMax?: number | undefined;
   /** Maximum response size in bytes. Default: 256 MiB, because a range read returns all its keys in one response. */
-  readonly messageBytesMax?: number;
+  readonly messageBytesMax?: number | undefined;
 }
 
-export type Settings = Required<Omit<ClientOptions, 'tls' | 'auth' | 'endpoints'>>;
+export type Settings = Readonly<Record<Exclude<keyof ClientOptions, 'tls' | 'auth' | 'endpoints'>, number>>;
 
 const DEFAULTS: Settings = {
   callTimeoutMs: 10_000,

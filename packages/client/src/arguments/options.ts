@@ -9,13 +9,13 @@ export interface CallOptions {
    * Timeout in milliseconds, including retries. Default: the client's `callTimeoutMs`. For a stream, the default limits
    * only the time to open it.
    */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   /** Cancels the call when aborted. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Metadata of the gRPC call. */
-  readonly metadata?: Readonly<Record<string, string>>;
+  readonly metadata?: Readonly<Record<string, string>> | undefined;
   /** Sends the call to this endpoint only, such as `127.0.0.1:2379`. Default: any endpoint. */
-  readonly endpoint?: string;
+  readonly endpoint?: string | undefined;
 }
 
 const METADATA_NAME = /^[\w.-]+$/;

@@ -39,15 +39,15 @@ export interface TlsOptions extends Pick<SecureContextOptions, Trust>, Pick<Conn
    * Path of a PEM file with trusted CAs, instead of `ca`. This file, `certFile` and `keyFile` are reread for each new
    * connection.
    */
-  readonly caFile?: string;
+  readonly caFile?: string | undefined;
   /** PEM file with the client's certificate, in place of `cert`. */
-  readonly certFile?: string;
+  readonly certFile?: string | undefined;
   /** PEM file with the certificate's private key, in place of `key`. */
-  readonly keyFile?: string;
+  readonly keyFile?: string | undefined;
   /** Whether to refuse a server without a valid certificate. Default: true. */
-  readonly rejectUnauthorized?: boolean;
+  readonly rejectUnauthorized?: boolean | undefined;
   /** Name that the server's certificate must have. Default: the endpoint's host. */
-  readonly servername?: string;
+  readonly servername?: string | undefined;
 }
 
 /**

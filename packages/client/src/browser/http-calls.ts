@@ -24,9 +24,9 @@ export interface HttpOptions<Secret = string> {
    * retried at the next URL, unless the retry could apply a write twice.
    */
   readonly endpoints: readonly string[];
-  readonly auth?: { readonly user: string; readonly password: Secret };
+  readonly auth?: { readonly user: string; readonly password: Secret } | undefined;
   /** Timeout for calls without `deadlineMs`. Default: 10,000 ms. */
-  readonly callTimeoutMs?: number;
+  readonly callTimeoutMs?: number | undefined;
 }
 
 interface GatewayResponse {

@@ -7,35 +7,35 @@ export interface GrpcServerOptions {
    * Maximum size of a request message, checked both before and after decompression. Default 2 MiB: etcd's request limit
    * of 1.5 MiB plus 512 KiB of overhead.
    */
-  readonly messageBytesMax?: number;
+  readonly messageBytesMax?: number | undefined;
   /** Maximum open connections. Additional connections are closed immediately. Default 10,000. */
-  readonly connectionsMax?: number;
+  readonly connectionsMax?: number | undefined;
   /**
    * Maximum open calls per connection (SETTINGS_MAX_CONCURRENT_STREAMS). Default 65,536, because a gateway may open one
    * call for each of its many watches.
    */
-  readonly callsPerConnectionMax?: number;
+  readonly callsPerConnectionMax?: number | undefined;
   /** Maximum decoded size of a request's headers, counting 32 extra bytes per field (RFC 9113 6.5.2). Default 1 MiB. */
-  readonly headerListBytesMax?: number;
+  readonly headerListBytesMax?: number | undefined;
   /** Maximum encoded size of a request's headers, summed over all frames. Default 1 MiB. */
-  readonly headerBlockBytesMax?: number;
+  readonly headerBlockBytesMax?: number | undefined;
   /** Flow-control window of each call, in bytes (SETTINGS_INITIAL_WINDOW_SIZE). Default 256 KiB. */
-  readonly callWindowBytes?: number;
+  readonly callWindowBytes?: number | undefined;
   /**
    * Flow-control window of each connection: the bytes that a client may send before it must wait for a WINDOW_UPDATE.
    * Default 1 MiB.
    */
-  readonly connectionWindowBytes?: number;
+  readonly connectionWindowBytes?: number | undefined;
   /**
    * Maximum bytes buffered per connection for incomplete messages, paused calls and large metadata. A call that exceeds
    * the limit fails. Default 32 MiB.
    */
-  readonly heldBytesMax?: number;
+  readonly heldBytesMax?: number | undefined;
   /**
    * High-water mark of a call's send queue. Default 64 KiB. send() returns false while the queue is above the mark.
    * onDrain fires when the queue has shrunk to half the mark.
    */
-  readonly callQueueBytesHigh?: number;
+  readonly callQueueBytesHigh?: number | undefined;
   /**
    * Limit on the response bytes that a connection has queued for its client. Default 4 MiB. Above the limit, the server
    * defers large responses.
@@ -43,55 +43,57 @@ export interface GrpcServerOptions {
    * Streaming calls may queue eight times as much, but only while all connections together use at most half of
    * `serverQueueBytesMax`.
    */
-  readonly queueBytesMax?: number;
+  readonly queueBytesMax?: number | undefined;
   /**
    * Limit on the response bytes queued across all connections. Default 512 MiB. Above the limit, the server:
    *
    * - defers large responses
    * - aborts calls whose clients have stopped reading, starting with the call that has been stalled longest
    */
-  readonly serverQueueBytesMax?: number;
+  readonly serverQueueBytesMax?: number | undefined;
   /** Timeout after which a call is aborted if its client has stopped reading the response. Default 60 s. */
-  readonly unreadMs?: number;
+  readonly unreadMs?: number | undefined;
   /** The server stops sending DATA frames while a socket's write queue exceeds this many bytes. Default 256 KiB. */
-  readonly socketQueueBytesHigh?: number;
+  readonly socketQueueBytesHigh?: number | undefined;
   /** The server stops reading from a socket while its write queue exceeds this many bytes. Default 1 MiB. */
-  readonly socketQueueBytesMax?: number;
+  readonly socketQueueBytesMax?: number | undefined;
   /** Time allowed for a new client to send its HTTP/2 preface and settings. Default 10 s. */
-  readonly handshakeMs?: number;
+  readonly handshakeMs?: number | undefined;
   /** The server pings a client that has been silent for this long. Default 2 h, as in etcd. */
-  readonly keepAliveIntervalMs?: number;
+  readonly keepAliveIntervalMs?: number | undefined;
   /** How long to wait for a reply to a keep-alive ping before closing the connection. Default 20 s, as in etcd. */
-  readonly keepAliveTimeoutMs?: number;
+  readonly keepAliveTimeoutMs?: number | undefined;
   /**
    * Minimum interval between client pings. Default 5 s, as in etcd. The server disconnects a client after three pings
    * that arrive too soon. Sending response data to the client resets the count.
    */
-  readonly pingIntervalMsMin?: number;
+  readonly pingIntervalMsMin?: number | undefined;
   /**
    * Rate limit for calls that a client cancels right after starting them. Default: a burst of 10,000, then 2,000 per
    * second.
    */
-  readonly cancelBurst?: number;
-  readonly cancelsPerSecond?: number;
+  readonly cancelBurst?: number | undefined;
+  readonly cancelsPerSecond?: number | undefined;
   /**
    * Rate limit for frames that carry no request or data, such as settings and pings. Default: a burst of 100,000, then
    * 20,000/s.
    */
-  readonly idleFrameBurst?: number;
-  readonly idleFramesPerSecond?: number;
+  readonly idleFrameBurst?: number | undefined;
+  readonly idleFramesPerSecond?: number | undefined;
   /** How long to keep the socket open after a connection error, so that the client can read the reason. Default 1 s. */
-  readonly lingerMs?: number;
+  readonly lingerMs?: number | undefined;
   /**
    * Called when a handler throws, after the call has failed with INTERNAL. By default, the error is rethrown as an
    * uncaught exception.
    */
-  readonly onHandlerError?: (error: unknown) => void;
+  readonly onHandlerError?: ((error: unknown) => void) | undefined;
   /** Returns the object that reserves memory for a new connection's calls and buffers. @internal */
   readonly accountantOf?: ((socket: Socket) => Accountant) | undefined;
 }
 
-export type ServerLimits = Required<Omit<GrpcServerOptions, 'onHandlerError' | 'accountantOf'>>;
+export type ServerLimits = Readonly<
+  Record<Exclude<keyof GrpcServerOptions, 'onHandlerError' | 'accountantOf'>, number>
+>;
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

@@ -20,10 +20,10 @@ const SERVER_ADVICE = '; run a server and use connect(), or choose another direc
  * With `shared: true`, several processes of one machine can open the same directory.
  */
 export function open(options: SharedOptions): Promise<SharedStore>;
-export function open(options: ClusterOptions & { readonly shared?: false }): Promise<MemberStore>;
+export function open(options: ClusterOptions & { readonly shared?: false | undefined }): Promise<MemberStore>;
 export function open(options: Omit<SharedOptions, 'shared'> & { readonly shared: boolean }): Promise<Store>;
 export function open(options: ClusterOptions): Promise<MemberStore>;
-export async function open(options: ClusterOptions & { readonly shared?: boolean }): Promise<Store> {
+export async function open(options: ClusterOptions & { readonly shared?: boolean | undefined }): Promise<Store> {
   const { shared, own } = splitSharedOption(options);
   const store = shared === true ? await (await import('./shared-store.js')).openShared(own) : await openUnshared(own);
   warnOfBuildOutput(own.dir);
@@ -40,7 +40,7 @@ async function openUnshared(own: ClusterOptions): Promise<MemberStore> {
   }
 }
 
-function splitSharedOption(options: ClusterOptions & { readonly shared?: boolean }): {
+function splitSharedOption(options: ClusterOptions & { readonly shared?: boolean | undefined }): {
   readonly shared: boolean | undefined;
   readonly own: ClusterOptions;
 } {

@@ -359,7 +359,7 @@ export interface RaftConfig {
    * An Entry object takes about 200 bytes of heap, however small its data. Without a minimum, those byte limits could
    * allow enough tiny entries to exhaust the heap.
    */
-  readonly entryBytesMin?: number;
+  readonly entryBytesMin?: number | undefined;
   /**
    * How the leader confirms reads. `safe` confirms each batch of reads with a quorum (ReadIndex). `lease` relies on the
    * leader's lease instead, which is correct only while all clocks advance at nearly the same rate.
@@ -369,7 +369,7 @@ export interface RaftConfig {
    * Monotonic clock in fractional ticks, used for leases because tick() can be late under load. Without this clock,
    * lease reads are safe only if every tick() is on time.
    */
-  readonly now?: () => number;
+  readonly now?: (() => number) | undefined;
   /**
    * Election priority from 0 to 255. A member with priority 0 never campaigns on its own.
    *

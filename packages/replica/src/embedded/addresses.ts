@@ -12,7 +12,7 @@ export interface ClusterOptions extends Omit<OpenOptions, 'cluster'> {
    * member's `peer.advertise` or `peer.listen` must be in the list. A majority is enough to start. To set member names
    * or a token, pass a StaticCluster.
    */
-  readonly cluster?: readonly string[] | NonNullable<OpenOptions['cluster']>;
+  readonly cluster?: readonly string[] | NonNullable<OpenOptions['cluster']> | undefined;
 }
 
 function isList(cluster: ClusterOptions['cluster']): cluster is readonly string[] {

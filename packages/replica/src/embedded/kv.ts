@@ -38,7 +38,7 @@ export type MemberPutOptions = PutOptions & {
    * Size and key count limits that apply to this write only. Cannot be combined with `fence`, `once`, `ttlMs`, `lease`,
    * `keepLease` or `previous`.
    */
-  readonly limits?: Limits;
+  readonly limits?: Limits | undefined;
 };
 
 const PUT_METHODS: ReadonlySet<string> = new Set(['put', 'create', 'compareAndSet']);

@@ -79,7 +79,7 @@ export class MemberStore extends Store implements Member {
    * Lets running jobs finish within `timeoutMs` (default 30,000). Then hands over leadership, finishes the requests in
    * progress within `timeoutMs` (default 5,000), and stops. Safe to call twice.
    */
-  override async close(options?: { readonly timeoutMs?: number }): Promise<void> {
+  override async close(options?: { readonly timeoutMs?: number | undefined }): Promise<void> {
     // Validate the options first, so that an invalid call leaves the store running.
     const checked = closeOptions(options);
     await this.leave(STORE_CLOSED, checked.timeoutMs);

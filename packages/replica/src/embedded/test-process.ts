@@ -25,11 +25,11 @@ import { MemberBackend } from './backend.js';
 
 export interface TestNetwork {
   /** Maximum one-way latency of a call, in milliseconds. Default: 0. */
-  readonly delayMs?: number;
+  readonly delayMs?: number | undefined;
   /**
    * Fraction of calls that get no response, from 0 to 1. Half of the unanswered calls are still executed. Default: 0.
    */
-  readonly losses?: number;
+  readonly losses?: number | undefined;
 }
 
 /** The clock of a test store. */
@@ -55,7 +55,7 @@ export class TestProcess implements Backend {
   readonly random: () => number;
   readonly #time: ActivityClock;
   readonly #backend: MemberBackend;
-  readonly #network: Required<TestNetwork>;
+  readonly #network: Readonly<Record<keyof TestNetwork, number>>;
   /**
    * A promise that holds back responses while the simulated process is paused. It is resolved while the process runs,
    * and stays pending forever after a crash.
@@ -73,7 +73,7 @@ export class TestProcess implements Backend {
     this.#time = clock;
     this.name = name;
     this.random = random;
-    this.#network = { delayMs: 0, losses: 0, ...network };
+    this.#network = { delayMs: network.delayMs ?? 0, losses: network.losses ?? 0 };
 
     // While the process is paused, its clock keeps running but its timers do not fire.
     this.clock = {

@@ -9,14 +9,14 @@ import type { ActivityClock, TestNetwork, TestProcess } from './test-process.js'
 
 export interface TestStoreOptions extends TestNetwork {
   /** Seed for all random choices. Default: 1. */
-  readonly seed?: number;
+  readonly seed?: number | undefined;
   /** Date at which the clock starts. Default: the first moment of 2030 in UTC. */
-  readonly startDate?: Date;
+  readonly startDate?: Date | undefined;
   /**
    * Whether the clock waits for the handlers of jobs and schedules, so that they can do real I/O. While a handler runs,
    * the clock is no faster than real time, and advance() does not resolve. Default: false.
    */
-  readonly awaitHandlers?: boolean;
+  readonly awaitHandlers?: boolean | undefined;
 }
 
 export interface TestWorld {

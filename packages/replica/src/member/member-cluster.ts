@@ -128,7 +128,9 @@ export class MemberCluster implements Cluster {
     return await this.add({ ...request, promoteWhenCaughtUp: true });
   }
 
-  async add(request: AddByUrls | (JoinRequest & { readonly promoteWhenCaughtUp?: boolean })): Promise<JoinResult> {
+  async add(
+    request: AddByUrls | (JoinRequest & { readonly promoteWhenCaughtUp?: boolean | undefined }),
+  ): Promise<JoinResult> {
     const { clusterId, memberId, members } = await this.#administer(addOperationOf(request));
     return { clusterId, memberId, members: this.#members(members) };
   }
@@ -138,7 +140,7 @@ export class MemberCluster implements Cluster {
     return this.#members(members);
   }
 
-  async promote(id: number, options: { readonly learnerOnly?: boolean } = {}): Promise<void> {
+  async promote(id: number, options: { readonly learnerOnly?: boolean | undefined } = {}): Promise<void> {
     await this.#administer({ kind: 'promote', id, learnerOnly: options.learnerOnly ?? false });
   }
 
@@ -182,7 +184,7 @@ export class MemberCluster implements Cluster {
 }
 
 function addOperationOf(
-  request: AddByUrls | (JoinRequest & { readonly promoteWhenCaughtUp?: boolean }),
+  request: AddByUrls | (JoinRequest & { readonly promoteWhenCaughtUp?: boolean | undefined }),
 ): AdminOperation {
   if ('peerUrls' in request) {
     const { peerUrls, isLearner = false, isStrict = false } = request;

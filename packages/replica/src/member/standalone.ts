@@ -39,10 +39,10 @@ import { Reports } from './reports/reports.js';
 import type { ServedDoor } from './user-door.js';
 
 export interface StandaloneOptions {
-  readonly name?: string;
-  readonly clientAddress?: string;
+  readonly name?: string | undefined;
+  readonly clientAddress?: string | undefined;
   /** Receives errors thrown by callbacks, like `OpenOptions.onFault`. */
-  readonly onFault?: (error: unknown) => void;
+  readonly onFault?: ((error: unknown) => void) | undefined;
 }
 
 const standaloneOptions = checks.optionalRecord<StandaloneOptions>({

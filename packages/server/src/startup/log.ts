@@ -15,9 +15,9 @@ export interface LogOptions {
   readonly level: LogLevel;
   readonly format: LogFormat;
   /** Fields to add to every log line, such as the member's name. */
-  readonly bindings?: Readonly<Record<string, unknown>>;
+  readonly bindings?: Readonly<Record<string, unknown>> | undefined;
   /** Destination for complete log lines. Default: standard error. */
-  readonly write?: (line: string) => void;
+  readonly write?: ((line: string) => void) | undefined;
 }
 
 export function createLog(options: LogOptions): Log {

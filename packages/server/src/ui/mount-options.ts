@@ -9,21 +9,21 @@ export interface PageOptions<Request> {
    * Without this option, callers log in as the store's users. If the store has no users either, only a browser on this
    * machine gets in, read-only, and only if NODE_ENV is not `production`.
    */
-  readonly authorize?: (request: Request) => PageAccess | PromiseLike<PageAccess>;
+  readonly authorize?: ((request: Request) => PageAccess | PromiseLike<PageAccess>) | undefined;
   /** Refuses every write, whatever the caller's permissions. Default: false. */
-  readonly readOnly?: boolean;
+  readonly readOnly?: boolean | undefined;
   /** The name of the environment, such as `production`. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** The colour of `name`. Default: `blue`. */
-  readonly color?: 'red' | 'amber' | 'green' | 'blue' | 'purple';
+  readonly color?: 'red' | 'amber' | 'green' | 'blue' | 'purple' | undefined;
   /** Origins that may show the page in a frame. Default: none. */
-  readonly frameAncestors?: readonly string[];
+  readonly frameAncestors?: readonly string[] | undefined;
   /**
    * Host names under which browsers reach the page without HTTPS, besides IP addresses and local names. `*` allows all.
    */
-  readonly hosts?: readonly string[];
+  readonly hosts?: readonly string[] | undefined;
   /** Receives the errors that `authorize` throws, and internal errors. Default: process.emitWarning(). */
-  readonly onError?: (error: unknown) => void;
+  readonly onError?: ((error: unknown) => void) | undefined;
 }
 
 /** The result of `authorize`. */

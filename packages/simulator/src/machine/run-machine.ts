@@ -18,9 +18,9 @@ import { drawMachineScenario, type MachineScenario } from './machine-scenario.js
 export interface MachineRunOptions<M extends Machine = Machine> extends MachineUnderTest<M> {
   readonly seed: number;
   /** Overrides for the scenario generated from the seed. */
-  readonly change?: Partial<MachineScenario>;
+  readonly change?: Partial<MachineScenario> | undefined;
   /** Number of event log lines to keep. Default 0. */
-  readonly linesMax?: number;
+  readonly linesMax?: number | undefined;
 }
 
 export interface MachineRun extends Omit<RunResult, 'scenario' | 'sessions'> {

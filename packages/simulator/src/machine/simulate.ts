@@ -6,13 +6,13 @@ import { type MachineRun, runMachine } from './run-machine.js';
 
 export interface SimulateOptions<M extends Machine = Machine> extends MachineUnderTest<M> {
   /** The first seed; default 1. */
-  readonly seed?: number;
+  readonly seed?: number | undefined;
   /** Maximum number of seeds to run; default 100. */
-  readonly runs?: number;
+  readonly runs?: number | undefined;
   /** Overrides for the scenarios generated from the seeds. */
-  readonly change?: Partial<MachineScenario>;
+  readonly change?: Partial<MachineScenario> | undefined;
   /** Maximum number of event log lines in the report; default 60. */
-  readonly linesMax?: number;
+  readonly linesMax?: number | undefined;
 }
 
 /**

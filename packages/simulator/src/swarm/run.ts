@@ -27,11 +27,11 @@ import { oneWayRemovalByChance } from './faults/one-way-removal.js';
 export interface RunOptions {
   readonly seed: number;
   /** Overrides for the scenario generated from the seed. */
-  readonly change?: Partial<Scenario>;
+  readonly change?: Partial<Scenario> | undefined;
   /** Number of event log lines to keep. Default 0. */
-  readonly linesMax?: number;
+  readonly linesMax?: number | undefined;
   /** Deliberately injected bugs, used to test the checkers. */
-  readonly tamper?: Tamper;
+  readonly tamper?: Tamper | undefined;
 }
 
 export interface RunResult {

@@ -3,7 +3,9 @@ import { createRequire } from 'node:module';
 import type ts from '../../../../node_modules/@arethetypeswrong/core/node_modules/typescript/lib/typescript.js';
 
 /** TypeScript 5, which `attw` depends on. The project's own compiler has no stable API. */
-const compiler = createRequire(import.meta.resolve('@arethetypeswrong/core'))('typescript') as typeof ts;
+export const compiler: typeof ts = createRequire(import.meta.resolve('@arethetypeswrong/core'))(
+  'typescript',
+) as typeof ts;
 
 const HELPERS = `declare const anything: any;
 declare function argumentsOf<Given extends readonly unknown[]>(call: (...given: Given) => unknown): Given;
@@ -13,9 +15,9 @@ declare function itemOf<Item>(items: Iterable<Item> | AsyncIterator<Item>): Item
 /** Types that programs pass on without looking inside. */
 const OPAQUE = new Set(['Condition', 'Operation']);
 
-function isPublic(node: ts.Declaration | undefined): boolean {
+export function isPublic(node: ts.Declaration | undefined): boolean {
   return (
-    node?.getSourceFile().fileName.includes('/node_modules/quorate/') === true &&
+    node?.getSourceFile().fileName.includes('/dist/require/') === true &&
     (compiler.getCombinedModifierFlags(node) & compiler.ModifierFlags.NonPublicAccessibilityModifier) === 0 &&
     !compiler
       .getJSDocTags(compiler.isExportSpecifier(node) ? node.parent.parent : node)
@@ -24,7 +26,12 @@ function isPublic(node: ts.Declaration | undefined): boolean {
 }
 
 export function loadDeclarations(files: readonly string[]): ts.Program {
-  return compiler.createProgram(files, { strict: true, module: compiler.ModuleKind.NodeNext, types: ['node'] });
+  return compiler.createProgram(files, {
+    strict: true,
+    exactOptionalPropertyTypes: true,
+    module: compiler.ModuleKind.NodeNext,
+    types: ['node'],
+  });
 }
 
 /** `declarations` is the entry point's file in the installed package. */

@@ -11,15 +11,15 @@ import { channelOf, KEY_INFIX, unpack } from './format.js';
 
 export interface SubscribeOptions {
   /** Whether to receive from every channel whose name begins with this one's. Default: false. */
-  readonly prefix?: boolean;
+  readonly prefix?: boolean | undefined;
   /** Called when messages may have been missed, before the next message. Default: a warning. */
-  readonly onGap?: () => unknown;
+  readonly onGap?: (() => unknown) | undefined;
   /** Receives the errors of the listener, of invalid messages and of the subscription itself. Default: a warning. */
-  readonly onError?: (error: unknown) => unknown;
+  readonly onError?: ((error: unknown) => unknown) | undefined;
   /** Ends the subscription. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Milliseconds to wait for the subscription to begin. Default: the store's deadline for a call. */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
 }
 
 /** A subscription, which lasts until it or its store is closed. */

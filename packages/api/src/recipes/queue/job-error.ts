@@ -5,14 +5,14 @@ import { invalid } from '../../common/errors.js';
 
 export interface JobErrorOptions {
   /** False makes the job fail for good, whatever attempts it has left. Default: true. */
-  readonly retry?: boolean;
+  readonly retry?: boolean | undefined;
   /** Pause before the next attempt in milliseconds. Default: the pause of the worker's queue. */
-  readonly retryAfterMs?: number;
+  readonly retryAfterMs?: number | undefined;
   /**
    * Postpones the job for this many milliseconds. That is no failure: the attempt does not count, and `onFailure` is
    * not called.
    */
-  readonly postponeMs?: number;
+  readonly postponeMs?: number | undefined;
   /** The error that led to this one. */
   readonly cause?: unknown;
 }

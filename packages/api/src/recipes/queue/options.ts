@@ -11,40 +11,40 @@ import { GROUP_LENGTH_MAX, isGroup, type QueueKeys } from './keys.js';
 
 export interface QueueOptions<Type, Input = Type> {
   /** Schema that validates each job's value, both when the job is added and before it runs. Default: any JSON. */
-  readonly schema?: Schema<Input, Type>;
+  readonly schema?: Schema<Input, Type> | undefined;
   /** Pause before a job that has failed is tried again, in milliseconds. Default: 10,000. */
-  readonly retryAfterMs?: number;
+  readonly retryAfterMs?: number | undefined;
   /**
    * Exponential backoff: the pause doubles with each further failure, up to this many milliseconds. Default:
    * `retryAfterMs`.
    */
-  readonly retryAfterMaxMs?: number;
+  readonly retryAfterMaxMs?: number | undefined;
   /** Maximum attempts per job. Jobs that use up their attempts are listed by failed(). Default: 5. */
-  readonly attempts?: number;
+  readonly attempts?: number | undefined;
   /**
    * Time limit of an attempt in milliseconds. The handler's signal is then aborted, and the attempt fails. Default:
    * none.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * How long workers keep the given `id` of a completed job for deduplication, in milliseconds. 0 frees the id at once.
    * Default: one hour.
    */
-  readonly rememberMs?: number;
+  readonly rememberMs?: number | undefined;
   /**
    * How long a job is kept after its last attempt has failed, in milliseconds. Default: until it is retried or removed.
    */
-  readonly keepFailedMs?: number;
+  readonly keepFailedMs?: number | undefined;
   /**
    * How long a finished job and the result of its handler are kept, for get() and finished(), in milliseconds. Default:
    * not at all.
    */
-  readonly keepDoneMs?: number;
+  readonly keepDoneMs?: number | undefined;
   /**
    * At most `count` jobs start in any `perMs` milliseconds, across all workers that have this option. Default: no
    * limit.
    */
-  readonly rateLimit?: { readonly count: number; readonly perMs: number };
+  readonly rateLimit?: { readonly count: number; readonly perMs: number } | undefined;
 }
 
 /** Largest `count` of a rate limit. Each start within `perMs` takes a key, which dispatchers keep in memory too. */
@@ -67,20 +67,20 @@ export interface JobSettings {
    * An id for deduplication: adding another job with the same id has no effect. After the job is done, the id is
    * remembered for at least `rememberMs` and at most twice as long. Default: a random UUID, which is not remembered.
    */
-  readonly id?: string;
+  readonly id?: string | undefined;
   /** Delay in milliseconds before the job may start. On etcd, the delay is rounded up to whole seconds. */
-  readonly delayMs?: number;
+  readonly delayMs?: number | undefined;
   /** An integer from -1,000,000 to 1,000,000. Jobs with a higher priority start first. Default: 0. */
-  readonly priority?: number;
+  readonly priority?: number | undefined;
   /**
    * The jobs of one group run one at a time, in the order in which they were added. At most 256 characters. Default: no
    * group.
    */
-  readonly group?: string;
+  readonly group?: string | undefined;
   /** Maximum attempts for this job. Default: the `attempts` of the worker's queue. */
-  readonly attempts?: number;
+  readonly attempts?: number | undefined;
   /** Time limit of an attempt at this job in milliseconds. Default: the `timeoutMs` of the worker's queue. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 export interface NewJobOptions extends CallOptions, JobSettings {}
@@ -152,26 +152,26 @@ export interface FailedAttempt<Type> {
 
 export interface WorkOptions<Type = unknown> {
   /** Number of jobs that this process works on at the same time. Default: 1. */
-  readonly parallel?: number;
+  readonly parallel?: number | undefined;
   /** If this process dies, other workers take over its jobs after this many milliseconds. Default: 10,000. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /**
    * Timeout in milliseconds for the first contact with the store. During later outages, the worker waits indefinitely.
    * Default: no timeout.
    */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   /**
    * Abort this signal to stop the worker. If a handler throws because its own signal is aborted, the attempt does not
    * count.
    */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Time in milliseconds from the worker's stop until the signals of its running jobs are aborted. May be Infinity.
    * Default: 0.
    */
-  readonly graceMs?: number;
+  readonly graceMs?: number | undefined;
   /** Called after a failed attempt has been recorded, and when a job is given up because it crashed its processes. */
-  readonly onFailure?: (error: unknown, attempt: FailedAttempt<Type>) => unknown;
+  readonly onFailure?: ((error: unknown, attempt: FailedAttempt<Type>) => unknown) | undefined;
 }
 
 export const WORK_CHECKS: OptionChecks<WorkOptions> = {

@@ -80,9 +80,9 @@ export interface FailedJob<Type> {
 
 export interface JobsOptions extends CallOptions {
   /** Default: all states but `done`, in the order running, waiting, delayed, failed. */
-  readonly state?: JobState;
+  readonly state?: JobState | undefined;
   /** The group whose jobs are listed. Default: all jobs. */
-  readonly group?: string;
+  readonly group?: string | undefined;
 }
 
 const FAILED_CHECKS: OptionChecks<Omit<JobsOptions, 'state'>> = { ...CALL_OPTION_CHECKS, group: JOB_CHECKS.group };

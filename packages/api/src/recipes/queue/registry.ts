@@ -25,7 +25,7 @@ const RETRY_AFTER_DENIAL_MS = 3_600_000;
 
 export interface QueuesOptions extends CallOptions {
   /** Beginning of the names. A user needs the permission to read all keys with this prefix. Default: every queue. */
-  readonly prefix?: string;
+  readonly prefix?: string | undefined;
 }
 
 const QUEUES_CHECKS: OptionChecks<QueuesOptions> = { ...CALL_OPTION_CHECKS, prefix: checks.text };

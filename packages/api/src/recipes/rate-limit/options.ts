@@ -16,7 +16,7 @@ export interface RateLimitOptions extends CallOptions {
    * `sliding-window` keeps a key for each allowed call, and allows at most `count` calls in any window. Default:
    * `sliding-window`.
    */
-  readonly algorithm?: 'sliding-window' | 'token-bucket';
+  readonly algorithm?: 'sliding-window' | 'token-bucket' | undefined;
 }
 
 /** Options of a limit that starts afresh at a certain time, such as a daily quota. */

@@ -9,28 +9,28 @@ export interface ScheduleOptions {
    * Time zone of the cron pattern, such as `Europe/Berlin`. Default: UTC, because the processes may be in different
    * time zones.
    */
-  readonly timeZone?: string;
+  readonly timeZone?: string | undefined;
   /** Milliseconds until another process takes over if this process dies. Default: 10,000. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /** Number of times that a run may lose its process or its lock before the run counts as failed. Default: 10. */
-  readonly attempts?: number;
+  readonly attempts?: number | undefined;
   /**
    * Whether a run that fell due while no process was up starts late. One run replaces all that were missed. Default:
    * false.
    */
-  readonly catchUp?: boolean;
+  readonly catchUp?: boolean | undefined;
   /**
    * Timeout in milliseconds for the first contact with the store. During later outages, the schedule simply waits.
    * Default: no limit.
    */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   /** Ends the schedule in this process when aborted. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Called when a run throws, has used up its `attempts`, or was missed. The schedule continues. Default: emits a
    * process warning.
    */
-  readonly onError?: (error: unknown) => void;
+  readonly onError?: ((error: unknown) => void) | undefined;
 }
 
 export const SCHEDULE_CHECKS: OptionChecks<ScheduleOptions> = {

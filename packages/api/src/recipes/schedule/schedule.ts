@@ -30,7 +30,7 @@ export interface SchedulesOptions extends CallOptions {
    * Prefix of the schedule names. A user needs the permission to read all keys with this prefix. Default: every
    * schedule.
    */
-  readonly prefix?: string;
+  readonly prefix?: string | undefined;
 }
 
 const SCHEDULES_CHECKS: OptionChecks<SchedulesOptions> = { ...CALL_OPTION_CHECKS, prefix: checks.text };

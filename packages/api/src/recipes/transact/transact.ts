@@ -27,7 +27,7 @@ export interface TransactOptions extends CommitOptions {
    * call's result from its JSON, and does not run its function. The keys play no part, so each step of a request needs
    * an id of its own.
    */
-  readonly once?: string;
+  readonly once?: string | undefined;
 }
 
 type Work<Result> = (tx: Tx) => Result | PromiseLike<Result>;

@@ -26,7 +26,7 @@ import { keyValueOf, type WriteSet } from './write-set.js';
 
 export interface TxReadOptions {
   /** With false, the function does not run again if what it has read here changes before the commit. Default: true. */
-  readonly guard?: boolean;
+  readonly guard?: boolean | undefined;
 }
 
 /** The result of reading a typed value, or a plain key. */

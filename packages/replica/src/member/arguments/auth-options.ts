@@ -23,17 +23,17 @@ export interface AuthUser {
    * If omitted, an existing user keeps the current password, and a new user can authenticate only with a client
    * certificate.
    */
-  readonly password?: string;
+  readonly password?: string | undefined;
   /** The user's roles. Each must be `root` or be declared in `AuthOptions.roles`. */
-  readonly roles?: readonly string[];
+  readonly roles?: readonly string[] | undefined;
 }
 
 export interface AuthOptions {
   /** Password of the user `root`, who gets the role `root`. */
   readonly rootPassword: string;
-  readonly roles?: readonly AuthRole[];
+  readonly roles?: readonly AuthRole[] | undefined;
   /** Users other than `root`. */
-  readonly users?: readonly AuthUser[];
+  readonly users?: readonly AuthUser[] | undefined;
 }
 
 function secretCheck<T>(allowed: string, isOf: (value: unknown) => boolean, check: Check<T>): Check<T> {

@@ -20,7 +20,7 @@ import type {
 import { readOptions } from './calls.js';
 import { checks, invalidArgument, publishedUrls } from './kinds.js';
 
-type AddRequest = JoinRequest & { readonly promoteWhenCaughtUp?: boolean };
+type AddRequest = JoinRequest & { readonly promoteWhenCaughtUp?: boolean | undefined };
 
 /** Validates a member id. Accepts 0, although no member has that id. */
 const memberId = checks.integer(0);
@@ -59,7 +59,7 @@ const removeOptions = checks.optionalRecord<RemoveOptions>({
   isStrict: checks.optional(checks.flag),
   mayRejoin: checks.optional(checks.flag),
 });
-const promoteOptions = checks.optionalRecord<{ readonly learnerOnly?: boolean }>({
+const promoteOptions = checks.optionalRecord<{ readonly learnerOnly?: boolean | undefined }>({
   learnerOnly: checks.optional(checks.flag),
 });
 
@@ -114,7 +114,7 @@ export class CheckedCluster implements Cluster {
     return members.map(copyOfMember);
   }
 
-  async promote(id: number, options?: { readonly learnerOnly?: boolean }): Promise<void> {
+  async promote(id: number, options?: { readonly learnerOnly?: boolean | undefined }): Promise<void> {
     await this.#cluster.promote(memberId('id', id), promoteOptions(options));
   }
 

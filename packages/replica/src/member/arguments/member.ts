@@ -5,7 +5,7 @@ import { CheckedDoor } from './door.js';
 import { checks } from './kinds.js';
 
 export interface CloseOptions {
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 export const closeOptions: (given?: CloseOptions) => CloseOptions = checks.optionalRecord<CloseOptions>({

@@ -21,21 +21,21 @@ export interface PeerOptions {
   /** host:port where this member listens for other members; port 0 takes a free one. */
   readonly listen: string;
   /** host:port at which other members reach this one; default: the address of `listen`. */
-  readonly advertise?: string;
+  readonly advertise?: string | undefined;
   /** More addresses to listen on. */
-  readonly alsoListen?: readonly string[];
+  readonly alsoListen?: readonly string[] | undefined;
   /** Whether a peer's https URL forbids plain TCP, as in etcd. @internal */
   readonly followsSchemes?: boolean;
   /**
    * Secret of all members, at least 16 characters. Members without certificates prove it to each other on every
    * connection.
    */
-  readonly token?: string;
+  readonly token?: string | undefined;
   /**
    * Whether other members must prove `token`. Use `optional` while a running cluster gets a new token. Default:
    * `required`.
    */
-  readonly tokenProof?: 'required' | 'optional';
+  readonly tokenProof?: 'required' | 'optional' | undefined;
 }
 
 /** Return value of the `join` callback when no cluster exists yet. */
@@ -165,35 +165,37 @@ export interface Tuning extends RepairTuning {
   readonly clusterVersionMax: number;
 }
 
-export interface OpenOptions extends Partial<Tuning> {
+type OptionalTuning = { readonly [Name in keyof Tuning]?: Tuning[Name] | undefined };
+
+export interface OpenOptions extends OptionalTuning {
   /** The member's data directory. Created if missing, and locked while the member is open. */
   readonly dir: string;
   /**
    * Addresses for traffic between members. If omitted, the member runs as a single-member cluster and opens no port.
    */
-  readonly peer?: PeerOptions;
+  readonly peer?: PeerOptions | undefined;
   /**
    * Encrypts the connections between members. With `caFile`, only members with a certificate signed by that CA are
    * accepted. Use a dedicated CA, because any certificate that it signs gives full access to the cluster.
    */
-  readonly tls?: TlsOptions;
+  readonly tls?: TlsOptions | undefined;
   /**
    * Users and roles that the cluster must have. open() waits for a quorum, then adds the missing users, roles and
    * grants. It also updates changed passwords and enables authentication. It never removes anything.
    */
-  readonly auth?: AuthOptions;
+  readonly auth?: AuthOptions | undefined;
   /** Uploads every write to S3 or a directory, so that any revision of the last days can be restored. */
-  readonly backup?: BackupOptions;
+  readonly backup?: BackupOptions | undefined;
   /**
    * With `if-empty`, members that would bootstrap a new cluster restore the latest state of `backup` instead, if there
    * is one. open() waits while the bucket cannot be read. `required` also waits while there is no backup, so use it
    * after the first start. Give all members the same value. Default `never`.
    */
-  readonly restore?: 'never' | 'if-empty' | 'required';
+  readonly restore?: 'never' | 'if-empty' | 'required' | undefined;
   /** host:port of the HTTP interface, published to other members. */
-  readonly clientAddress?: string;
+  readonly clientAddress?: string | undefined;
   /** URLs published to clients, such as `http://10.0.0.1:2379`; default: the URL of `clientAddress`. */
-  readonly clientUrls?: readonly string[];
+  readonly clientUrls?: readonly string[] | undefined;
   /**
    * The fixed member list of this member's cluster. Requires `peer` and cannot be combined with `join`.
    *
@@ -202,14 +204,14 @@ export interface OpenOptions extends Partial<Tuning> {
    * If the data directory is empty, open() waits until this member has either created the cluster with the others or
    * joined the cluster.
    */
-  readonly cluster?: StaticCluster;
+  readonly cluster?: StaticCluster | undefined;
   /**
    * Disaster recovery: permanently removes all other members from the cluster, while this member keeps its data. Every
    * entry in this member's log counts as committed. Has no effect if the data directory is empty.
    */
-  readonly forceNewCluster?: boolean;
+  readonly forceNewCluster?: boolean | undefined;
   /** Cancels open() while it is waiting for other members. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Callback that finds a cluster when the data directory is empty. Without the callback, the member creates a new
    * cluster. The callback returns one of these values:
@@ -221,7 +223,7 @@ export interface OpenOptions extends Partial<Tuning> {
    * The short wait guards against creating a second cluster. If an existing cluster connects during the wait, that
    * cluster has already added this member, and open() fails.
    */
-  readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
+  readonly join?: ((request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>) | undefined;
   /**
    * Awaited before the member creates or restores a cluster. If it creates one alone, `findCaller` listens for a
    * cluster that dials it. By default, open() fails if there is one. @internal
@@ -235,14 +237,14 @@ export interface OpenOptions extends Partial<Tuning> {
    * Returns the current addresses of the cluster's members. Called periodically while this member has no leader.
    * Needed when two members change address at the same time, because neither can then notify the other.
    */
-  readonly locate?: (clusterId: number) => Promise<readonly MemberAddress[]>;
+  readonly locate?: ((clusterId: number) => Promise<readonly MemberAddress[]>) | undefined;
   /** Receives operational events, for example for logging. */
-  readonly trace?: Trace;
+  readonly trace?: Trace | undefined;
   /**
    * Receives errors thrown by callbacks that were passed to `member.door`. The member keeps running, but the affected
    * client may get no response. By default the error becomes an uncaught exception.
    */
-  readonly onFault?: (error: unknown) => void;
+  readonly onFault?: ((error: unknown) => void) | undefined;
 }
 
 const KiB = 1024;
@@ -306,7 +308,8 @@ export interface MemberSettings
  * wrong option, its value and what is allowed.
  */
 export function memberSettings(given: OpenOptions): MemberSettings {
-  const options = { ...DEFAULTS, ...openOptions(given) };
+  // The check drops the options that are undefined, so they cannot replace a default.
+  const options = { ...DEFAULTS, ...(openOptions(given) as Omit<OpenOptions, keyof Tuning> & Partial<Tuning>) };
   const { heartbeatMs, electionMs, requestTimeoutMs, quotaBytes, userLeasesMax, historyBytesMax } = options;
 
   if ((options.restore ?? 'never') !== 'never' && options.backup === undefined) {

@@ -13,13 +13,13 @@ export type SavedState = AsyncIterable<Uint8Array> | Iterable<Uint8Array> | Uint
 
 export interface RestoredMember {
   /** Id of the member. Default: a random id, which works only for a single-member cluster. */
-  readonly id?: number;
+  readonly id?: number | undefined;
   readonly name: string;
   /** host:port at which other members reach this one; '' for a single-member cluster that opens no port. */
   readonly peerAddress: string;
-  readonly clientAddress?: string;
-  readonly peerUrls?: readonly string[];
-  readonly clientUrls?: readonly string[];
+  readonly clientAddress?: string | undefined;
+  readonly peerUrls?: readonly string[] | undefined;
+  readonly clientUrls?: readonly string[] | undefined;
 }
 
 export interface RestoreOptions {
@@ -30,17 +30,17 @@ export interface RestoreOptions {
    * Name of the member that will use this data directory; it must be listed in `members`. Default 'default', as for
    * open().
    */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /**
    * All members of the new cluster. Every member must be restored from the same snapshot, with the same member list and
    * ids. Default: a single member, named by the `name` option.
    */
-  readonly members?: readonly RestoredMember[];
+  readonly members?: readonly RestoredMember[] | undefined;
   /**
    * Id of the new cluster. Must be the same on all members and differ from the old id. Default: random (single-member
    * clusters only).
    */
-  readonly clusterId?: number;
+  readonly clusterId?: number | undefined;
   /**
    * Amount to add to the snapshot's revision. Must be the same on all members. Default 0.
    *
@@ -48,10 +48,10 @@ export interface RestoreOptions {
    * old cluster's last revision. A client that resumes from a revision of the old cluster then gets an error instead of
    * wrong data.
    */
-  readonly bumpRevision?: number;
-  readonly segmentBytes?: number;
+  readonly bumpRevision?: number | undefined;
+  readonly segmentBytes?: number | undefined;
   /** Whether to require the trailing SHA-256 checksum that backups have. Default false. */
-  readonly requireDigest?: boolean;
+  readonly requireDigest?: boolean | undefined;
 }
 
 /** Validates the snapshot argument, and returns an iterable that validates each chunk as it is read. */
@@ -133,9 +133,23 @@ export function planRestore(given: RestoreOptions): CheckedRestore {
   return { source, dir, name, clusterId, memberId, members: recorded, bumpRevision, segmentBytes, requireDigest };
 }
 
-function recordOf({ id: given = randomId(), clientAddress = '', ...rest }: RestoredMember): RecordedMember {
+function recordOf({
+  id: given = randomId(),
+  clientAddress = '',
+  peerUrls,
+  clientUrls,
+  ...rest
+}: RestoredMember): RecordedMember {
   // Leave `instance` empty. That field is the id of the member's data directory, which does not exist yet.
-  return { ...rest, id: given, clientAddress, instance: '', promoteWhenCaughtUp: false };
+  return {
+    ...rest,
+    ...(peerUrls && { peerUrls }),
+    ...(clientUrls && { clientUrls }),
+    id: given,
+    clientAddress,
+    instance: '',
+    promoteWhenCaughtUp: false,
+  };
 }
 
 function requireAddress(name: string, peerAddress: string): void {

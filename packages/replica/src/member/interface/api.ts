@@ -33,17 +33,17 @@ export interface CallOptions {
    * Aborting makes the call reject with `cancelled`. A write already in flight is not stopped, so its outcome is
    * `unknown`.
    */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface ReadOptions extends CallOptions {
   /** Default `linearizable`. */
-  readonly consistency?: Consistency;
+  readonly consistency?: Consistency | undefined;
 }
 
 export interface GetOptions extends ReadOptions {
   /** Revision to read at; default: the latest. */
-  readonly revision?: number;
+  readonly revision?: number | undefined;
 }
 
 /** One key with its value, as of the revision that was read. */
@@ -70,8 +70,8 @@ export interface RangeOptions extends GetOptions {
   /** Selects all keys that begin with these bytes. Cannot be combined with `from` or `to`. */
   readonly prefix?: Bytes;
   /** Largest number of keys in the response; default: no limit. */
-  readonly limit?: number;
-  readonly keysOnly?: boolean;
+  readonly limit?: number | undefined;
+  readonly keysOnly?: boolean | undefined;
 }
 
 type Field = 'prefix' | 'from' | 'to';
@@ -115,7 +115,7 @@ export interface Limits {
 }
 
 export interface WriteOptions extends CallOptions {
-  readonly limits?: Limits;
+  readonly limits?: Limits | undefined;
 }
 
 export interface PutResult {
@@ -173,9 +173,9 @@ export interface AddByUrls {
    * Whether the member stays a learner until promote(). Default: false, with which it joins as a learner too, but
    * becomes a voter by itself once it has caught up.
    */
-  readonly isLearner?: boolean;
+  readonly isLearner?: boolean | undefined;
   /** Applies etcd's safety checks, like `RemoveOptions.isStrict`. Default false. */
-  readonly isStrict?: boolean;
+  readonly isStrict?: boolean | undefined;
 }
 
 export interface RemoveOptions {
@@ -185,11 +185,11 @@ export interface RemoveOptions {
    * - `unhealthy` if the voter to remove is live, and no quorum of the remaining voters has been connected for five
    *   seconds.
    */
-  readonly isStrict?: boolean;
+  readonly isStrict?: boolean | undefined;
   /**
    * Lets the member rejoin by itself (QUORATE_REJOIN). By default, the member's data directory must be emptied first.
    */
-  readonly mayRejoin?: boolean;
+  readonly mayRejoin?: boolean | undefined;
 }
 
 export interface JoinRequest {
@@ -297,7 +297,7 @@ export interface Cluster {
   /** Adds a learner that becomes a voter once it has caught up. Idempotent, and can be called on any member. */
   join(request: JoinRequest): Promise<JoinResult>;
   /** Adds a learner. If `promoteWhenCaughtUp` is set, the learner is promoted to voter automatically. */
-  add(request: JoinRequest & { readonly promoteWhenCaughtUp?: boolean }): Promise<JoinResult>;
+  add(request: JoinRequest & { readonly promoteWhenCaughtUp?: boolean | undefined }): Promise<JoinResult>;
   /**
    * Adds a member by its peer URLs. Can fail with `member-exists` (another member has one of the URLs),
    * `too-many-learners`, `not-enough-started`, `unhealthy` or `invalid-argument`.
@@ -309,7 +309,7 @@ export interface Cluster {
    * Promotes a learner to voter. Promoting a voter has no effect, but fails with `not-a-learner` if `learnerOnly` is
    * set.
    */
-  promote(id: number, options?: { readonly learnerOnly?: boolean }): Promise<void>;
+  promote(id: number, options?: { readonly learnerOnly?: boolean | undefined }): Promise<void>;
   remove(id: number, options?: RemoveOptions): Promise<void>;
   /**
    * Hands leadership to `target`, by default to the voter with the longest log. Resolves once another member is the
@@ -496,7 +496,7 @@ export interface Member {
    * If the disk hangs, close() waits for the remainder of the timeout, but at least 2 s. Then close() resolves anyway,
    * and the directory stays locked until the disk responds or the process ends.
    */
-  close(options?: { readonly timeoutMs?: number }): Promise<void>;
+  close(options?: { readonly timeoutMs?: number | undefined }): Promise<void>;
 }
 
 /**

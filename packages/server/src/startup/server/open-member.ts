@@ -29,10 +29,10 @@ type GivenOption =
   | 'onFault'
   | 'signal';
 
+type GivenOptions = { readonly [Name in GivenOption]: Exclude<OpenOptions[Name], undefined> };
+
 /** The member's options, plus whether it may create a new cluster. */
-export interface OpenMemberOptions
-  extends Omit<OpenOptions, 'join' | GivenOption>,
-    Required<Pick<OpenOptions, GivenOption>> {
+export interface OpenMemberOptions extends Omit<OpenOptions, 'join' | GivenOption>, GivenOptions {
   /** Both addresses are empty if the member runs alone, and must open no peer port. */
   readonly peer: PeerOptions & { readonly advertise: string };
   /**
@@ -82,7 +82,7 @@ export function mayBootstrapAlone(config: Config): boolean {
 
 export async function openMember(
   config: Config,
-  modules: ServerModules & Required<Pick<OpenMemberOptions, 'onFault' | 'trace'>>,
+  modules: ServerModules & Pick<GivenOptions, 'onFault'> & { readonly trace: NonNullable<OpenOptions['trace']> },
   boundAddress: Address,
   api: HttpApi,
   etcdOptions: EtcdOptions | undefined,
@@ -115,7 +115,7 @@ export async function openMember(
     return announceAndJoin(request, plan, api, checkRescued());
   };
 
-  const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
+  const options = { ...memberOptions(config), ...etcdOptions?.member } as GivenOptions;
   const callbacks: HostCallbacks = { clientCertificate: () => tls.clients?.expiry, isStopping: () => api.isStopping };
   const member = await modules.openMember({
     ...options,
