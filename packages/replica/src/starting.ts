@@ -1,4 +1,4 @@
-/** Starting a member, for this repository's own packages: its options, its data directory, and restores. */
+/** Starting a member, for this repository's own packages: its options, its data directory, restores and backup files. */
 
 export { declareRoot } from './embedded/declared-auth.js';
 export { checks, invalidArgument } from './member/arguments/kinds.js';
@@ -6,6 +6,7 @@ export { restoredToken, type StaticIds } from './member/arguments/member-ids.js'
 export { machineMemory } from './member/arguments/memory-quota.js';
 export { type HostCallbacks, type MemberSettings, memberSettings, openOptions } from './member/arguments/options.js';
 export { backupReader } from './member/backup/backup-reader.js';
+export { writeSnapshotFile } from './member/backup/snapshot-file.js';
 export { unusableDirectoryError } from './member/interface/data-directory.js';
 export { open } from './member/member.js';
 export { findRescuedFile } from './member/rescued-files.js';

@@ -79,7 +79,11 @@ export const PAGES: readonly Page[] = [
   {
     name: 'backup',
     entry: 'index',
-    sections: { 'Continuous backup': ['BackupOptions', 'BackupStatus'], Restoring: ['restore', 'inspectSnapshot'] },
+    sections: {
+      'Continuous backup': ['BackupOptions', 'BackupStatus'],
+      'Backup files': ['MemberStore.saveSnapshot'],
+      Restoring: ['restore', 'inspectSnapshot'],
+    },
   },
   {
     name: 'connect',

@@ -27,7 +27,7 @@ const EXAMPLES: Readonly<Record<string, readonly [page: string, ...anchors: stri
   'recipes/schedule-operations.mjs': ['recipes', 'storescheduled'],
   'recipes/rate-limits.mjs': ['recipes', 'storeratelimit'],
   'recipes/caches.mjs': ['recipes', 'storecache'],
-  'embedding/backup.mjs': ['backup', 'restore'],
+  'embedding/backup.mjs': ['backup', 'memberstoresavesnapshot', 'restore'],
   'adapters/express.mjs': ['adapters', 'sessionstore', 'ratelimitstore'],
   'adapters/caches.mjs': ['adapters', 'keyvstore', 'storagedriver'],
   'adapters/web-page.mjs': ['adapters', 'expresspage'],

@@ -6,15 +6,13 @@
  */
 
 import type { Stats } from 'node:fs';
-import { open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { open, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { messageOf } from '@quorate/api/common';
-import { openEtcdBackup } from '@quorate/backup/etcd';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
-import { datasyncHandle, syncHandle } from '@quorate/io/node';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
+import { writeSnapshotFile } from '@quorate/replica/starting';
 import { CliFailure, EXIT } from '../common/io.js';
-import { writeWithPeriodicSync } from './syncing-writer.js';
 
 /**
  * Bytes per file read. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small
@@ -78,9 +76,8 @@ function isSystemError(error: unknown): error is NodeJS.ErrnoException {
 type BackupCheck = (summary: SnapshotSummary) => void;
 
 /**
- * Saves a backup stream, which ends with its own SHA-256 checksum. The file has a temporary name until it is complete,
- * verified and durable, and is deleted on failure. If the destination is a device or a pipe, the stream is written to
- * it directly.
+ * Saves a backup stream, which ends with its own SHA-256 checksum. If the destination is a device or a pipe, the stream
+ * is written to it directly.
  */
 export async function saveStream(
   pieces: AsyncIterable<Uint8Array>,
@@ -92,79 +89,18 @@ export async function saveStream(
     return writeToDevice(pieces, given, options.check);
   }
   requireReplaceable(given, present, options.overwrite);
+  await requireDirectory(path.dirname(given));
 
-  // Resolve symlinks, so that the backup replaces the linked file and not the link itself.
-  const file = present === undefined ? given : await realpath(given);
-  const folder = path.dirname(file);
-  await requireDirectory(folder);
-
-  const temporary = path.join(folder, `.${path.basename(file)}.${process.pid}.part`);
-  try {
-    const summary = await withFileErrors(file, writeAndInspect(pieces, temporary));
-    requireDigest(file, summary);
+  const check = (summary: SnapshotSummary): void => {
+    requireDigest(given, summary);
     options.check(summary);
-    await withFileErrors(file, rename(temporary, file));
-    await syncDirectory(folder);
-    return summary;
-  } finally {
-    await rm(temporary, { force: true });
-  }
-}
-
-async function writeAndInspect(pieces: AsyncIterable<Uint8Array>, file: string): Promise<SnapshotSummary> {
-  // Let only the owner read the backup file, because it contains all of the store's data.
-  const handle = await open(file, 'wx', 0o600);
-  const written = writeWithPeriodicSync(pieces, {
-    writeFile: (bytes) => handle.writeFile(bytes),
-    datasync: () => datasyncHandle(handle),
-    sync: () => syncHandle(handle),
-  });
-
-  try {
-    const next = await written.next();
-    const first = next.done === true ? new Uint8Array(0) : next.value;
-    if (!isBolt(first)) return await inspectStream(first, written);
-    // An etcd database cannot be parsed as a stream, so write the whole file before checking it.
-    while ((await written.next()).done !== true);
-  } finally {
-    await written.return();
-    await handle.close();
-  }
-  return await inspectEtcdFile(file);
-}
-
-/** Rethrows a failure of the connection or the disk as it is. inspectSnapshot() would report a damaged backup. */
-async function inspectStream(first: Uint8Array, rest: AsyncIterable<Uint8Array>): Promise<SnapshotSummary> {
-  let failure: unknown;
-  async function* whole(): AsyncGenerator<Uint8Array> {
-    try {
-      yield first;
-      yield* rest;
-    } catch (error) {
-      failure = error;
-      throw error;
-    }
-  }
-
-  try {
-    return await inspectSnapshot(whole());
-  } catch (error) {
-    throw failure ?? error;
-  }
+  };
+  return await withFileErrors(given, writeSnapshotFile(pieces, given, check));
 }
 
 function requireDigest(name: string, { hasDigest }: SnapshotSummary): void {
   if (hasDigest) return;
   throw new CliFailure(EXIT.failed, `${name}: the backup is incomplete: the trailing SHA-256 checksum is missing`);
-}
-
-async function inspectEtcdFile(file: string): Promise<SnapshotSummary> {
-  const backup = await openEtcdBackup(file);
-  try {
-    return await inspectSnapshot(backup.pieces());
-  } finally {
-    await backup.close();
-  }
 }
 
 async function writeToDevice(
@@ -225,17 +161,5 @@ function requireReplaceable(file: string, present: Stats | undefined, overwrite:
   }
   if (present !== undefined && !overwrite) {
     throw new CliFailure(EXIT.failed, `${file} already exists; use --overwrite to replace it`);
-  }
-}
-
-/** Syncs the directory to make the file's directory entry durable. Some platforms neither support nor need this. */
-async function syncDirectory(folder: string): Promise<void> {
-  const handle = await open(folder, 'r');
-  try {
-    await syncHandle(handle);
-  } catch (error) {
-    if (!isSystemError(error) || !['EINVAL', 'EPERM', 'EISDIR', 'ENOTSUP'].includes(error.code ?? '')) throw error;
-  } finally {
-    await handle.close();
   }
 }

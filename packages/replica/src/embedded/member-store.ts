@@ -1,23 +1,31 @@
 /** Exposes an in-process member through the generic Store interface. */
 
+import { resolve } from 'node:path';
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
 import { addCallerStacks } from '@quorate/api/common';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options.js';
 import { closeOptions } from '../member/arguments/member.js';
 import { memberSettings } from '../member/arguments/options.js';
+import { saveSnapshot } from '../member/backup/save-snapshot.js';
 import type { BareMember, Cluster, Member, MemberDoor, MemberMetrics } from '../member/interface/api.js';
 import { abortable } from '../member/interface/cancellation.js';
 import { openError } from '../member/interface/member-errors.js';
 import { privilegedDoor, servedDoor } from '../member/privileged-door.js';
 import { openReopeningMember } from '../member/reopening/reopening-member.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
+import type { SnapshotSummary } from '../member/start/restore.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
 import { CallRetrier } from './call-retrier.js';
 import { checkRanges, declareAuth } from './declared-auth.js';
 import { MemberKv } from './kv.js';
 import { MemberAuth } from './member-auth.js';
+
+const filePath = checks.kind<string>(
+  'a file path',
+  (value) => typeof value === 'string' && /^[^\0]*[^\0/]$/.test(value),
+);
 
 /** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {
@@ -30,7 +38,7 @@ export class MemberStore extends Store implements Member {
   readonly cluster: Required<Cluster>;
   /** Users and roles. */
   readonly auth: MemberAuth;
-  /** The low-level interface, for backups and for servers that translate a protocol. */
+  /** The low-level interface, for servers that translate a protocol. */
   readonly door: MemberDoor;
   /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. */
   readonly stopped: Promise<Error | undefined>;
@@ -65,6 +73,18 @@ export class MemberStore extends Store implements Member {
     const door = servedDoor(this.door);
     if (door.configure === undefined) throw invalidArgument('configure() is not supported on a standalone store');
     door.configure(Object.fromEntries(given));
+  }
+
+  /**
+   * Saves a backup with every write acknowledged so far, as `quorate snapshot save` does. The file is verified, synced
+   * and readable only by its owner, and replaces an earlier file only when it is complete. Rejects with `disk` if the
+   * file cannot be written, and as a read does if the cluster has no quorum.
+   */
+  async saveSnapshot(file: string): Promise<SnapshotSummary> {
+    const path = resolve(filePath('file', file));
+    // A linearizable read proves that this member is up to date. One that is cut off would save old data.
+    await this.kv.range({ key: '\0', countOnly: true });
+    return await saveSnapshot(this.door, path);
   }
 
   /**

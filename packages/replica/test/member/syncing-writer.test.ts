@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { SYNC_BYTES_MAX, writeWithPeriodicSync } from '../../src/backup/syncing-writer.js';
+import { SYNC_BYTES_MAX, writeWithPeriodicSync } from '../../src/member/backup/syncing-writer.js';
 
 const MIB = Buffer.alloc(1024 * 1024);
 const mebibytes = (length: number): Buffer[] => Array.from({ length }, () => MIB);

@@ -1,0 +1,34 @@
+/** Saves the state of a member in this process as a backup file. */
+import { stat } from 'node:fs/promises';
+import { messageOf } from '@quorate/api/common';
+import { withDigestTrailer } from '@quorate/etcd-files/seal';
+import { nextIteration } from '@quorate/io/node';
+import { invalidArgument } from '../arguments/kinds.js';
+import { type MemberDoor, QuorateError, type StateSnapshot } from '../interface/api.js';
+import type { SnapshotSummary } from '../start/restore.js';
+import { writeSnapshotFile } from './snapshot-file.js';
+
+export async function saveSnapshot(door: MemberDoor, file: string): Promise<SnapshotSummary> {
+  // The backup replaces the file by a rename, which would also replace a device such as /dev/null.
+  const present = await stat(file).catch(() => undefined);
+  if (present?.isFile() === false) throw invalidArgument(`cannot save the snapshot: ${file} is not a regular file`);
+
+  const snapshot = door.snapshot();
+  try {
+    return await writeSnapshotFile(withDigestTrailer(piecesOf(snapshot)), file);
+  } catch (error) {
+    if (error instanceof QuorateError) throw error;
+    const message = `cannot save the snapshot as ${file}: ${messageOf(error)}`;
+    throw new QuorateError('disk', 'rejected', message, { cause: error });
+  } finally {
+    snapshot.release();
+  }
+}
+
+async function* piecesOf(snapshot: StateSnapshot): AsyncGenerator<Uint8Array> {
+  for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) {
+    yield piece;
+    // An empty piece causes no disk write, so a series of them would keep the member from serving.
+    if (piece.length === 0) await nextIteration();
+  }
+}

@@ -1,0 +1,111 @@
+/** Tests saveSnapshot() of an embedded store. */
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { freePorts } from '@quorate/testkit';
+import { type ClusterOptions, inspectSnapshot, type MemberStore, open, openStandalone } from '../../src/index.js';
+
+const MAY_MOUNT = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'none', '/mnt']).status === 0;
+
+interface Setting {
+  /** An empty directory for backups. */
+  readonly folder: string;
+  readonly file: string;
+  readonly start: (name: string, options?: Omit<ClusterOptions, 'dir'>) => Promise<MemberStore>;
+}
+
+function setUp(t: TestContext): Setting {
+  const root = mkdtempSync(path.join(tmpdir(), 'quorate-save-'));
+  const folder = path.join(root, 'backups');
+  mkdirSync(folder);
+  const stores: MemberStore[] = [];
+  t.after(async () => {
+    await Promise.all(stores.map((store) => store.close({ timeoutMs: 100 })));
+    rmSync(root, { recursive: true });
+  });
+
+  const start: Setting['start'] = async (name, options) => {
+    const store = await open({ dir: path.join(root, name), ...options });
+    stores.push(store);
+    return store;
+  };
+  return { folder, file: path.join(folder, 'saved.db'), start };
+}
+
+test('a snapshot replaces the earlier file with a complete backup that only its owner can read', async (t) => {
+  const { folder, file, start } = setUp(t);
+  for (const store of [await start('a'), openStandalone()]) {
+    writeFileSync(file, 'earlier');
+    for (const key of ['a', 'b', 'c']) await store.kv.put(key, randomBytes(500_000));
+
+    const summary = await store.saveSnapshot(file);
+    await store.close();
+
+    assert.deepEqual([summary.keys, summary.hasDigest], [3, true]);
+    assert.deepEqual(await inspectSnapshot(readFileSync(file)), summary);
+    if (process.platform !== 'win32') assert.equal(statSync(file).mode & 0o777, 0o600);
+    assert.deepEqual(readdirSync(folder), ['saved.db']);
+  }
+});
+
+test('simultaneous saves to one file all succeed', async (t) => {
+  const { folder, file, start } = setUp(t);
+  const store = await start('a');
+  await store.kv.put('a', randomBytes(1_000_000));
+
+  await Promise.all([1, 2, 3].map(() => store.saveSnapshot(file)));
+  assert.equal((await inspectSnapshot(readFileSync(file))).keys, 1);
+  assert.deepEqual(readdirSync(folder), ['saved.db']);
+});
+
+test('a path that cannot hold the backup is refused', async (t) => {
+  const { folder, file, start } = setUp(t);
+  const store = await start('a');
+
+  for (const wrong of ['', `${file}/`, undefined, 7]) {
+    await assert.rejects(store.saveSnapshot(wrong as string), { code: 'invalid-argument', message: /a file path/ });
+  }
+  await assert.rejects(store.saveSnapshot(folder), { code: 'invalid-argument', message: /not a regular file/ });
+  await assert.rejects(store.saveSnapshot(path.join(folder, 'missing', 'a.db')), { code: 'disk', message: /ENOENT/ });
+  assert.deepEqual(readdirSync(folder), []);
+});
+
+test('a member without a quorum, or a closed store, leaves the earlier file as it was', async (t) => {
+  const { file, start } = setUp(t);
+  const cluster = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const stores = await Promise.all(
+    cluster.map((listen, at) => start(`member-${at}`, { cluster, peer: { listen }, requestTimeoutMs: 1_000 })),
+  );
+  await Promise.all(stores.map((store) => store.ready()));
+  await stores[0]?.close();
+  writeFileSync(file, 'earlier');
+
+  for (const store of stores) await assert.rejects(store.saveSnapshot(file), { name: /^(Quorate|Store)Error$/ });
+  assert.equal(readFileSync(file, 'utf8'), 'earlier');
+});
+
+test('a full disk leaves the earlier file as it was', { skip: !MAY_MOUNT && 'needs a mount namespace' }, (t) => {
+  const { folder } = setUp(t);
+  const program = `
+    import { randomBytes } from 'node:crypto';
+    import { readdirSync, readFileSync } from 'node:fs';
+    import { open } from '${new URL('../../src/index.js', import.meta.url).href}';
+    const store = await open({ dir: 'data' });
+    await store.saveSnapshot('backups/saved.db');
+    const earlier = readFileSync('backups/saved.db');
+    for (const key of 'abcd') await store.kv.put(key, randomBytes(500_000));
+
+    const error = await store.saveSnapshot('backups/saved.db').catch((thrown) => thrown);
+    console.log(error.code, error.cause?.code, readdirSync('backups').join(), earlier.equals(readFileSync('backups/saved.db')));
+    console.log((await store.saveSnapshot('elsewhere.db')).keys);
+    await store.close();`;
+  const script = 'mount -t tmpfs -o size=1m none backups && exec "$0" --input-type=module -e "$1"';
+
+  const options = { cwd: path.dirname(folder), encoding: 'utf8' } as const;
+  const output = execFileSync('unshare', ['-rm', 'sh', '-c', script, process.execPath, program], options);
+  assert.equal(output, 'disk ENOSPC saved.db true\n4\n');
+});
