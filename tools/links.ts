@@ -41,7 +41,7 @@ export function checkLinks(
 }
 
 /** Returns a page's anchors: those that GitHub generates for headings, and explicit ones. */
-function anchorsOf(text: string): ReadonlySet<string> {
+export function anchorsOf(text: string): ReadonlySet<string> {
   const headings = [...text.replaceAll(/^```.*?^```/gms, '').matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
     anchorOf(heading),
   );

@@ -40,6 +40,7 @@ try {
   writeFileSync(path.join(folder, 'package.json'), `${JSON.stringify(published, undefined, 2)}\n`);
   for (const file of ['LICENSE', 'README.md']) copyFileSync(path.join(ROOT, file), path.join(folder, file));
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
+  cpSync(path.join(ROOT, 'docs'), path.join(folder, 'docs'), { recursive: true });
   const archives = path.join(OUTPUT, 'archives');
   const archive = path.join(archives, `quorate-${String(manifest['version'])}.tgz`);
   mkdirSync(archives, { recursive: true });

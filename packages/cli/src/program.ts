@@ -39,6 +39,10 @@ const EXIT_CODES = `
 Exit codes: 0 success; 1 the operation failed; 2 invalid arguments or configuration; 3 not found;
 4 no leader, or no endpoint could be reached: nothing was changed; 5 outcome unknown: a change may or may not have been made.`;
 
+const MANUAL = `
+The manual comes with the package. A page such as docs/README.md is in node_modules/quorate/,
+in "$(npm root -g)/quorate/" after a global install, and in /opt/quorate/ in the container image.`;
+
 /** Printed if no command is given. */
 const INTRODUCTION = `Quorate ${QUORATE_VERSION}: a strongly consistent, replicated key-value store compatible with etcd clients.
 
@@ -91,6 +95,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
     .exitOverride()
     .configureOutput({ writeOut: (text) => io.out(text), writeErr: (text) => io.err(text) })
     .addHelpText('after', EXIT_CODES)
+    .addHelpText('after', MANUAL)
     .addHelpText(
       'after',
       '\nExamples:\n  quorate serve --name a --data-dir ./a --listen localhost:8888\n  quorate put colour blue\n  quorate get colour\n  quorate status',

@@ -51,6 +51,7 @@ for (const { version, oldestNode, builds } of NPMS) {
       assert.match(await shell(project, 'node_modules/.bin/quorate --version'), /^\d+\.\d+\.\d+\n$/);
       cpSync(path.join(ROOT, 'examples', 'hello.mjs'), at(project, 'hello.mjs'));
       assert.equal(await shell(project, 'node hello.mjs'), 'hello\n');
+      assert.ok(existsSync(at(project, 'node_modules', 'quorate', 'docs', 'operating', 'emergencies', 'README.md')));
     }
 
     /** Returns the path of a new repository with the archive's files. */
