@@ -3,11 +3,10 @@ import { CONSISTENCY } from './keys.js';
 import {
   arrayOf,
   BOOLEAN,
-  errorResponse,
   INTEGER,
   json,
   jsonBody,
-  jsonOrText,
+  jsonErrors,
   mapOf,
   NUMBER,
   object,
@@ -16,13 +15,15 @@ import {
   parameter,
   ref,
   STRING,
+  textErrors,
+  textOrJson,
 } from './schemas.js';
 
 const MEMBER = parameter('path', 'member', STRING, "The member's name or id.");
 const MEMBERS = arrayOf(ref('Member'));
 const LOAD: Parts = { requests: NUMBER, bytes: NUMBER, milliseconds: NUMBER };
 const CHECK_RESULT: Part = { ...STRING, description: 'One of equal, different and not-checked.' };
-const ERROR = errorResponse('An error. After 504, the change may have been applied.');
+const ERRORS = jsonErrors('An error. After 504, the change may have been applied.');
 
 export const CLUSTER_SCHEMAS: Parts = {
   Member: object({
@@ -100,7 +101,7 @@ export const CLUSTER_SCHEMAS: Parts = {
 };
 
 function responsesWith(result: Part): Parts {
-  return { 200: json('The result.', result), default: ERROR };
+  return { 200: json('The result.', result), ...ERRORS };
 }
 
 export const CLUSTER_OPERATIONS: Parts = {
@@ -177,6 +178,9 @@ export const CLUSTER_OPERATIONS: Parts = {
     summary: 'Add a member that votes once it has caught up',
     parameters: [parameter('header', 'Quorate-Join-Token', STRING, "The cluster's join token.")],
     requestBody: jsonBody(object({ follower_id: STRING, follower_addr: STRING }, { client_addr: STRING })),
-    responses: { 200: jsonOrText('JSON only with Accept: application/json.', ref('JoinResult')), default: ERROR },
+    responses: {
+      200: textOrJson('JSON only with Accept: application/json.', ref('JoinResult')),
+      ...textErrors('An error.'),
+    },
   },
 };

@@ -2,7 +2,6 @@
 import {
   arrayOf,
   BOOLEAN,
-  errorResponse,
   json,
   object,
   type Part,
@@ -10,16 +9,17 @@ import {
   parameter,
   STRING,
   text,
+  textErrors,
 } from './schemas.js';
 
-const ERROR = errorResponse('An error. A failed check has the status 503, and gives its reason.');
+const ERRORS = textErrors('An error. A failed check has the status 503, and gives its reason.');
 const CHECK = parameter('path', 'check', STRING, 'The name of a check, such as serializable_read.');
 const EXCLUDE = parameter('query', 'exclude', arrayOf(STRING), 'The checks or alarms to ignore.');
 const VERBOSE = parameter('query', 'verbose', STRING, 'Lists the checks, whatever its value is.');
 const PASSED = text('The check has passed.');
 
 function operation(operationId: string, summary: string, response: Part, parameters?: readonly Part[]): Part {
-  return { operationId, summary, parameters, responses: { 200: response, default: ERROR } };
+  return { operationId, summary, parameters, responses: { 200: response, ...ERRORS } };
 }
 
 export const HEALTH_OPERATIONS: Parts = {

@@ -2,7 +2,6 @@
 import {
   arrayOf,
   BOOLEAN,
-  errorResponse,
   INTEGER,
   json,
   jsonBody,
@@ -14,6 +13,7 @@ import {
   ref,
   STRING,
   text,
+  textErrors,
 } from './schemas.js';
 
 export const CONSISTENCY: Part = parameter(
@@ -31,7 +31,7 @@ const PARAMETERS = [
 const CREATED = text('The key was created.');
 const MISSING = text('The key does not exist.');
 const UNMET = text('A condition is false.');
-const ERROR = errorResponse('An error. After 503, nothing was written. After 504, a write may have been applied.');
+const ERRORS = textErrors('An error. After 503, nothing was written. After 504, a write may have been applied.');
 
 export const KEY_SCHEMAS: Parts = {
   ValueByKey: mapOf(STRING),
@@ -47,7 +47,7 @@ export const KEY_OPERATIONS: Parts = {
     operationId: 'createKey',
     summary: 'Create a key',
     requestBody: jsonBody(object({ key: STRING }, { value: STRING })),
-    responses: { 201: CREATED, 409: text('The key exists.'), default: ERROR },
+    responses: { 201: CREATED, 409: text('The key exists.'), ...ERRORS },
   },
   'GET /key/{key}': {
     operationId: 'getKey',
@@ -61,7 +61,7 @@ export const KEY_OPERATIONS: Parts = {
       304: { description: 'The key has a tag of If-None-Match.' },
       404: MISSING,
       412: UNMET,
-      default: ERROR,
+      ...ERRORS,
     },
   },
   'PUT /key/{key}': {
@@ -69,12 +69,12 @@ export const KEY_OPERATIONS: Parts = {
     summary: 'Create or update a key',
     parameters: PARAMETERS,
     requestBody: jsonBody(object({ value: STRING })),
-    responses: { 200: text('The key was updated.'), 201: CREATED, 412: UNMET, default: ERROR },
+    responses: { 200: text('The key was updated.'), 201: CREATED, 412: UNMET, ...ERRORS },
   },
   'DELETE /key/{key}': {
     operationId: 'deleteKey',
     summary: 'Delete a key',
     parameters: PARAMETERS,
-    responses: { 200: text('The key was deleted.'), 404: MISSING, 412: UNMET, default: ERROR },
+    responses: { 200: text('The key was deleted.'), 404: MISSING, 412: UNMET, ...ERRORS },
   },
 };

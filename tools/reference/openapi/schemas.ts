@@ -41,9 +41,28 @@ export function jsonOrText(description: string, schema: Part): Part {
   return { description, content: { 'application/json': { schema }, 'text/plain': { schema: STRING } } };
 }
 
-/** Any route may report an error in either form, because the checks of logins and limits precede the route. */
-export function errorResponse(description: string): Part {
-  return jsonOrText(description, ref('HttpError'));
+/** A generated client parses a response by the first media type of its status, and can read any response as text. */
+export function textOrJson(description: string, schema: Part): Part {
+  return { description, content: { 'text/plain': { schema: STRING }, 'application/json': { schema } } };
+}
+
+/** The errors of a route that reports its own as text. The checks of logins precede the route, and respond in JSON. */
+export function textErrors(description: string): Parts {
+  return {
+    401: json('The login is missing or wrong.', ref('HttpError')),
+    403: jsonOrText('The caller lacks the permission.', ref('HttpError')),
+    default: textOrJson(description, ref('HttpError')),
+  };
+}
+
+/** The errors of a route that reports its own in JSON. The checks of limits precede the route, and respond with text. */
+export function jsonErrors(description: string): Parts {
+  return {
+    413: text('The request is too large.'),
+    429: textOrJson('The caller has sent too many requests.', ref('HttpError')),
+    503: textOrJson('The member cannot serve the request now. Nothing was changed.', ref('HttpError')),
+    default: jsonOrText(description, ref('HttpError')),
+  };
 }
 
 export const HTTP_ERROR: Part = object({ error: STRING, message: STRING }, { earliestMs: INTEGER });

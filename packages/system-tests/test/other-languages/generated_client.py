@@ -20,3 +20,8 @@ print(b64decode(etcd_range.sync(client=client, body=RangeRequest(key=key)).kvs[0
 
 print(len(get_key.sync("app/colour", client=client, history=True).changes))
 print(get_status.sync(client=client).name)
+
+refused = put_key.sync_detailed("app/colour", client=client, body=PutKeyBody(value="x" * 201))
+print(int(refused.status_code), refused.parsed.strip())
+stranger = AuthenticatedClient(url, token="wrong", prefix="")
+print(get_key.sync("app/colour", client=stranger).error)

@@ -151,7 +151,7 @@ describe('the OpenAPI description', { skip: skipWithout('python3') }, () => {
     await python(env, '-m', 'openapi_python_client', 'generate', '--path', FILE, '--fail-on-warning', ...output);
     assert.equal(
       await python(env, path.join(SOURCES, 'generated_client.py'), url, AUTHORIZATION),
-      'blue\nred\n2\nnode1\n',
+      'blue\nred\n2\nnode1\n400 value size exceeded\npermission-denied\n',
     );
   });
 });

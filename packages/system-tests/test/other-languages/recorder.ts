@@ -64,6 +64,11 @@ export class Recorder {
     if (status === 304) return undefined;
 
     const type = response.headers.get('content-type')?.split(';')[0] ?? '';
+    const [first] = Object.keys(described.content ?? {});
+    assert.ok(
+      first === type || first === 'text/plain',
+      `a generated client would read ${request} ${status} as ${first}`,
+    );
     const values = texts.map((text): unknown => (type === 'application/json' ? JSON.parse(text) : text));
     for (const value of values) this.#record(`${request} ${status}`, described, type, value);
     if (response.ok && body) this.#record(request, operation.requestBody, 'application/json', body);
