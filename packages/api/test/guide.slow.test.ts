@@ -3,11 +3,13 @@
  *
  * A program states each line of its output in a comment that begins with `=>`. A page shows a program as a link to its
  * file, followed by a code block. With `REWRITE=1`, this test copies the files into those blocks.
+ *
+ * `EXAMPLES_PROJECT` names a directory in which npm has installed the package. The programs then run there.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import path from 'node:path';
 import { after, test } from 'node:test';
@@ -76,6 +78,17 @@ const RUNNER = `
   }
   if (store) await store.close();`;
 
+const PACKAGES = [
+  '@opentelemetry',
+  'express',
+  'express-rate-limit',
+  'express-session',
+  'keyv',
+  'prom-client',
+  'unstorage',
+  'zod',
+];
+
 const folders: string[] = [];
 after(() => {
   for (const folder of folders) rmSync(folder, { recursive: true, force: true });
@@ -83,16 +96,8 @@ after(() => {
 
 /** Writes the program into a directory of its own, and returns the directory. */
 function installed(program: string): string {
-  const folder = userFolder([
-    '@opentelemetry',
-    'express',
-    'express-rate-limit',
-    'express-session',
-    'keyv',
-    'prom-client',
-    'unstorage',
-    'zod',
-  ]);
+  const project = process.env['EXAMPLES_PROJECT'];
+  const folder = project === undefined ? userFolder(PACKAGES) : mkdtempSync(path.join(project, 'example-'));
   folders.push(folder);
   writeFileSync(path.join(folder, 'program.mjs'), program);
   return folder;

@@ -130,3 +130,11 @@ export async function installApplication(t: TestContext, name: string): Promise<
   }
   return { folder, node: (args, env) => run(process.execPath, args, folder, env) };
 }
+
+/** Returns a new project without dependencies or a lockfile, which is removed when the test ends. */
+export function emptyProject(t: TestContext): string {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-project-'));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n');
+  return folder;
+}
