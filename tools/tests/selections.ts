@@ -26,6 +26,7 @@ export const NODE_INTERNALS = [
   'test/users/',
   // These tests cover the loading of modules, and the streams and compression of files.
   'package/first-day.',
+  'package/with-npm.',
   'cli/test/program',
   'serve/dev',
   'backup/backups.',
