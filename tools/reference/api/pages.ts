@@ -220,7 +220,9 @@ class Pages {
 
   #row({ name, isOptional, signatures }: Member): readonly string[] {
     const text = signatures.map((one) => simplify(oneLine(one.text))).join('; ');
-    const type = code(isOptional ? text.replace(/ \| undefined$/, '') : text);
+    const type = code(
+      isOptional ? text.replace(/^\((\(.*=>.*)\) \| undefined$/, '$1').replace(/ \| undefined$/, '') : text,
+    );
     const links = this.#linksOf(signatures);
     // A type that mentions one other type is itself the link.
     const linked =

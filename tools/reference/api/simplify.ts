@@ -13,6 +13,8 @@ const CHECKS: readonly (readonly [check: RegExp, meaning: string])[] = [
 /** Turns `<Given extends Selecting<Given, RangeOptions>>(options?: Given)` into `(options?: RangeOptions)`. */
 export function simplify(text: string): string {
   let simple = text.replace(' & Putting<Given>', '').replaceAll(/\breadonly (?=[\w$]+\??:)/g, '');
+  // Every optional field takes undefined.
+  simple = simple.replaceAll(/(\?: [\w$]+) \| undefined(?=;| \})/g, '$1');
   for (const [check, meaning] of CHECKS) {
     const [found, parameter] = check.exec(simple) ?? [];
     if (found === undefined) continue;
