@@ -1,4 +1,4 @@
-/** Starting a member, for this repository's own packages: its options, its data directory, restores and backup files. */
+/** Starting a member, for this repository's own packages: its options, its data directory, backups and restores. */
 
 export { declareRoot } from './embedded/declared-auth.js';
 export { checks, invalidArgument } from './member/arguments/kinds.js';

@@ -55,7 +55,7 @@ export function textErrors(description: string): Parts {
   };
 }
 
-/** The errors of a route that reports its own in JSON. The checks of limits precede the route, and respond with text. */
+/** The errors of a route that reports its own in JSON. The limits precede the route, and respond with text. */
 export function jsonErrors(description: string): Parts {
   return {
     413: text('The request is too large.'),

@@ -1,4 +1,4 @@
-/** Uses the package under pnpm, which hides undeclared dependencies, and under Yarn, which replaces parts of node:fs. */
+/** Uses the package under pnpm, which hides undeclared dependencies, and under Yarn, which patches node:fs. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import path from 'node:path';
