@@ -1,7 +1,6 @@
 /** Tests the real disk adapter against other systems' behaviour, simulated by stubbing node:fs. */
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import fsPromises from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -186,26 +185,20 @@ describe('file disk on other platforms', () => {
     );
   });
 
-  test('the parents of new directories are synced', () =>
+  test('the parents of new directories are synced', (t) =>
     withFolder(async (root) => {
-      const synced: string[] = [];
-      const promises = fsPromises as { open: typeof fsPromises.open };
-      const original = promises.open;
-      promises.open = async (file, ...rest) => {
-        const handle = await original(file, ...rest);
-        const sync = handle.sync.bind(handle);
-        handle.sync = async () => {
-          await sync();
-          synced.push(String(file));
-        };
-        return handle;
-      };
+      const synced: number[] = [];
+      const { fsync } = fs;
+      const spy = t.mock.method(fs, 'fsync', (fd: number, done: fs.NoParamCallback) => {
+        synced.push(fs.fstatSync(fd).ino);
+        fsync(fd, done);
+      });
       syncBuiltinESMExports();
       try {
         await makeFolder(path.join(root, 'a', 'b'));
-        assert.deepEqual(synced, [root, path.join(root, 'a')]);
+        assert.deepEqual(synced, [fs.statSync(root).ino, fs.statSync(path.join(root, 'a')).ino]);
       } finally {
-        promises.open = original;
+        spy.mock.restore();
         syncBuiltinESMExports();
       }
     }));
