@@ -8,6 +8,7 @@
 import { type Operation, type OperationResult, op, type Store, when } from '@quorate/api';
 import { checks } from '@quorate/api/arguments';
 import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed-store.js';
+import { delayClose } from './waiting-calls.js';
 
 export interface RateLimitStoreOptions extends AdapterOptions {
   /** The beginning of the limiter's keys. Each limiter needs its own. Default: `rate-limit/`. */
@@ -55,19 +56,27 @@ export class RateLimitStore {
 
   async decrement(client: string): Promise<void> {
     const [hits] = this.#keysOf(client);
-    await this.#run(op.txn([when.exists(hits), when.value(hits, '!=', '0')], [op.increment(hits, -1)]));
+    await this.#change(op.txn([when.exists(hits), when.value(hits, '!=', '0')], [op.increment(hits, -1)]));
   }
 
   async resetKey(client: string): Promise<void> {
-    await this.#run(...this.#keysOf(client).map((key) => op.delete(key)));
+    await this.#change(...this.#keysOf(client).map((key) => op.delete(key)));
   }
 
   async resetAll(): Promise<void> {
-    await this.#run(...this.#keysOf('').map((prefix) => op.delete({ prefix })));
+    await this.#change(...this.#keysOf('').map((prefix) => op.delete({ prefix })));
   }
 
   #keysOf(client: string): readonly [string, string] {
     return [`${this.prefix}hits/${client}`, `${this.prefix}ends/${client}`];
+  }
+
+  /** Runs a write that the store's close() waits for, because the caller has no result to await. */
+  async #change(...operations: readonly Operation[]): Promise<void> {
+    const result = this.#run(...operations);
+    const ended = Promise.allSettled([result]).then(() => {});
+    delayClose(this.#keys.store, ended, () => ended);
+    await result;
   }
 
   /** Runs a transaction, and resolves with the value that each operation has read or computed. */

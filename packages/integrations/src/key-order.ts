@@ -17,6 +17,9 @@ export class KeyOrder {
   /** For each key with a write in flight: the end of that write, or the calls that wait for it. */
   readonly #pending = new Map<string, Promise<void> | WaitingCalls>();
   readonly #clears = new Map<string, Clears>();
+  /** Number of writes in flight that did not have to wait. WaitingCalls makes close() wait for the others. */
+  #directWrites = 0;
+  #onDirectWritesEnded: () => void = () => {};
 
   constructor(store: () => Promise<Store>) {
     this.#store = store;
@@ -27,9 +30,18 @@ export class KeyOrder {
     if (waiting !== undefined) return waiting.add(write);
 
     const result = write.send(false);
-    const forget = (): void => this.#forget(key, ended);
+    const forget = (): void => {
+      this.#forget(key, ended);
+      if (--this.#directWrites === 0) this.#onDirectWritesEnded();
+    };
     const ended = result.then(forget, forget);
     this.#pending.set(key, ended);
+
+    // Concurrent writes share one registration. A permanent one would keep every short-lived adapter in memory.
+    if (this.#directWrites++ === 0) {
+      const allEnded = new Promise<void>((resolve) => (this.#onDirectWritesEnded = resolve));
+      delayClose(this.#store(), allEnded, () => this.settled());
+    }
     return result;
   }
 

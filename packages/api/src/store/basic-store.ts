@@ -18,6 +18,11 @@ const DRAIN_TIMEOUT_MS = 30_000;
 const CLEANUP_TIMEOUT_MS = 2_000;
 /** Share of a given timeout after which locks are released although jobs still run. */
 const DRAINING_SHARE = 0.9;
+/**
+ * Microtasks for which close() lets a library pass its calls to an adapter. Keyv does so only after some awaits. A
+ * timer would never fire in a paused test store.
+ */
+const LIBRARY_MICROTASKS = 100;
 
 export interface CloseOptions {
   /**
@@ -40,7 +45,7 @@ export class BasicStore {
   readonly processName: string;
   /** The deadline in milliseconds of a call that has none of its own. A getter would fail in a Proxy. @internal */
   readonly defaultDeadlineMs: number;
-  /** Callbacks with which close() waits for the adapters' queued writes. A method would fail in a Proxy. @internal */
+  /** Callbacks with which close() waits for the adapters' writes. A method would fail in a Proxy. @internal */
   readonly flushes: Set<() => Promise<void>> = new Set();
   readonly #backend: Backend;
   readonly #writes: Writes;
@@ -162,13 +167,13 @@ export class BasicStore {
     const timeout = pause(this.clock, waitMs, done.signal);
     await Promise.race([all, timeout]);
 
-    // The queued writes come last, because a library such as Keyv passes a call to its adapter only after some awaits.
+    for (let turn = 0; turn < LIBRARY_MICROTASKS; turn += 1) await Promise.resolve();
     await Promise.race([this.flushWrites(), timeout]);
     done.abort();
     done.end();
   }
 
-  /** Waits for the writes that the adapters have queued so far. @internal */
+  /** Waits for the writes that have reached the adapters so far. @internal */
   protected async flushWrites(): Promise<void> {
     await Promise.allSettled(Array.from(this.flushes, (flush) => flush()));
   }
