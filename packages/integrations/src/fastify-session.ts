@@ -36,9 +36,11 @@ export class SessionStore {
   }
 
   async #replace(id: string, generation: string, session: StoredSession): Promise<void> {
-    const isWritten = await this.#sessions.update(id, (stored) =>
-      ((stored as WithMetadata)[METADATA]?.generation ?? id) === generation ? session : undefined,
-    );
+    const hasGeneration = (one: StoredSession): boolean =>
+      ((one as WithMetadata)[METADATA]?.generation ?? id) === generation;
+    // A save that starts a new generation is never merged, because the saves after it must fail.
+    const kept = hasGeneration(session) ? generation : undefined;
+    const isWritten = await this.#sessions.update(id, (stored) => (hasGeneration(stored) ? session : undefined), kept);
     if (!isWritten) throw Object.assign(new Error('the session was destroyed or regenerated'), { code: 'ENOENT' });
   }
 }

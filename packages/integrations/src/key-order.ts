@@ -3,7 +3,7 @@
  * one Redis connection, which keeps that order, while a store's retries do not.
  */
 import { type Bytes, bounded, type Store } from '@quorate/api';
-import { delayClose, type KeyRead, type KeyWrite, WaitingCalls } from './waiting-calls.js';
+import { delayClose, EXTENT, type KeyRead, type KeyWrite, WaitingCalls } from './waiting-calls.js';
 
 /** The running deletions of one prefix. */
 interface Clears {
@@ -16,6 +16,9 @@ export class KeyOrder {
   readonly #store: () => Promise<Store>;
   /** For each key with a write in flight: the end of that write, or the calls that wait for it. */
   readonly #pending = new Map<string, Promise<void> | WaitingCalls>();
+  /** The ends of those writes in #pending that change only the expiry. */
+  readonly #renewals = new WeakSet<Promise<void>>();
+  readonly #unsentReads = new Map<string, Promise<Bytes | undefined>>();
   readonly #clears = new Map<string, Clears>();
   /** Number of writes in flight that did not have to wait. WaitingCalls makes close() wait for the others. */
   #directWrites = 0;
@@ -36,6 +39,7 @@ export class KeyOrder {
     };
     const ended = result.then(forget, forget);
     this.#pending.set(key, ended);
+    if (write.extent === EXTENT.expiry) this.#renewals.add(ended);
 
     // Concurrent writes share one registration. A permanent one would keep every short-lived adapter in memory.
     if (this.#directWrites++ === 0) {
@@ -45,12 +49,17 @@ export class KeyOrder {
     return result;
   }
 
-  /** Reads after the key's pending writes, or returns undefined if there are none. Several calls may get one value. */
+  /**
+   * Reads after the key's pending writes, except those that change only the expiry. Returns undefined if no write is
+   * pending. Several calls may get one value.
+   */
   readAfterWrites(key: string, read: KeyRead): Promise<Bytes | undefined> | undefined {
-    if (this.#pending.has(key)) return this.#callsOf(key)?.add(undefined, read);
+    const pending = this.#pending.get(key);
+    if (pending !== undefined && !this.#onlyRenews(pending)) return this.#callsOf(key)?.add(undefined, read);
     // A read behind a clear is not pending, or the next clear would wait for both.
     const cleared = this.#clearsOf(key);
-    return cleared && new WaitingCalls(cleared, this.#store(), () => {}).add(undefined, read);
+    if (cleared !== undefined) return new WaitingCalls(cleared, this.#store(), () => {}).add(undefined, read);
+    return pending && this.#readTogether(key, read);
   }
 
   /** Resolves when all writes that were called so far have settled. */
@@ -93,9 +102,25 @@ export class KeyOrder {
   #callsOf(key: string): WaitingCalls | undefined {
     const earlier = this.#pending.get(key) ?? this.#clearsOf(key);
     if (earlier === undefined || earlier instanceof WaitingCalls) return earlier;
-    const calls: WaitingCalls = new WaitingCalls(earlier, this.#store(), () => this.#forget(key, calls));
+    const forget = (): void => this.#forget(key, calls);
+    const calls: WaitingCalls = new WaitingCalls(earlier, this.#store(), forget, this.#onlyRenews(earlier));
     this.#pending.set(key, calls);
     return calls;
+  }
+
+  /** Sends one request for the reads that are called together, as they are when a merged renewal ends. */
+  #readTogether(key: string, read: KeyRead): Promise<Bytes | undefined> {
+    const send = (): Promise<Bytes | undefined> => {
+      this.#unsentReads.delete(key);
+      return read();
+    };
+    const value = this.#unsentReads.get(key) ?? Promise.resolve().then(send);
+    this.#unsentReads.set(key, value);
+    return value;
+  }
+
+  #onlyRenews(pending: Promise<void> | WaitingCalls): boolean {
+    return pending instanceof WaitingCalls ? pending.onlyRenews : this.#renewals.has(pending);
   }
 
   /** Resolves when the running deletions that cover the key have ended. Returns undefined if there are none. */

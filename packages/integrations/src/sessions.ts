@@ -68,16 +68,17 @@ export class WebSessions<Session extends StoredSession> {
 
   /**
    * Replaces a session with the result of `change`, unless that is undefined, and resolves with whether it did. A
-   * session that another request has destroyed meanwhile stays destroyed.
+   * session that another request has destroyed meanwhile stays destroyed. Consecutive updates with one `generation`
+   * must have the same condition and keep it true, because only the last is sent.
    */
-  async update(id: string, change: Change<Session>): Promise<boolean> {
+  async update(id: string, change: Change<Session>, generation?: string): Promise<boolean> {
     const send = async (): Promise<boolean> => {
       for (;;) {
         const outcome = await this.keys.write((store) => this.#tryUpdate(store, id, change));
         if (outcome !== 'overtaken') return outcome === 'written';
       }
     };
-    return await this.keys.order.write(id, { extent: EXTENT.unknown, send });
+    return await this.keys.order.write(id, { extent: EXTENT.unknown, generation, send });
   }
 
   /**

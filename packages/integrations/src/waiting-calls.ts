@@ -11,6 +11,8 @@ export interface KeyWrite {
   readonly extent: number;
   /** The entry after a write of the extent `all`, or undefined if that is a deletion. */
   readonly value?: Bytes;
+  /** The session generation that the write requires and keeps. Consecutive writes of one generation are merged. */
+  readonly generation?: string | undefined;
   /** Resolves with the call's result. For the extent `all`, that is whether the entry existed, if a deletion asks. */
   readonly send: (hasDeletion: boolean) => Promise<boolean>;
 }
@@ -32,22 +34,33 @@ export class WaitingCalls {
   /** Resolves when no call is left. */
   readonly ended: Promise<void>;
   readonly #calls = new Set<Call>();
+  /** Number of calls that change more than the expiry. */
+  #changes = 0;
+  #awaitsChange: boolean;
 
   /** Sends the calls once `earlier` has resolved, and then calls `onEmpty`. */
-  constructor(earlier: Promise<void>, store: Promise<Store>, onEmpty: () => void) {
+  constructor(earlier: Promise<void>, store: Promise<Store>, onEmpty: () => void, isEarlierRenewal: boolean = false) {
+    this.#awaitsChange = !isEarlierRenewal;
     // The first caller may be a transaction's function, which must not be blamed for the writes of later callers.
     this.ended = runOutsideTransactionScope(() => this.#sendAll(earlier, onEmpty));
     store.then((opened) => this.#expireCalls(opened)).catch(() => {});
     delayClose(store, this.ended, () => this.#flush());
   }
 
+  /** Whether the unsettled writes change only the expiry. */
+  get onlyRenews(): boolean {
+    return !this.#awaitsChange && this.#changes === 0;
+  }
+
   /** Adds a write or a read. A call with neither only waits for the earlier writes. */
   add<Result>(write?: KeyWrite, read?: KeyRead): Promise<Result> {
+    if (isChange(write)) this.#changes += 1;
     return new Promise((resolve, reject) => this.#calls.add({ write, read, resolve, reject, ticks: 0 }));
   }
 
   async #sendAll(earlier: Promise<void>, onEmpty: () => void): Promise<void> {
     await earlier;
+    this.#awaitsChange = false;
     while (this.#calls.size > 0) {
       const calls = [...this.#calls];
       const firstWrite = calls.findIndex(({ write }) => write !== undefined);
@@ -69,9 +82,11 @@ export class WaitingCalls {
   /** Sends the latest write that replaces all before it. Settles those too, and the reads whose result they show. */
   async #sendWrite(calls: readonly Call[]): Promise<void> {
     let [last] = calls;
+    const generation = last?.write?.generation;
     for (const call of calls) {
-      if (call.write?.extent === EXTENT.unknown) break;
-      if (call.write !== undefined && call.write.extent >= (last?.write?.extent ?? 0)) last = call;
+      if (call.write === undefined) continue;
+      if (generation === undefined ? call.write.extent === EXTENT.unknown : call.write.generation !== generation) break;
+      if (call.write.extent >= (last?.write?.extent ?? 0)) last = call;
     }
     if (last?.write === undefined) return;
 
@@ -117,9 +132,13 @@ export class WaitingCalls {
   }
 
   #take(call: Call): Call {
-    this.#calls.delete(call);
+    if (this.#calls.delete(call) && isChange(call.write)) this.#changes -= 1;
     return call;
   }
+}
+
+function isChange(write: KeyWrite | undefined): boolean {
+  return write !== undefined && write.extent !== EXTENT.expiry;
 }
 
 /** Makes the store's close() wait for `flush`, until `ended` resolves. */

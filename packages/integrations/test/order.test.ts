@@ -225,3 +225,77 @@ test('close() waits for writes that reach the adapter while it releases a lock',
     assert.equal(await storageDriver(store.another()).getItem('a'), '2');
   }
 });
+
+test("a session's read waits for earlier changes, but not for renewals", async (t) => {
+  const store = testStore({ delayMs: 20 });
+  const sessions = new SessionStore(store);
+  const [get, set] = [promisify(sessions.get.bind(sessions)), promisify(sessions.set.bind(sessions))];
+  await set('a', sessionOf(1));
+
+  const compareAndSet = store.kv.compareAndSet.bind(store.kv);
+  let renewals = 0;
+  t.mock.method(store.kv, 'compareAndSet', async (...given: Parameters<typeof compareAndSet>) => {
+    await new Promise<void>((resolve) => void store.clock.after(90, resolve));
+    renewals += 1;
+    return await compareAndSet(...given);
+  });
+
+  for (const _ of [1, 2]) {
+    sessions.touch('a', sessionOf(0), assert.ifError);
+    const before = renewals;
+    assert.deepEqual([await get('a'), renewals], [sessionOf(1), before]);
+  }
+
+  void set('a', sessionOf(2));
+  sessions.touch('a', sessionOf(0), assert.ifError);
+  assert.deepEqual(await get('a'), sessionOf(2));
+});
+
+test('reads that are called together during a renewal share a request', async (t) => {
+  const store = testStore({ delayMs: 20 });
+  const sessions = new SessionStore(store);
+  await promisify(sessions.set.bind(sessions))('a', sessionOf(1));
+  const { mock } = t.mock.method(store.kv, 'get');
+
+  sessions.touch('a', sessionOf(0), assert.ifError);
+  await Promise.all(SEEDS.map(() => promisify(sessions.get.bind(sessions))('a')));
+
+  assert.equal(mock.callCount(), 2, "the renewal's read, and one for all callers");
+});
+
+test('reads see all earlier changes of a session among its renewals', async () => {
+  for (const seed of SEEDS) {
+    const store = testStore({ seed, delayMs: 20 });
+    const sessions = new SessionStore(store);
+    const reads: Promise<void>[] = [];
+    for (let cart = 1; cart <= 20; cart++) {
+      sessions.set('a', sessionOf(cart), assert.ifError);
+      for (const _ of [1, 2, 3]) {
+        if (store.random() < 0.7) sessions.touch('a', sessionOf(0), assert.ifError);
+        const read = promisify(sessions.get.bind(sessions))('a');
+        reads.push(read.then((found) => assert.ok(Number(Reflect.get(found ?? {}, 'cart')) >= cart, `seed ${seed}`)));
+        await store.clock.advance(store.random() * 40);
+      }
+    }
+    await Promise.all(reads);
+  }
+});
+
+const of = (generation: string, cart: number) => ({ ...sessionOf(cart), __fastifySessionMetadata: { generation } });
+
+test("Fastify's saves of one generation are merged, and those of an ended generation fail", async () => {
+  const store = testStore({ delayMs: 20 });
+  const sessions = new FastifyStore(store);
+  const save = (expected: string, session: SessionData): Promise<unknown> =>
+    new Promise((resolve) => sessions.compareAndSet('a', expected, session, (error) => resolve(error === null)));
+  await promisify(sessions.set.bind(sessions))('a', of('old', 0));
+
+  const merged = SEEDS.map((cart) => save('old', of('old', cart)));
+  const later = [save('old', of('new', 21)), save('old', of('old', 22)), save('new', of('new', 23))];
+  const stale = [save('old', of('old', 24)), save('old', of('old', 25))];
+
+  assert.ok((await Promise.all(merged)).every(Boolean));
+  assert.deepEqual(await Promise.all([...later, ...stale]), [true, false, true, false, false]);
+  const found = await store.kv.get('sessions/a');
+  assert.deepEqual([JSON.parse(String(found?.value)), found?.version], [of('new', 23), 5]);
+});
