@@ -22,6 +22,8 @@ export interface ClientHits {
 }
 
 const checkWindowMs = checks.ttlMs(1);
+/** For each store: the window in milliseconds of each prefix, or `warned` once a prefix has had two. */
+const WINDOWS = new WeakMap<Store, Map<string, number | 'warned'>>();
 
 /**
  * Counts the requests of express-rate-limit across processes: `rateLimit({ store: new RateLimitStore(store), ... })`.
@@ -30,6 +32,7 @@ export class RateLimitStore {
   readonly prefix: string;
   readonly #keys: PrefixedStore;
   #windowMs = 60_000;
+  #isWindowChecked = false;
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: RateLimitStoreOptions) {
     this.prefix = checks.optionsOf('RateLimitStore', options, ADAPTER_CHECKS).prefix ?? 'rate-limit/';
@@ -51,6 +54,10 @@ export class RateLimitStore {
     const ttlMs = this.#windowMs;
     const begin = op.txn([when.absent(hits)], [op.put(ends, String(Date.now() + ttlMs), { ttlMs })]);
     const [, count, end] = await this.#run(begin, op.increment(hits, 1, { ttlMs }), op.get(ends));
+
+    // The check cannot run in init(), which must not open a lazy store.
+    if (!this.#isWindowChecked) checkWindow(await this.#keys.store, this.prefix, ttlMs);
+    this.#isWindowChecked = true;
     return hitsOf(count, end);
   }
 
@@ -89,6 +96,19 @@ export class RateLimitStore {
     );
     return results.map(textIn);
   }
+}
+
+/** Warns if two limiters with different windows share a prefix. The shorter window then resets the other's count. */
+function checkWindow(store: Store, prefix: string, windowMs: number): void {
+  const windows = WINDOWS.get(store) ?? new Map<string, number | 'warned'>();
+  const otherMs = windows.get(prefix) ?? windowMs;
+  WINDOWS.set(store, windows.set(prefix, otherMs === windowMs ? windowMs : 'warned'));
+  if (otherMs === windowMs || otherMs === 'warned') return;
+
+  const problem = `limiters with windows of ${otherMs} ms and ${windowMs} ms share the prefix ${prefix}, so they share their counts and windows`;
+  process.emitWarning(`${problem}; give each its own: new RateLimitStore(store, { prefix })`, {
+    code: 'QUORATE_RATE_LIMIT',
+  });
 }
 
 function textIn(result: OperationResult): string | undefined {

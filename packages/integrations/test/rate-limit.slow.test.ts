@@ -38,3 +38,24 @@ test('later requests do not extend the rate limit window, and its keys expire wh
   assert.equal((await store.kv.range({ prefix: 'rate-limit/' })).count, 0);
   assert.equal((await limiter.increment('a')).totalHits, 1);
 });
+
+test("limiters cause one warning if they give one store's prefix two windows", async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  const [store, other] = [storeForUser(t, 'rate-limit/'), storeForUser(t, 'rate-limit/')];
+
+  await count(new RateLimitStore(store), 1_000);
+  await count(new RateLimitStore(store), 1_000);
+  await count(new RateLimitStore(store, { prefix: 'rate-limit/logins/' }), 2_000);
+  await count(new RateLimitStore(other), 2_000);
+  await new RateLimitStore(store).resetKey('a');
+  assert.equal(mock.callCount(), 0);
+
+  for (const windowMs of [2_000, 3_000]) await count(new RateLimitStore(() => store), windowMs);
+  assert.equal(mock.callCount(), 1);
+  assert.match(String(mock.calls[0]?.arguments[0]), /1000 ms and 2000 ms share the prefix rate-limit\//);
+});
+
+async function count(limiter: RateLimitStore, windowMs: number): Promise<void> {
+  limiter.init({ windowMs });
+  await limiter.increment('a');
+}
