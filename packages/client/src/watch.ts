@@ -114,11 +114,12 @@ export class WatchStreams {
   }
 
   async *batches(): AsyncGenerator<WatchBatch, void, undefined> {
-    const { signal, requireLeader = true, isChannel: isUrgent } = this.#settings;
+    const { signal, requireLeader = true, isChannel } = this.#settings;
     const cancellation = new Cancellation(this.#calls.closing, signal);
     const backoff = this.#calls.backoff();
     const onUnresponsive = (unresponsive: GrpcCall): void => void this.#failOverIfResumable(unresponsive);
-    const call = { signal, metadata: requireLeader ? { hasleader: 'true' } : {}, onUnresponsive, isUrgent };
+    const metadata = requireLeader ? { hasleader: 'true' } : {};
+    const call = { signal, metadata, onUnresponsive, isUrgent: isChannel, isSubscription: isChannel };
 
     while (!cancellation.isCanceled) {
       let stream: Stream | undefined;

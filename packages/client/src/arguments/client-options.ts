@@ -44,7 +44,8 @@ export interface ClientOptions<Secret = string> {
   readonly backoffMaxMs?: number | undefined;
   /**
    * Maximum number of concurrent calls and streams. Further calls wait, up to their deadline. They are rejected at once
-   * if streams, such as watches, take up the whole number. Default: 8,192.
+   * if streams, such as watches, take up the whole number. Subscriptions to channels are counted apart, up to the same
+   * number. Default: 8,192.
    */
   readonly callsMax?: number | undefined;
   /** Maximum response size in bytes. Default: 256 MiB, because a range read returns all its keys in one response. */

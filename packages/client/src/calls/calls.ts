@@ -59,6 +59,8 @@ interface StreamOptions extends CallOptions {
   readonly onUnresponsive?: OnUnresponsive | undefined;
   /** Whether the member is checked every second, even while the stream is quiet. */
   readonly isUrgent?: boolean | undefined;
+  /** Whether the stream belongs to a channel's subscription. */
+  readonly isSubscription?: boolean | undefined;
 }
 
 export class Calls {
@@ -90,6 +92,9 @@ export class Calls {
   #featureDetection: Promise<void> | undefined;
   /** Enforces `callsMax`. Login requests are exempt. */
   readonly #limiter: ConcurrencyLimiter;
+  /** Counts subscriptions apart, so that a program with one for each user cannot starve its locks and workers. */
+  readonly #subscriptions: ConcurrencyLimiter;
+  #hasWarnedOfStreams = false;
 
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
@@ -101,6 +106,8 @@ export class Calls {
     this.#endpoints = new Endpoints(origins, deps);
     this.router = origins.length > 1 ? new WriteRouter(origins, deps, (one) => this.#statusForRoute(one)) : undefined;
     this.#limiter = new ConcurrencyLimiter(settings.callsMax);
+    const advice = 'cover many channels with one subscription that has prefix: true';
+    this.#subscriptions = new ConcurrencyLimiter(settings.callsMax, `subscriptions (callsMax); ${advice}`);
     this.#hasSeveralEndpoints = origins.length > 1;
 
     const logins = auth && new Logins(auth, settings.callTimeoutMs, this.closing);
@@ -222,8 +229,9 @@ export class Calls {
     openingMs: number = options.deadlineMs ?? this.settings.callTimeoutMs,
   ): Promise<ClientStream<Request, Response>> {
     const metadata = metadataOf(options.metadata);
-    const call = this.#begin(openingMs, options.signal);
-    this.#limiter.beginStream();
+    const limiter = options.isSubscription === true ? this.#subscriptions : this.#limiter;
+    const call = this.#begin(openingMs, options.signal, limiter);
+    limiter.beginStream();
 
     try {
       for (;;) {
@@ -239,13 +247,13 @@ export class Calls {
             isUrgent: options.isUrgent,
             isLongLived: true,
           };
-          return this.#openStream(connection, method, request, call, this.#expectsVoter(options));
+          return this.#openStream(connection, method, request, call, this.#expectsVoter(options), limiter);
         } catch (error) {
           await this.#prepareRetry(call, options, error, this.#retryContextOf(options, true));
         }
       }
     } catch (error) {
-      this.#endStream(call);
+      this.#endStream(call, limiter);
       throw error;
     }
   }
@@ -268,7 +276,7 @@ export class Calls {
         token: this.#tokens.current,
         limits: call,
       };
-      return this.#openStream(connection, method, head, call, true);
+      return this.#openStream(connection, method, head, call, true, this.#limiter);
     } finally {
       connection.retire();
     }
@@ -316,18 +324,31 @@ export class Calls {
     await Promise.all([this.#pending.close(this.closing.reason), this.#endpoints.close(), this.router?.close()]);
   }
 
-  #begin(timeoutMs: number, signal: AbortSignal | undefined): PendingCall {
+  #begin(timeoutMs: number, signal: AbortSignal | undefined, limiter: ConcurrencyLimiter = this.#limiter): PendingCall {
     if (this.#isClosed) throw tracedError(unsentFailure(GRPC_CODES.CANCELED, 'the client is closed'), false);
-    if (this.#limiter.isFullOfStreams) throw tracedError(this.#limiter.refusal, false);
+    if (limiter.isFullOfStreams) {
+      if (limiter === this.#limiter) this.#warnOfStreams();
+      throw tracedError(limiter.refusal, false);
+    }
     if (timeoutMs <= 0) {
       throw tracedError(unsentFailure(GRPC_CODES.DEADLINE_EXCEEDED, 'the deadline has passed'), false);
     }
     return this.#pending.add(timeoutMs, signal);
   }
 
-  #endStream(call: PendingCall): void {
+  /** Locks and workers retry a refused call for ever, so the program would not see the error. */
+  #warnOfStreams(): void {
+    if (this.#hasWarnedOfStreams) return;
+    this.#hasWarnedOfStreams = true;
+    const problem = `watches and other streams take all ${this.settings.callsMax} calls of this client (callsMax)`;
+    const effect =
+      'so other calls fail, and locks and workers wait; watch a prefix instead of many keys, or raise callsMax';
+    process.emitWarning(`${problem}, ${effect}`, { code: 'QUORATE_CONNECT' });
+  }
+
+  #endStream(call: PendingCall, limiter: ConcurrencyLimiter): void {
     this.#pending.delete(call);
-    this.#limiter.endStream();
+    limiter.endStream();
   }
 
   #retryContextOf(
@@ -526,6 +547,7 @@ export class Calls {
     head: GrpcRequest,
     call: PendingCall,
     expectsVoter: boolean,
+    limiter: ConcurrencyLimiter,
   ): ClientStream<Request, Response> {
     return new ClientStream(connection, head, {
       request: method.request,
@@ -533,7 +555,7 @@ export class Calls {
       isRead: isRead(method, {}),
       expectsVoter,
       onClose: (failure) => {
-        this.#endStream(call);
+        this.#endStream(call, limiter);
         if (failure === undefined) return;
         this.#tokens.discardIfInvalid(refusalOf(failure));
         if (shouldTryOtherMember(failure, this.#retryContextOf(NO_OPTIONS, true))) {

@@ -16,13 +16,16 @@ interface Waiter {
 
 export class ConcurrencyLimiter {
   readonly #slotsMax: number;
+  readonly #counted: string;
   #calls = 0;
   #streams = 0;
   #first: Waiter | undefined;
   #last: Waiter | undefined;
 
-  constructor(slotsMax: number) {
+  /** `counted` ends the message of a refusal. */
+  constructor(slotsMax: number, counted: string = 'concurrent calls (callsMax)') {
     this.#slotsMax = slotsMax;
+    this.#counted = counted;
   }
 
   get isFullOfStreams(): boolean {
@@ -30,7 +33,7 @@ export class ConcurrencyLimiter {
   }
 
   get refusal(): CallFailure {
-    const message = `the client has reached its limit of ${this.#slotsMax} concurrent calls (callsMax)`;
+    const message = `the client has reached its limit of ${this.#slotsMax} ${this.#counted}`;
     return { grpcCode: GRPC_CODES.RESOURCE_EXHAUSTED, message, stage: 'unsent' };
   }
 
