@@ -99,8 +99,8 @@ export class WorkerLease {
     this.#replaceLease();
   }
 
-  /** Ends the lease. Call it once the worker's results are recorded. */
+  /** Revokes the lease, or in an outage waits until it expires. Call it once the worker's results are recorded. */
   async end(): Promise<void> {
-    await this.#latestLease?.revoke().catch(() => {});
+    await this.#latestLease?.revoke({ signal: this.#latestLease.signal }).catch(() => {});
   }
 }

@@ -3,6 +3,7 @@ import { pluralize } from '@quorate/common/plural';
 import { textOf } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
+import { withIdleTimeout } from '../../common/progress.js';
 import { type LinkedSignal, linkSignals, onAbort } from '../../common/signals.js';
 import { RUN_TRACING } from '../../common/tracing.js';
 import type { Condition, Operation } from '../../store/backend.js';
@@ -137,7 +138,7 @@ export class Runner {
     const take = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [op.get(key)], { signal });
     const result = await retryUntilAborted(store, signal, take, isRetryable);
     // The transaction may have been applied although its process was told to stop.
-    if (result === undefined && stopping.aborted) await this.#refundAttempt(begun);
+    if (result === undefined && stopping.aborted) await this.#refundAttempt(begun, lease);
 
     const revision = result?.succeeded === true ? result.revision : firstKeyValueOf(result?.results[0])?.createRevision;
     if (revision === undefined) return undefined;
@@ -146,10 +147,10 @@ export class Runner {
 
   async #attempt(locked: LockedRun): Promise<void> {
     const { store, keys, work, onError, stopping, interrupted } = this.#participant;
-    const { key, revision, begun } = locked;
+    const { key, revision, begun, lease } = locked;
     const { signal } = locked.controller;
     // An aborted signal fires no further event, so a function that started now could wait for ever.
-    if (stopping.aborted || signal.aborted) return await this.#refundAttempt(begun);
+    if (stopping.aborted || signal.aborted) return await this.#refundAttempt(begun, lease);
 
     const startedMs = store.clock.nowMs();
     let recorded: Promise<boolean> | undefined;
@@ -183,7 +184,7 @@ export class Runner {
     // Refund the attempt as soon as the run is interrupted, because the process may exit before the function ends.
     let refund: Promise<void> | undefined;
     const unsubscribe = onAbort(interrupted, () => {
-      refund = this.#refundAttempt(begun);
+      refund = this.#refundAttempt(begun, lease);
     });
 
     let failure: { readonly error: unknown } | undefined;
@@ -204,12 +205,18 @@ export class Runner {
 
   /**
    * Excludes the attempt from the `attempts` limit, so that a rolling deployment cannot use up the attempts of a long
-   * run.
+   * run. The write needs the lock, so it gives up when the lock's lease ends.
    */
-  async #refundAttempt(begun: BegunRun): Promise<void> {
+  async #refundAttempt(begun: BegunRun, { signal }: Lease): Promise<void> {
     const { store, keys } = this.#participant;
     const put = op.put(keys.begun, JSON.stringify({ ...begun, counted: begun.counted - 1 }));
-    await commit(store, [when.exists(begun.key), when.exists(keys.begun)], [put]).catch(() => {});
+    await commit(
+      store,
+      [when.exists(begun.key), when.exists(keys.begun)],
+      [put],
+      [],
+      withIdleTimeout({ signal }),
+    ).catch(() => {});
   }
 
   /**
@@ -247,7 +254,8 @@ export class Runner {
   ): Promise<boolean> {
     const { store, keys } = this.#participant;
     // The failure branch finds the record of an earlier try whose response was lost.
-    const write = (): ReturnType<typeof commit> => commit(store, conditions, writes, [op.get(keys.runs)]);
+    const write = (): ReturnType<typeof commit> =>
+      commit(store, conditions, writes, [op.get(keys.runs)], withIdleTimeout({ signal }));
     const done = await retryUntilAborted(store, signal, write, isRetryable);
     const stored = firstKeyValueOf(done?.results[0]);
     return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
