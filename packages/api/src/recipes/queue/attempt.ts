@@ -4,6 +4,7 @@
  * queue.
  */
 
+import { describeValue } from '../../arguments/values.js';
 import { backoffMs } from '../../common/backoff.js';
 import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
@@ -22,7 +23,7 @@ import {
 import { type Claim, type Claims, type DoneJob, withCrashes } from './claims.js';
 import { CompletionWrites } from './completion.js';
 import { isJobError, JobError } from './job-error.js';
-import { CRASHED_MESSAGE, jobIn, type StoredJob } from './keys.js';
+import { CRASHED_MESSAGE, jobIn, type QueueKeys, type StoredJob } from './keys.js';
 import type { Job, JobHandler, QueueSettings, WorkOptions } from './options.js';
 import { recordOf } from './results.js';
 
@@ -205,7 +206,7 @@ export class Attempt<Type> {
     // The handler's writes get a transaction of their own, so that their refusal or their size affects no other job.
     return claims
       .finishWith(done, effects)
-      .catch((error: unknown) => this.#recordFailure(withoutRetryIfInvalid(error, effects)));
+      .catch((error: unknown) => this.#recordFailure(withoutRetryIfInvalid(error, effects, queue.keys, claim.id)));
   }
 
   /** Records a failure, or returns the job to the queue if the attempt does not count. */
@@ -295,8 +296,13 @@ function isAbort(error: unknown, signal: AbortSignal, depth = 0): boolean {
  * An invalid completion fails the job for good: a retry would repeat the handler's work, and the store would refuse it
  * again.
  */
-function withoutRetryIfInvalid(error: unknown, { repeatedKey }: CompletionWrites): unknown {
+function withoutRetryIfInvalid(error: unknown, completion: CompletionWrites, keys: QueueKeys, id: string): unknown {
   if (!(error instanceof StoreError) || error.kind !== 'invalid') return error;
-  const fault = repeatedKey === undefined ? 'is invalid' : `writes the key ${repeatedKey} twice`;
+
+  const { repeatedKey } = completion;
+  let fault = repeatedKey === undefined ? 'is invalid' : `writes the key ${repeatedKey} twice`;
+  if (completion.puts(keys.of('jobs', id))) {
+    fault = `adds a job with its own id ${describeValue(id)}; give the next job another id, or none`;
+  }
   return new JobError(`the job's completion ${fault}`, { retry: false, cause: error });
 }

@@ -37,7 +37,12 @@ export class CompletionWrites implements Completion {
   }
 
   get mayNeedSpace(): boolean {
-    return this.operations.some(hasPut);
+    return this.operations.some((operation) => hasPut(operation));
+  }
+
+  /** Whether an operation puts this key, also in a nested transaction. */
+  puts(key: string): boolean {
+    return this.operations.some((operation) => hasPut(operation, key));
   }
 
   /** A key that two operations write, which the store refuses without naming the key. */
@@ -59,6 +64,8 @@ export class CompletionWrites implements Completion {
   }
 }
 
-function hasPut({ requestPut, requestTxn }: Operation): boolean {
-  return requestPut !== undefined || [...(requestTxn?.success ?? []), ...(requestTxn?.failure ?? [])].some(hasPut);
+/** Whether the operation puts `key`, or any key if that is undefined. */
+function hasPut({ requestPut, requestTxn }: Operation, key?: string): boolean {
+  if (requestPut !== undefined) return key === undefined || key === (requestPut.key && textOf(requestPut.key));
+  return [...(requestTxn?.success ?? []), ...(requestTxn?.failure ?? [])].some((nested) => hasPut(nested, key));
 }

@@ -108,6 +108,15 @@ test('a job fails immediately if its completion transaction writes the same key 
   assert.deepEqual(errors, [true, true]);
 });
 
+test('the error of a completion that adds a job under its own id names the id and the remedy', async () => {
+  await using store = testStore();
+  const queue = store.queue('q', { rememberMs: 0 });
+  await queue.add(1, { id: 'account-7' });
+  void queue.work(async ({ id }, { completion }) => completion.do(await queue.prepare(2, { id })), { onFailure() {} });
+  await store.clock.advance(1_000);
+  assert.match((await queue.failed())[0]?.error ?? '', /its own id 'account-7'; give the next job another id/);
+});
+
 test('a transaction that adds a job creates no duplicate when retried with the same `once` id', async () => {
   await using store = testStore();
   const queue = store.queue('q');
