@@ -51,3 +51,16 @@ for (const expected of ['timeout', 'lock-lost', 'stopped', 'RangeError', 'AbortE
     assert.equal(typeof reason?.code === 'string' ? reason.code : reason?.name, expected);
   });
 }
+
+test("a queue accepts BullMQ's whole range of priorities, also negated", async () => {
+  await using store = testStore();
+  const queue = store.queue<number>('q');
+  const priorities = [-2_097_152, -10, 0, 1_000_001, 2_097_152];
+  await queue.addMany(priorities.map((priority) => ({ value: priority, priority })));
+  await assert.rejects(queue.add(0, { priority: -2_097_153 }), { kind: 'invalid' });
+
+  const started: number[] = [];
+  void queue.work(({ value }) => void started.push(value));
+  await store.clock.advance(1_000);
+  assert.deepEqual(started, priorities.toReversed());
+});

@@ -39,7 +39,7 @@ test('the queue view shows job counts, the oldest ready job, and the jobs in exe
   await queue.add(0, { id: 'a delayed', delayMs: 3_600_000 });
   const ids = idsTo(60).toReversed();
   for (const id of ids) await queue.add({ id }, { id });
-  await page.call('job/add', { queue: 'q', json: '"first"', id: 'urgent', priority: 5 });
+  await page.call('job/add', { queue: 'q', json: '"first"', id: 'urgent', priority: 2_097_152 });
   const listed = await page.call('queues');
   const oldest = { waitedMs: listed.rows[0].oldest.waitedMs, isExact: true };
   const row = {

@@ -70,7 +70,7 @@ export interface JobSettings {
   readonly id?: string | undefined;
   /** Delay in milliseconds before the job may start. On etcd, the delay is rounded up to whole seconds. */
   readonly delayMs?: number | undefined;
-  /** An integer from -1,000,000 to 1,000,000. Jobs with a higher priority start first. Default: 0. */
+  /** An integer from -2,097,152 to 2,097,152. Jobs with a higher priority start first. Default: 0. */
   readonly priority?: number | undefined;
   /**
    * The jobs of one group run one at a time, in the order in which they were added. At most 256 characters. Default: no
@@ -93,7 +93,7 @@ export interface NewJob<Type> extends JobSettings {
 export const JOB_CHECKS: OptionChecks<JobSettings> = {
   id: checks.name,
   delayMs: checks.ttlMs(0),
-  priority: checks.integer(-1_000_000, 1_000_000),
+  priority: checks.integer(-2_097_152, 2_097_152),
   group: checks.kind(`a well-formed Unicode string of 1 to ${GROUP_LENGTH_MAX} characters`, isGroup),
   attempts: QUEUE_CHECKS.attempts,
   timeoutMs: QUEUE_CHECKS.timeoutMs,

@@ -374,6 +374,6 @@ test('an idle worker stops promptly while the store is unavailable', async (t) =
 test('errors for invalid options list the allowed values', async () => {
   const store = testStore();
   assert.throws(() => store.queue('q', { retryAfterMaxMs: 5 }), /expected at least retryAfterMs, which is 10000/);
-  await assert.rejects(store.queue('q').add(1, { priority: 0.5 }), /expected an integer from -1000000 to 1000000/);
+  await assert.rejects(store.queue('q').add(1, { priority: 0.5 }), /expected an integer from -2097152 to 2097152/);
   assert.throws(() => store.queue('q').jobs({ state: 'over' as never }), /waiting/);
 });

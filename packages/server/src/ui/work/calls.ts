@@ -65,7 +65,7 @@ export const WORK_CALLS: PageCallTable<WorkCalls> = {
       id: checks.optional(name),
       group: checks.optional(checks.text),
       delayMs: checks.optional(checks.ttlMs(0)),
-      priority: checks.optional(checks.integer(-1_000_000, 1_000_000)),
+      priority: checks.optional(checks.integer(-2_097_152, 2_097_152)),
     },
     addJob,
   ),

@@ -145,7 +145,7 @@ export function AddJob(props: {
           <input type="number" min={0} placeholder="0" {...bound('delay')} />
         </Field>
         <Field label="Priority" hint="Higher starts first.">
-          <input type="number" min={-1_000_000} max={1_000_000} placeholder="0" {...bound('priority')} />
+          <input type="number" min={-2_097_152} max={2_097_152} placeholder="0" {...bound('priority')} />
         </Field>
       </div>
     </Dialog>
