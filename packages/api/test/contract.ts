@@ -173,7 +173,8 @@ export function testContract(kind: StoreKind): void {
           .do(...puts.slice(0, count))
           .commit();
       assert.equal((await commit(128)).results.length, 128);
-      if (kind.hasServer) await assert.rejects(commit(200), { kind: 'invalid', message: /too many operations/ });
+      const message = /too many operations.*1,024.*QUORATE_TXN_OPERATIONS_MAX.*128.*--max-txn-ops/;
+      if (kind.hasServer) await assert.rejects(commit(200), { kind: 'invalid', message });
       else assert.equal((await commit(200)).results.length, 200);
     });
 

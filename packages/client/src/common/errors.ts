@@ -16,6 +16,10 @@ export interface ClientErrorDetails extends ErrorOptions {
   readonly refusal?: string | undefined;
 }
 
+/** The server cannot name its limit, because etcd's clients recognize the error by its exact text. */
+const OPERATION_LIMITS =
+  'by default, a server allows 1,024: see QUORATE_TXN_OPERATIONS_MAX; etcd and quorate-etcd allow 128: see --max-txn-ops';
+
 /** The error thrown when a call, stream, lease or watch fails. */
 export class ClientError extends StoreError {
   /** gRPC's status code, from the server or from this client. */
@@ -35,7 +39,7 @@ export class ClientError extends StoreError {
     super(
       CODES_BY_REFUSAL[refusal] ?? CODES_BY_GRPC_NAME[GRPC_NAMES.get(grpcCode) ?? 'UNKNOWN'],
       outcome,
-      message,
+      refusal === 'TooManyOps' ? `${message} (${OPERATION_LIMITS})` : message,
       cause,
     );
 
