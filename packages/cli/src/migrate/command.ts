@@ -230,8 +230,9 @@ function terminalProgress(display: ProgressLine): (progress: MigrationProgress) 
 
     changesSoFar = changes;
     const done = changes - changesBefore;
-    if (phase === 'follow')
+    if (phase === 'follow') {
       display.rename(`following, lag ${pluralize(Math.max(0, sourceRevision - revision), 'revision')}`);
+    }
     display.set(done, phase === 'copy' ? done + keysLeft : undefined);
   };
 }

@@ -1,0 +1,69 @@
+/**
+ * Tracks the other Socket.IO servers by their heartbeats. A server is one peer for all its namespaces. In release
+ * 0.12.0, each namespace of a server is a peer of its own.
+ *
+ * A clock cannot tell a dead peer from an unreachable store. So a silent peer is dropped only after several of this
+ * server's own heartbeats have passed through the store, without a message from the peer between them.
+ */
+import { MessageType } from 'socket.io-adapter';
+import { MAIN, type Message } from './messages.js';
+
+export const HEARTBEAT_MS = 5_000;
+const SILENT_MS = HEARTBEAT_MS + 500;
+const MISSES_MAX = 5;
+
+interface Peer {
+  /** The only namespace of a peer of 0.12.0. */
+  readonly namespace: string | undefined;
+  readonly heardAtMs: number;
+  /** Number of this server's heartbeats that have returned since the peer became silent. */
+  misses: number;
+}
+
+export class Peers {
+  readonly #peers = new Map<string, Peer>();
+  readonly #onGone: (id: string) => void;
+
+  constructor(onGone: (id: string) => void) {
+    this.#onGone = onGone;
+  }
+
+  idsIn(name: string): readonly string[] {
+    return [...this.#peers].filter(([, { namespace = name }]) => namespace === name).map(([id]) => id);
+  }
+
+  /** Whether any peer runs 0.12.0, and so needs heartbeats in each namespace. */
+  get hasOlder(): boolean {
+    return [...this.#peers.values()].some(({ namespace }) => namespace !== undefined);
+  }
+
+  get hasSilent(): boolean {
+    return [...this.#peers.values()].some(isSilent);
+  }
+
+  /** Only a heartbeat adds a peer, because a closed server or namespace may still broadcast that its users have left. */
+  heard({ type, nsp, uid, server }: Message): void {
+    const id = server ?? uid;
+    const isHeartbeat = type === MessageType.HEARTBEAT || type === MessageType.INITIAL_HEARTBEAT;
+    const concernsPeer = server === undefined || nsp === MAIN;
+
+    if (type === MessageType.ADAPTER_CLOSE && concernsPeer) this.#drop(id);
+    else if ((isHeartbeat && concernsPeer) || this.#peers.has(id)) {
+      const namespace = server === undefined ? nsp : undefined;
+      this.#peers.set(id, { namespace, heardAtMs: performance.now(), misses: 0 });
+    }
+  }
+
+  heardOwnHeartbeat(): void {
+    for (const [id, peer] of this.#peers) if (isSilent(peer) && ++peer.misses >= MISSES_MAX) this.#drop(id);
+  }
+
+  #drop(id: string): void {
+    this.#peers.delete(id);
+    this.#onGone(id);
+  }
+}
+
+function isSilent({ heardAtMs }: Peer): boolean {
+  return performance.now() - heardAtMs > SILENT_MS;
+}

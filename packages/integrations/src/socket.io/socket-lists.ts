@@ -1,0 +1,61 @@
+/** Carries the response to fetchSockets(). A large list travels compressed and in parts, because a write is limited. */
+import { deflateSync, inflateSync } from 'node:zlib';
+import { decode, encode, type MessageData } from './messages.js';
+
+/** Maximum size of one server's list as JSON. The limit keeps one call from replacing the store's whole history. */
+const LIST_MIB_MAX = 32;
+const LIST_BYTES_MAX = LIST_MIB_MAX * 2 ** 20;
+const PART_BYTES_MAX = 256 * 1024;
+
+export interface LocalSocket {
+  readonly id: string;
+  readonly handshake: object;
+  readonly rooms: ReadonlySet<string>;
+  readonly data: unknown;
+}
+
+export function detailsOf({ id, handshake, rooms, data }: LocalSocket): object {
+  // express-session adds its store to the handshake, and that store may have circular references.
+  return { id, handshake: { ...handshake, sessionStore: undefined }, rooms: [...rooms], data };
+}
+
+/** Returns the responses that carry a list, or one that says why the list cannot travel. */
+export function responsesOf(sockets: unknown[]): readonly MessageData[] {
+  let json: Buffer;
+  try {
+    json = Buffer.from(encode(sockets));
+  } catch (error) {
+    return [{ error: `cannot encode its sockets: ${String(error)}` }];
+  }
+
+  if (json.length <= PART_BYTES_MAX) return [{ sockets }];
+  if (json.length > LIST_BYTES_MAX) {
+    const size = `${sockets.length} matching sockets of ${Math.ceil(json.length / 2 ** 20)} MiB`;
+    return [{ error: `has ${size}, and the limit is ${LIST_MIB_MAX} MiB: select a room, or ask with serverSideEmit()` }];
+  }
+
+  const packed = deflateSync(json, { level: 1 });
+  const count = Math.ceil(packed.length / PART_BYTES_MAX);
+  return Array.from({ length: count }, (_, at) => ({
+    part: packed.subarray(at * PART_BYTES_MAX, (at + 1) * PART_BYTES_MAX),
+    hasMore: at < count - 1,
+  }));
+}
+
+/** Returns a function that adds the sockets of each server's responses to `all`. */
+export function collectInto(all: unknown[]): (data: MessageData, from: string) => void {
+  const partsByServer = new Map<string, Buffer[]>();
+
+  return ({ sockets = [], part, hasMore, error }, from) => {
+    if (error !== undefined) throw new Error(`fetchSockets() failed, because another server ${error}`);
+    for (const socket of sockets) all.push(socket);
+    if (part === undefined) return;
+
+    const parts = [...(partsByServer.get(from) ?? []), part];
+    partsByServer.set(from, parts);
+    if (hasMore === true) return;
+    // The checksum of the compressed list also reveals a part that a gap has swallowed.
+    const json = inflateSync(Buffer.concat(parts), { maxOutputLength: LIST_BYTES_MAX });
+    for (const socket of decode(json) as unknown[]) all.push(socket);
+  };
+}

@@ -1,0 +1,218 @@
+/** Tests the requests of `quorate/socket.io` while servers and namespaces come and go. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { describe, type TestContext, test } from 'node:test';
+import { Client, ClientStore } from '@quorate/client';
+import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { createAdapter } from '../../src/socket.io.js';
+import { storeForUser } from '../stores.js';
+import { createAdapter as createOlderAdapter } from './0.12.0/adapter.js';
+import { hears, idsOf, met, type Site, site, siteWith, twoSites } from './sites.js';
+
+const HEADERS = {
+  host: 'app.example.org',
+  origin: 'https://app.example.org',
+  'user-agent': 'Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36',
+  'accept-language': 'en-GB,en;q=0.9',
+  'accept-encoding': 'gzip, deflate, br, zstd',
+  'sec-websocket-extensions': 'permessage-deflate; client_max_window_bits',
+};
+
+/** Gives a namespace sockets without connections, of which a test could not open ten thousand. */
+function populate({ io }: Site, name: string, count: number, cookieBytes: number): void {
+  const namespace = io.of(name);
+  for (let made = 0; made < count; made += 1) {
+    const id = randomBytes(15).toString('base64url');
+    const handshake = { headers: { ...HEADERS, cookie: randomBytes(cookieBytes).toString('base64url') } };
+    namespace.sockets.set(id, { id, handshake, rooms: new Set([id]), data: { made }, _onclose() {} } as never);
+    void namespace.adapter.addAll(id, new Set([id]));
+  }
+}
+
+/** Collects the types of the messages that the servers write from now on. */
+async function writtenTo(store: ReturnType<typeof storeForUser>) {
+  const messages: { readonly type: number; readonly nsp: string }[] = [];
+  await store
+    .channel('socket.io/events')
+    .json<(typeof messages)[number]>()
+    .subscribe((message) => messages.push(message));
+  return messages;
+}
+
+async function olderAndNewer(t: TestContext) {
+  const store = storeForUser(t, 'socket.io/');
+  const older = await siteWith(t, { adapter: createOlderAdapter(store.another()) });
+  const early = await older.visit('/team-early');
+  const newer = await site(t, store.another());
+  await met(older, newer);
+  return { older, newer, early };
+}
+
+// Several of these tests wait for heartbeats, which take seconds.
+describe('the peers of a Socket.IO server', { concurrency: true }, () => {
+  test('a disconnect handler lists who remains, and its goodbye does not revive the namespace', async (t) => {
+    const { a, b } = await twoSites(t);
+    const remaining = new Promise((resolve) => {
+      b.teams.on('connection', (socket) =>
+        socket.on('disconnect', () => {
+          socket.nsp.emit('said', 'left');
+          resolve(socket.nsp.fetchSockets().then(idsOf));
+        }),
+      );
+    });
+    const [stays, leaves] = [await a.visit('/team-1'), await b.visit('/team-1')];
+
+    leaves.socket.close();
+    assert.deepEqual(await remaining, [stays.socket.id]);
+    await hears(stays, ['left']);
+    assert.deepEqual(idsOf(await a.io.of('/team-1').timeout(4_000).fetchSockets()), [stays.socket.id]);
+  });
+
+  test('a closed namespace reaches the clients of its successor at the same server', async (t) => {
+    const a = await site(t, storeForUser(t, 'socket.io/'));
+    const first = await a.visit('/team-1');
+    const closed = a.io.of('/team-1');
+    first.socket.close();
+    await waitUntil(() => !a.io._nsps.has('/team-1'));
+
+    const second = await a.visit('/team-1');
+    closed.emit('said', 'left');
+    await hears(second, ['left']);
+    assert.deepEqual(idsOf(await closed.fetchSockets()), [second.socket.id]);
+  });
+
+  test('the first call of a new server or a new namespace finds all sockets', async (t) => {
+    const store = storeForUser(t, 'socket.io/');
+    const a = await site(t, store.another());
+    const visitor = await a.visit('/team-1');
+    const b = await site(t, store.another());
+    assert.deepEqual(idsOf(await b.io.of('/team-1').fetchSockets()), [visitor.socket.id]);
+  });
+
+  test('the disconnect handlers of a closing server get their responses', async (t) => {
+    const { a, b } = await twoSites(t);
+    const lists: Promise<unknown>[] = [];
+    for (const socket of b.io.sockets.sockets.values()) {
+      socket.on('disconnect', () => lists.push(b.io.fetchSockets().then(idsOf)));
+    }
+    await b.io.close();
+    assert.deepEqual(await Promise.all(lists), [[a.socket.id]]);
+    await met(a);
+    assert.deepEqual(idsOf(await a.io.fetchSockets()), [a.socket.id]);
+  });
+
+  test('a closed server without peers lists nobody', async (t) => {
+    const a = await site(t, storeForUser(t, 'socket.io/'));
+    await a.io.close();
+    assert.deepEqual(await a.io.fetchSockets(), []);
+  });
+
+  test('two servers that share the result of createAdapter() are peers', async (t) => {
+    const adapter = createAdapter(storeForUser(t, 'socket.io/'));
+    const [a, b] = [await siteWith(t, { adapter }), await siteWith(t, { adapter })];
+    assert.deepEqual(idsOf(await a.io.fetchSockets()), idsOf([a.socket, b.socket]));
+  });
+
+  test('a local broadcast gets its acknowledgements without the other servers', async (t) => {
+    const { a } = await twoSites(t);
+    a.socket.on('ask', (reply) => reply('a'));
+    assert.deepEqual(await a.io.local.timeout(5_000).emitWithAck('ask'), ['a']);
+  });
+
+  test('fetchSockets() returns 10,000 sockets of browsers, and names its limit beyond 32 MiB', async (t) => {
+    const { a, b } = await twoSites(t);
+    populate(b, '/many', 10_000, 300);
+    const found = await a.io.of('/many').timeout(60_000).fetchSockets();
+    assert.deepEqual(idsOf(found), idsOf([...b.io.of('/many').sockets.values()]));
+    assert.deepEqual(found.at(-1)?.data, { made: 9_999 });
+
+    populate(b, '/huge', 100, 300_000);
+    await assert.rejects(a.io.of('/huge').timeout(60_000).fetchSockets(), /100 matching sockets of 39 MiB.*limit is 32 MiB/);
+  });
+
+  test('fetchSockets() names a socket of another server whose data cannot travel', async (t) => {
+    const { a, b } = await twoSites(t);
+    for (const socket of b.io.sockets.sockets.values()) socket.data = { id: 7n };
+    await assert.rejects(a.io.fetchSockets(), /another server cannot encode its sockets: .*BigInt/);
+  });
+
+  test('idle namespaces write nothing', async (t) => {
+    const { store, a, b } = await twoSites(t);
+    const messages = await writtenTo(store);
+    for (let team = 0; team < 500; team += 1) for (const { io } of [a, b]) io.of(`/team-${team}`);
+
+    await waitUntil(() => messages.length >= 4, 'two rounds of heartbeats');
+    assert.deepEqual(new Set(messages.map(({ type, nsp }) => `${type} ${nsp}`)), new Set(['2 /']));
+  });
+
+  test('an outage rejects fetchSockets(), and costs no peer however long it lasts', async (t) => {
+    const servers = await EtcdServers.start({ command: QUORATE_ETCD });
+    const stores = [0, 1, 2].map(() => new ClientStore(new Client({ endpoints: servers.endpoints })));
+    t.after(() => Promise.all(stores.map((store) => store.close())));
+    t.after(() => servers.stop());
+    const [a, b] = [await site(t, stores[0] as ClientStore), await site(t, stores[1] as ClientStore)];
+    const lone = await site(t, stores[2] as ClientStore, { prefix: 'lone/' });
+    await met(a, b);
+    await lone.io.fetchSockets();
+
+    await servers.kill(0);
+    // Together, these calls outlast the time after which a silent peer is dropped.
+    for (const timeoutMs of [11_000, 2_000]) {
+      await Promise.all([a, lone].map(({ io }) => assert.rejects(io.timeout(timeoutMs).fetchSockets())));
+    }
+    assert.equal(await a.io.sockets.adapter.serverCount(), 2);
+
+    servers.run(0);
+    const found = await waitUntil(() => a.io.fetchSockets());
+    assert.deepEqual(idsOf(found), idsOf([a.socket, b.socket]));
+  });
+
+  test('servers of 0.12.0 and of this release hear and list each other, also after the first heartbeats', async (t) => {
+    const { older, newer, early } = await olderAndNewer(t);
+    const visitors = [early, await newer.visit('/team-early'), await newer.visit('/team-late'), await older.visit('/team-late')];
+    for (const { socket } of visitors) socket.on('ask', (reply) => reply(socket.id));
+
+    const check = async (): Promise<void> => {
+      for (const [name, pair] of [['/team-early', visitors.slice(0, 2)], ['/team-late', visitors.slice(2)]] as const) {
+        for (const { io } of [older, newer]) {
+          const namespace = io.of(name);
+          await waitUntil(async () => (await namespace.adapter.serverCount()) === 2);
+          namespace.emit('said', name);
+          for (const visitor of pair) await hears(visitor, [name]);
+
+          const ids = idsOf(pair.map(({ socket }) => socket));
+          assert.deepEqual(idsOf(await namespace.fetchSockets()), ids);
+          assert.deepEqual((await namespace.timeout(10_000).emitWithAck('ask')).toSorted(), ids);
+        }
+      }
+    };
+    await check();
+
+    // The older server forgets a namespace's peer that it has not heard for 10 s.
+    const untilMs = performance.now() + 12_000;
+    await waitUntil(async () => {
+      const count = await older.io.of('/team-late').adapter.serverCount();
+      return count !== 2 || performance.now() > untilMs;
+    });
+    assert.equal(await older.io.of('/team-late').adapter.serverCount(), 2);
+    await check();
+  });
+
+  test('neither release waits for a namespace or a server of the other that has closed', async (t) => {
+    const { older, newer, early } = await olderAndNewer(t);
+    for (const [stays, leaves, name] of [[older, newer, '/team-1'], [newer, older, '/team-2']] as const) {
+      const [staying, leaving] = [await stays.visit(name), await leaves.visit(name)];
+      const closing = leaves.io.of(name);
+      await waitUntil(async () => (await stays.io.of(name).fetchSockets()).length === 2);
+      leaving.socket.close();
+      await waitUntil(() => !leaves.io._nsps.has(name));
+      if (leaves === newer) closing.emit('said', 'left');
+      assert.deepEqual(idsOf(await stays.io.of(name).timeout(4_000).fetchSockets()), [staying.socket.id]);
+    }
+
+    await newer.visit('/team-early');
+    await waitUntil(async () => (await older.io.of('/team-early').fetchSockets()).length === 2);
+    await newer.io.close();
+    assert.deepEqual(idsOf(await older.io.of('/team-early').fetchSockets()), [early.socket.id]);
+  });
+});
