@@ -68,7 +68,7 @@ export const ALONE = [
   'recipes/channel-volume.',
   'grpc/test/abuse.',
   'test/member/arguments.',
-  'integrations/test/socket.io.',
+  'integrations/test/socket.io/',
   // These files mock timers or Node.js functions, which would disturb members and clients that other test files have
   // started.
   'client/test/lease-terms.',

@@ -143,7 +143,7 @@ export const PAGES: readonly Page[] = [
       'express-rate-limit': ['express-rate-limit:RateLimitStore'],
       Keyv: ['keyv:KeyvStore'],
       unstorage: ['unstorage:storageDriver'],
-      'Socket.IO': ['socket.io:createAdapter'],
+      'Socket.IO': ['socket.io:createAdapter', 'socket.io:createEmitter'],
       'Web page': ['ui:expressPage', 'ui:fastifyPage'],
     },
   },

@@ -39,7 +39,12 @@ export class ChannelAdapter extends Adapter implements Namespace {
     super.broadcast(packet, opts);
   }
 
-  override broadcastWithAck(packet: unknown, opts: BroadcastOptions, onCount: (count: number) => void, onAck: Callback): void {
+  override broadcastWithAck(
+    packet: unknown,
+    opts: BroadcastOptions,
+    onCount: (count: number) => void,
+    onAck: Callback,
+  ): void {
     const servers = this.#server.peers.idsIn(this.name);
     if (opts.flags?.local === true) for (const _ of servers) onCount(0);
     else {
@@ -133,30 +138,32 @@ export class ChannelAdapter extends Adapter implements Namespace {
 
   receive({ type, server, data = {} }: Message): void {
     const { requestId, packet, rooms = [], close = false } = data;
-    const opts = { rooms: new Set(data.opts?.rooms), except: new Set(data.opts?.except), flags: data.opts?.flags ?? {} };
+    const opts = {
+      rooms: new Set(data.opts?.rooms),
+      except: new Set(data.opts?.except),
+      flags: data.opts?.flags ?? {},
+    };
 
-    switch (type) {
-      case MessageType.BROADCAST:
-        if (requestId === undefined) return super.broadcast(packet, opts);
-        return super.broadcastWithAck(
-          packet,
-          opts,
-          (clientCount) => this.#send(MessageType.BROADCAST_CLIENT_COUNT, { requestId, clientCount }),
-          (value: unknown) => this.#send(MessageType.BROADCAST_ACK, { requestId, packet: value }),
-        );
-      case MessageType.SOCKETS_JOIN:
-        return super.addSockets(opts, rooms);
-      case MessageType.SOCKETS_LEAVE:
-        return super.delSockets(opts, rooms);
-      case MessageType.DISCONNECT_SOCKETS:
-        return super.disconnectSockets(opts, close);
-      case MessageType.FETCH_SOCKETS:
-        // The relay has warned of a failure, and the other server's call times out.
-        return void this.#sendSockets(opts, requestId, server !== undefined).catch(() => {});
-      case MessageType.SERVER_SIDE_EMIT:
-        return this.#emitHere(packet as [string, ...unknown[]], requestId);
-      default:
+    if (type === MessageType.BROADCAST) {
+      if (requestId === undefined) super.broadcast(packet, opts);
+      else this.#broadcastAndRespond(packet, opts, requestId);
+    } else if (type === MessageType.SOCKETS_JOIN) super.addSockets(opts, rooms);
+    else if (type === MessageType.SOCKETS_LEAVE) super.delSockets(opts, rooms);
+    else if (type === MessageType.DISCONNECT_SOCKETS) super.disconnectSockets(opts, close);
+    else if (type === MessageType.SERVER_SIDE_EMIT) this.#emitHere(packet as [string, ...unknown[]], requestId);
+    else if (type === MessageType.FETCH_SOCKETS) {
+      // The relay warns of a failure, and the other server's call times out.
+      this.#sendSockets(opts, requestId, server !== undefined).catch(() => {});
     }
+  }
+
+  #broadcastAndRespond(packet: unknown, opts: BroadcastOptions, requestId: string): void {
+    super.broadcastWithAck(
+      packet,
+      opts,
+      (clientCount) => this.#send(MessageType.BROADCAST_CLIENT_COUNT, { requestId, clientCount }),
+      (value: unknown) => this.#send(MessageType.BROADCAST_ACK, { requestId, packet: value }),
+    );
   }
 
   /** Release 0.12.0 reads a list only in one piece. */

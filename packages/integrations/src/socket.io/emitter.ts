@@ -26,13 +26,11 @@ const checkValue = checks.kind<unknown>(
 
 /** Events of any name, with any arguments. */
 export type AnyEvents = Record<string, (...values: unknown[]) => void>;
-type ValuesOf<Listener> = NonNullable<Listener> extends (...values: infer Values) => unknown ? Values : never;
-type LastOf<Values> = Values extends readonly [...unknown[], infer Last] ? Last : unknown;
-type TakesCallback<Last> = unknown extends Last ? false : Last extends (...values: never) => unknown ? true : false;
-/** The names of the events that need no acknowledgement. */
-type EventName<Events> = {
-  [Name in keyof Events & string]: TakesCallback<LastOf<ValuesOf<Events[Name]>>> extends true ? never : Name;
-}[keyof Events & string];
+/** The arguments of an event. A callback's type is `never`, because an emitter gets no acknowledgements. */
+type ValuesOf<Listener> =
+  NonNullable<Listener> extends (...values: infer Values extends unknown[]) => unknown
+    ? { [At in keyof Values]: Exclude<Values[At], (...values: never) => unknown> }
+    : never;
 
 /** Sends events to the selected clients. `Events` is the type that Socket.IO calls `ServerToClientEvents`. */
 export interface SocketEmitter<Events = AnyEvents> {
@@ -45,9 +43,9 @@ export interface SocketEmitter<Events = AnyEvents> {
   /** Leaves out the clients in these rooms. */
   except(rooms: string | readonly string[]): SocketEmitter<Events>;
   /** Resolves when the broadcast is committed, and fails like `publish()` of a channel. */
-  emit<Name extends EventName<Events>>(event: Name, ...values: ValuesOf<Events[Name]>): Promise<void>;
+  emit<Name extends keyof Events & string>(event: Name, ...values: ValuesOf<Events[Name]>): Promise<void>;
   /** Returns an operation that broadcasts the event if its transaction or its job's completion commits. */
-  prepare<Name extends EventName<Events>>(event: Name, ...values: ValuesOf<Events[Name]>): Promise<Operation>;
+  prepare<Name extends keyof Events & string>(event: Name, ...values: ValuesOf<Events[Name]>): Promise<Operation>;
 }
 
 export function emitterOf<Events>(
@@ -56,7 +54,6 @@ export function emitterOf<Events>(
   rooms: string[] = [],
   except: string[] = [],
 ): SocketEmitter<Events> {
-  const listOf = (given: string | readonly string[]): string[] => [given].flat().map((room) => checkRoom('room', room));
   const to = (given: string | readonly string[]): SocketEmitter<Events> => {
     const all = [...rooms, ...listOf(given)];
     return emitterOf(source, nsp, all.length === 0 ? [EMPTY_ROOM] : all, except);
@@ -82,4 +79,8 @@ export function emitterOf<Events>(
       return await channelOf(await source.store, source.prefix).prepare(text);
     },
   };
+}
+
+function listOf(rooms: string | readonly string[]): string[] {
+  return [rooms].flat().map((room) => checkRoom('room', room));
 }

@@ -31,7 +31,9 @@ export function responsesOf(sockets: unknown[]): readonly MessageData[] {
   if (json.length <= PART_BYTES_MAX) return [{ sockets }];
   if (json.length > LIST_BYTES_MAX) {
     const size = `${sockets.length} matching sockets of ${Math.ceil(json.length / 2 ** 20)} MiB`;
-    return [{ error: `has ${size}, and the limit is ${LIST_MIB_MAX} MiB: select a room, or ask with serverSideEmit()` }];
+    return [
+      { error: `has ${size}, and the limit is ${LIST_MIB_MAX} MiB: select a room, or ask with serverSideEmit()` },
+    ];
   }
 
   const packed = deflateSync(json, { level: 1 });

@@ -49,14 +49,14 @@ test('an emitter does not even open its store until it is used', async (t) => {
 test('an emitter refuses reserved names, callbacks and what is no room, also in its types', async (t) => {
   const store = storeForUser(t, 'socket.io/');
   const emitter = createEmitter(store);
-  for (const call of [emitter.emit, emitter.prepare]) {
-    await assert.rejects(call('disconnect'), /event.*reserved names connect, /);
+  for (const method of ['emit', 'prepare'] as const) {
+    await assert.rejects(emitter[method]('disconnect'), /event.*reserved names connect, /);
     await assert.rejects(
-      call('ask', 1, () => {}),
+      emitter[method]('ask', 1, () => {}),
       /no acknowledgements/,
     );
   }
-  assert.throws(() => emitter.to(undefined as never), /room is undefined/);
+  assert.throws(() => emitter.to(undefined as never), /room is missing; expected a string/);
 
   interface Events {
     order(id: number, note?: string): void;
@@ -116,7 +116,10 @@ test("each client gets a completed job's broadcast once through a killed leader,
   await emitter.emit('said', 'last');
   for (const { heard } of [a, b]) {
     await waitUntil(() => heard.includes('last'));
-    assert.deepEqual(heard.slice(0, -1).toSorted((one, other) => Number(one) - Number(other)), values);
+    assert.deepEqual(
+      heard.slice(0, -1).toSorted((one, other) => Number(one) - Number(other)),
+      values,
+    );
   }
   await Promise.all([a.io.close(), b.io.close()]);
 });

@@ -127,7 +127,10 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
     assert.deepEqual(found.at(-1)?.data, { made: 9_999 });
 
     populate(b, '/huge', 100, 300_000);
-    await assert.rejects(a.io.of('/huge').timeout(60_000).fetchSockets(), /100 matching sockets of 39 MiB.*limit is 32 MiB/);
+    await assert.rejects(
+      a.io.of('/huge').timeout(60_000).fetchSockets(),
+      /100 matching sockets of 39 MiB.*limit is 32 MiB/,
+    );
   });
 
   test('fetchSockets() names a socket of another server whose data cannot travel', async (t) => {
@@ -169,11 +172,19 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
 
   test('servers of 0.12.0 and of this release hear and list each other, also after the first heartbeats', async (t) => {
     const { older, newer, early } = await olderAndNewer(t);
-    const visitors = [early, await newer.visit('/team-early'), await newer.visit('/team-late'), await older.visit('/team-late')];
+    const visitors = [
+      early,
+      await newer.visit('/team-early'),
+      await newer.visit('/team-late'),
+      await older.visit('/team-late'),
+    ];
     for (const { socket } of visitors) socket.on('ask', (reply) => reply(socket.id));
 
     const check = async (): Promise<void> => {
-      for (const [name, pair] of [['/team-early', visitors.slice(0, 2)], ['/team-late', visitors.slice(2)]] as const) {
+      for (const [name, pair] of [
+        ['/team-early', visitors.slice(0, 2)],
+        ['/team-late', visitors.slice(2)],
+      ] as const) {
         for (const { io } of [older, newer]) {
           const namespace = io.of(name);
           await waitUntil(async () => (await namespace.adapter.serverCount()) === 2);
@@ -200,7 +211,10 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
 
   test('neither release waits for a namespace or a server of the other that has closed', async (t) => {
     const { older, newer, early } = await olderAndNewer(t);
-    for (const [stays, leaves, name] of [[older, newer, '/team-1'], [newer, older, '/team-2']] as const) {
+    for (const [stays, leaves, name] of [
+      [older, newer, '/team-1'],
+      [newer, older, '/team-2'],
+    ] as const) {
       const [staying, leaving] = [await stays.visit(name), await leaves.visit(name)];
       const closing = leaves.io.of(name);
       await waitUntil(async () => (await stays.io.of(name).fetchSockets()).length === 2);

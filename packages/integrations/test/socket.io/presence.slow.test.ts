@@ -1,9 +1,9 @@
 /** Compares the requests of Socket.IO servers with a model of who is connected, while all of them come and go. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { seededRandom } from '@quorate/io/virtual';
 import { waitUntil } from '@quorate/testkit';
 import { rounds } from '@quorate/testkit/common/rounds';
+import * as fc from 'fast-check';
 import { storeForUser } from '../stores.js';
 import { idsOf, type Site, site, warningsOf } from './sites.js';
 
@@ -19,14 +19,17 @@ interface Host {
   readonly clients: Map<string, Site['socket'][]>;
 }
 
+const acknowledging = (socket: Site['socket']) => socket.on('ask', (reply) => reply(socket.id));
+
 test('requests cover exactly the connected clients and the running servers', async (t) => {
   warningsOf(t);
   const seed = Number(process.env['TEST_SEED'] ?? 1);
-  const random = seededRandom(seed);
-  const pick = <Item>(items: readonly Item[]): Item => items[random.below(items.length)] as Item;
+  const steps = rounds(480);
+  const draws = fc.sample(fc.noBias(fc.nat(599)), { seed, numRuns: 5 * steps });
+  const below = (bound: number): number => (draws.pop() as number) % bound;
+  const pick = <Item>(items: readonly Item[]): Item => items[below(items.length)] as Item;
   const world = storeForUser(t, 'socket.io/');
   const hosts: Host[] = [];
-  const acknowledging = (socket: Site['socket']) => socket.on('ask', (reply) => reply(socket.id));
 
   async function start(name: string): Promise<Host> {
     const store = world.another();
@@ -81,8 +84,8 @@ test('requests cover exactly the connected clients and the running servers', asy
     );
   }
 
-  for (let step = 1; step <= rounds(480); step += 1) {
-    const chance = random.below(100);
+  for (let step = 1; step <= steps; step += 1) {
+    const chance = below(100);
     let caller: Host | undefined;
     if (hosts.length < 2 || (chance < 8 && hosts.length < 5)) caller = await start(`server ${step}`);
     else if (step % STEPS_PER_CRASH === 0) await end(pick(hosts), true);
