@@ -14,8 +14,12 @@ const http = createServer((_request, response) => {
 
 const io = new Server(http, { adapter: createAdapter(store) });
 io.on('connection', (socket) => {
-  socket.on('chat', (text) => {
-    if (typeof text === 'string' && text.length <= 500) io.emit('chat', { text, port });
+  socket.on('chat', async (text) => {
+    if (typeof text !== 'string' || text.length > 500) return;
+    if (text.startsWith('/remind ')) {
+      const reminder = { room: socket.id, text: text.slice('/remind '.length) };
+      await store.queue('reminders').add(reminder, { delayMs: 2_000 }).catch(console.error);
+    } else io.emit('chat', { text, via: `port ${port}` });
   });
 });
 http.listen(port, 'localhost', () => console.log(`http://localhost:${port}`));

@@ -31,7 +31,12 @@ const PAGES = ['README.md', 'docs/README.md', 'docs/start.md', 'docs/concepts.md
 const BLOCK = /(\[(examples\/[\w/-]+\.m[jt]s)\]\(\S+\):\n\n)?```(?:js|ts)\n[^]*?```/g;
 const EXAMPLES = filesIn('examples').filter((file) => /\.m[jt]s$/.test(file));
 /** Programs that run until they are stopped. example.slow.test.ts and chat.slow.test.ts run them. */
-const ENDLESS = ['examples/failover.mjs', 'examples/together.mjs', 'examples/chat/server.mjs'];
+const ENDLESS = [
+  'examples/failover.mjs',
+  'examples/together.mjs',
+  'examples/chat/server.mjs',
+  'examples/chat/worker.mjs',
+];
 /** `make test-vendure` runs this program, because only that target installs NestJS. */
 const NESTJS = 'examples/redis/nestjs.mts';
 

@@ -1,4 +1,4 @@
-/** Runs examples/chat as two processes, with a tab of Chromium at each. */
+/** Runs examples/chat as two servers and a worker, with a tab of Chromium at each server. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,15 +17,17 @@ function installChat(): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-chat-'));
   cpSync(new URL('examples/chat/index.html', ROOT), path.join(folder, 'index.html'));
   symlinkSync(new URL('node_modules', ROOT), path.join(folder, 'node_modules'));
-  const program = readFileSync(new URL('examples/chat/server.mjs', ROOT), 'utf8').replaceAll(
-    /'quorate(?:\/(.+))?'/g,
-    (_, name = 'index') => JSON.stringify(new URL(`packages/server/dist/programs/${name}.js`, ROOT)),
-  );
-  writeFileSync(path.join(folder, 'server.mjs'), program);
+  for (const file of ['server.mjs', 'worker.mjs']) {
+    const program = readFileSync(new URL(`examples/chat/${file}`, ROOT), 'utf8').replaceAll(
+      /'quorate(?:\/([\w.]+))?'/g,
+      (_, name = 'index') => JSON.stringify(new URL(`packages/server/dist/programs/${name}.js`, ROOT)),
+    );
+    writeFileSync(path.join(folder, file), program);
+  }
   return folder;
 }
 
-test('the chat example delivers each message to users on both servers as plain text', {
+test('the chat example delivers each message to users on both servers as plain text, and a reminder to its author', {
   skip: skipWithout('chromium'),
 }, async (t) => {
   const browser = await launch();
@@ -40,6 +42,8 @@ test('the chat example delivers each message to users on both servers as plain t
     await tab.getByText(`Connected to localhost:${port}`).waitFor();
     return tab;
   });
+  const worker = spawn(process.execPath, ['worker.mjs'], { cwd, stdio: 'inherit' });
+  t.after(() => worker.kill('SIGKILL') && once(worker, 'exit'));
   t.after(() => rmSync(cwd, { recursive: true, force: true }));
   const tabs = await Promise.all(opening);
 
@@ -50,8 +54,13 @@ test('the chat example delivers each message to users on both servers as plain t
     for (const tab of tabs) await tab.getByText(text).waitFor();
   }
 
+  const reminder = 'Reminder: <i>tea</i>';
+  await tabs[1]?.getByLabel('Message').fill('/remind <i>tea</i>');
+  await tabs[1]?.keyboard.press('Enter');
+  await tabs[1]?.getByText(reminder).waitFor();
+
   for (const tab of tabs) {
-    assert.deepEqual(await tab.locator('#log *').allTextContents(), texts);
+    assert.deepEqual(await tab.locator('#log *').allTextContents(), tab === tabs[1] ? [...texts, reminder] : texts);
     await checkAccessibility(tab);
     await screenshot(tab, 'chat');
   }
