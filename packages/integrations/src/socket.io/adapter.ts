@@ -4,8 +4,8 @@
  */
 import { EventEmitter } from 'node:events';
 import { Adapter, type BroadcastOptions, MessageType } from 'socket.io-adapter';
-import type { LocalServer, Namespace } from './local-server.js';
-import type { Message, MessageData } from './messages.js';
+import type { LocalNamespace, LocalServer } from './local-server.js';
+import type { MessageData, ServerMessage } from './messages.js';
 import { collectInto, detailsOf, type LocalSocket, responsesOf } from './socket-lists.js';
 
 /** Default time for a request. It outlasts the time in which the peers drop a server that has crashed. */
@@ -13,7 +13,7 @@ const REQUEST_TIMEOUT_MS = 12_000;
 
 type Callback = (...values: unknown[]) => void;
 
-export class ChannelAdapter extends Adapter implements Namespace {
+export class ChannelAdapter extends Adapter implements LocalNamespace {
   readonly name: string;
   readonly #server: LocalServer;
 
@@ -136,7 +136,7 @@ export class ChannelAdapter extends Adapter implements Namespace {
 
   // ---- calls of other servers ------------------------------------------------------------------------------------
 
-  receive({ type, server, data = {} }: Message): void {
+  receive({ type, server, data = {} }: ServerMessage): void {
     const { requestId, packet, rooms = [], close = false } = data;
     const opts = {
       rooms: new Set(data.opts?.rooms),

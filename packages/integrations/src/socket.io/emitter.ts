@@ -3,7 +3,7 @@ import type { Operation } from '@quorate/api';
 import { checks } from '@quorate/api/arguments';
 import { MessageType } from 'socket.io-adapter';
 import type { PrefixedStore } from '../prefixed-store.js';
-import { encode, type Message, NO_PEER } from './messages.js';
+import { encode, NO_PEER, type ServerMessage } from './messages.js';
 import { channelOf } from './relay.js';
 
 /** The type of an event's packet in Socket.IO's protocol. */
@@ -62,7 +62,7 @@ export function emitterOf<Events>(
   const textOf = (event: unknown, values: readonly unknown[]): string => {
     const data = [checkEvent('event', event), ...values.map((value) => checkValue('an argument', value))];
     const broadcast = { packet: { type: EVENT_PACKET, data }, opts: { rooms, except, flags: {} } };
-    return encode({ type: MessageType.BROADCAST, nsp, uid: NO_PEER, data: broadcast } satisfies Message);
+    return encode({ type: MessageType.BROADCAST, nsp, uid: NO_PEER, data: broadcast } satisfies ServerMessage);
   };
 
   return {

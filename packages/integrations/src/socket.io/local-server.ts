@@ -2,10 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MessageType } from 'socket.io-adapter';
-import { MAIN, type Message, type MessageData, NO_PEER } from './messages.js';
-import { HEARTBEAT_MS, Peers } from './peers.js';
+import { MAIN, type MessageData, NO_PEER, type ServerMessage } from './messages.js';
+import { HEARTBEAT_MS, PeerServers } from './peers.js';
 import type { ChannelRelay } from './relay.js';
-import { Requests } from './requests.js';
+import { OpenRequests } from './requests.js';
 
 /** Milliseconds between heartbeats while a peer is silent. */
 const PROBE_MS = 1_000;
@@ -14,20 +14,20 @@ const GREETING_MS = 500;
 const FLUSH_MS_MAX = 3_000;
 
 /** The adapter of a namespace. */
-export interface Namespace {
+export interface LocalNamespace {
   readonly name: string;
-  receive(message: Message): void;
+  receive(message: ServerMessage): void;
 }
 
 export class LocalServer {
   readonly id: string = randomBytes(8).toString('hex');
   readonly relay: ChannelRelay;
-  readonly peers: Peers = new Peers((id) => this.requests.stopAwaiting(id));
-  readonly requests: Requests = new Requests(this.id, this.peers);
+  readonly peers: PeerServers = new PeerServers((id) => this.requests.stopAwaiting(id));
+  readonly requests: OpenRequests = new OpenRequests(this.id, this.peers);
   /** Resolves when the server hears the others, and knows who they are. */
   readonly introduced: Promise<void>;
   isIntroduced = false;
-  readonly #namespaces = new Map<string, Namespace>();
+  readonly #namespaces = new Map<string, LocalNamespace>();
   readonly #life = new AbortController();
 
   constructor(relay: ChannelRelay) {
@@ -39,13 +39,13 @@ export class LocalServer {
     return this.#life.signal.aborted;
   }
 
-  add(namespace: Namespace): void {
+  add(namespace: LocalNamespace): void {
     this.#namespaces.set(namespace.name, namespace);
     if (this.peers.hasOlder) void this.#announce(MessageType.INITIAL_HEARTBEAT, [namespace.name]);
   }
 
-  /** After the last namespace, waits for the last messages and responses, because the program may close the store next. */
-  async remove(namespace: Namespace): Promise<void> {
+  /** After the last namespace, waits for messages and responses, because the program may close the store next. */
+  async remove(namespace: LocalNamespace): Promise<void> {
     const { name } = namespace;
     if (this.#namespaces.get(name) !== namespace) return;
     if (name === MAIN || this.peers.hasOlder) this.send(namespace, MessageType.ADAPTER_CLOSE).catch(() => {});
@@ -58,7 +58,12 @@ export class LocalServer {
   }
 
   /** Resolves when the message is committed. With a `subject`, a failure causes a warning, and may be ignored. */
-  send(from: Pick<Namespace, 'name'>, type: MessageType, data?: MessageData, subject?: () => string): Promise<void> {
+  send(
+    from: Pick<LocalNamespace, 'name'>,
+    type: MessageType,
+    data?: MessageData,
+    subject?: () => string,
+  ): Promise<void> {
     const uid = this.#namespaces.get(from.name) === from ? this.id : NO_PEER;
     return this.relay.publish({ type, data, nsp: from.name, uid, server: this.id }, subject);
   }
@@ -75,7 +80,7 @@ export class LocalServer {
     this.isIntroduced = true;
   }
 
-  /** Sends one heartbeat at a time, so that those of an outage do not all return at once and count against the peers. */
+  /** Sends one heartbeat at a time. Those of an outage would otherwise return at once, and drop healthy peers. */
   async #beat(): Promise<void> {
     for (let elapsedMs = PROBE_MS; this.#namespaces.has(MAIN); elapsedMs += PROBE_MS) {
       await sleep(PROBE_MS, undefined, { ref: false });
@@ -95,7 +100,7 @@ export class LocalServer {
     );
   }
 
-  #receive(message: Message): void {
+  #receive(message: ServerMessage): void {
     const { type, nsp, uid, server, data } = message;
     if (server !== this.id) this.#trackPeer(message);
     else if (type === MessageType.HEARTBEAT && nsp === MAIN) this.peers.heardOwnHeartbeat();
@@ -110,7 +115,7 @@ export class LocalServer {
     }
   }
 
-  #trackPeer(message: Message): void {
+  #trackPeer(message: ServerMessage): void {
     const { type, nsp, server } = message;
     // A server of 0.12.0 announces each of its namespaces, so this server's namespaces must greet theirs.
     const isFirstOlder = server === undefined && type <= MessageType.HEARTBEAT && !this.peers.hasOlder;

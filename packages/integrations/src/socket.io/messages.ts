@@ -12,7 +12,7 @@ export const NO_PEER = 'emitter';
 /** The first character of bytes in base64. Text that begins with it gets a second one. */
 const MARK = '\0';
 
-export interface Message {
+export interface ServerMessage {
   readonly type: MessageType;
   readonly nsp: string;
   readonly uid: string;

@@ -6,7 +6,7 @@
  * server's own heartbeats have passed through the store, without a message from the peer between them.
  */
 import { MessageType } from 'socket.io-adapter';
-import { MAIN, type Message } from './messages.js';
+import { MAIN, type ServerMessage } from './messages.js';
 
 export const HEARTBEAT_MS = 5_000;
 const SILENT_MS = HEARTBEAT_MS + 500;
@@ -20,7 +20,7 @@ interface Peer {
   misses: number;
 }
 
-export class Peers {
+export class PeerServers {
   readonly #peers = new Map<string, Peer>();
   readonly #onGone: (id: string) => void;
 
@@ -41,8 +41,8 @@ export class Peers {
     return [...this.#peers.values()].some(isSilent);
   }
 
-  /** Only a heartbeat adds a peer, because a closed server or namespace may still broadcast that its users have left. */
-  heard({ type, nsp, uid, server }: Message): void {
+  /** Only a heartbeat adds a peer, because a closed server or namespace may still send a user's goodbye. */
+  heard({ type, nsp, uid, server }: ServerMessage): void {
     const id = server ?? uid;
     const isHeartbeat = type === MessageType.HEARTBEAT || type === MessageType.INITIAL_HEARTBEAT;
     const concernsPeer = server === undefined || nsp === MAIN;

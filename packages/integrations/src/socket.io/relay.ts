@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Channel, Store } from '@quorate/api';
 import type { PrefixedStore } from '../prefixed-store.js';
-import { decode, encode, type Message } from './messages.js';
+import { decode, encode, type ServerMessage } from './messages.js';
 
 const RETRY_MS = 1_000;
 const WARNING_INTERVAL_MS = 60_000;
@@ -28,7 +28,7 @@ export class ChannelRelay {
   }
 
   /** Resolves when the message is committed. `subject` describes it in an error. */
-  publish(message: Message, subject?: () => string): Promise<void> {
+  publish(message: ServerMessage, subject?: () => string): Promise<void> {
     let text = '';
     const send = async (): Promise<void> => {
       text = encode(message);
@@ -45,9 +45,9 @@ export class ChannelRelay {
   }
 
   /** Resolves when the subscription is live, or `signal` has ended it. */
-  async subscribe(receive: (message: Message) => void, signal: AbortSignal): Promise<void> {
+  async subscribe(receive: (message: ServerMessage) => void, signal: AbortSignal): Promise<void> {
     const onError = (error: unknown): void => this.warn('could not receive from the other servers', error);
-    const deliver = (bytes: Buffer): void => receive(decode(bytes) as Message);
+    const deliver = (bytes: Buffer): void => receive(decode(bytes) as ServerMessage);
 
     for (let isLate = false; !signal.aborted; isLate = true) {
       try {

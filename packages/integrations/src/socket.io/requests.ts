@@ -1,8 +1,8 @@
 /** Matches responses to a server's requests, and ends a request when each peer has responded or is gone. */
 import { randomBytes } from 'node:crypto';
 import { MessageType } from 'socket.io-adapter';
-import type { Message, MessageData } from './messages.js';
-import type { Peers } from './peers.js';
+import type { MessageData, ServerMessage } from './messages.js';
+import type { PeerServers } from './peers.js';
 
 const RESPONSES: ReadonlySet<MessageType> = new Set([
   MessageType.FETCH_SOCKETS_RESPONSE,
@@ -13,18 +13,18 @@ const RESPONSES: ReadonlySet<MessageType> = new Set([
 
 interface OpenRequest {
   /** Called when the request itself returns through the channel. */
-  returned?(message: Message): void;
+  returned?(message: ServerMessage): void;
   /** Called with a server's response, or without one if that server is gone or lacks the namespace. */
-  responded(from: string, response?: Message): void;
+  responded(from: string, response?: ServerMessage): void;
 }
 
-export class Requests {
+export class OpenRequests {
   readonly #ownId: string;
-  readonly #peers: Peers;
+  readonly #peers: PeerServers;
   readonly #open = new Map<string, OpenRequest>();
   readonly #questions = new Set<Promise<void>>();
 
-  constructor(ownId: string, peers: Peers) {
+  constructor(ownId: string, peers: PeerServers) {
     this.#ownId = ownId;
     this.#peers = peers;
   }
@@ -43,7 +43,7 @@ export class Requests {
     let timer: NodeJS.Timeout | undefined;
 
     const question = new Promise<void>((resolve, reject) => {
-      const responded = (from: string, response?: Message): void => {
+      const responded = (from: string, response?: ServerMessage): void => {
         if (!awaited.has(from)) return;
         try {
           if (response?.data !== undefined) collect(response.data, from);
@@ -53,7 +53,7 @@ export class Requests {
         if (response?.data?.hasMore !== true) awaited.delete(from);
         if (awaited.size === 0) resolve();
       };
-      const returned = ({ nsp, uid }: Message): void => {
+      const returned = ({ nsp, uid }: ServerMessage): void => {
         for (const id of this.#peers.idsIn(nsp)) awaited.add(id);
         if (uid === this.#ownId) responded(uid);
       };
@@ -85,7 +85,7 @@ export class Requests {
   ): string {
     const requestId = randomBytes(8).toString('hex');
     const uncounted = new Set(servers);
-    const responded = (from: string, response?: Message): void => {
+    const responded = (from: string, response?: ServerMessage): void => {
       if (response?.type === MessageType.BROADCAST_ACK) {
         if (servers.includes(from)) onAck(response.data?.packet);
       } else if (uncounted.delete(from)) onCount(response?.data?.clientCount ?? 0);
@@ -97,7 +97,7 @@ export class Requests {
   }
 
   /** Returns true if the message is a response, to this server or another. */
-  receive(message: Message): boolean {
+  receive(message: ServerMessage): boolean {
     const { type, uid, server, data } = message;
     const request = this.#open.get(data?.requestId ?? '');
     if (!RESPONSES.has(type)) request?.returned?.(message);
