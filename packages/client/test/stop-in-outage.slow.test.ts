@@ -1,4 +1,5 @@
 /** Tests that a recipe's stop in an outage waits for its lease at most, however long `callTimeoutMs` is. */
+import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, test } from 'node:test';
 import type { Store } from '@quorate/api';
@@ -44,4 +45,29 @@ describe('a stop in an outage', { concurrency: true, timeout: 30_000 }, () => {
       await running;
     });
   }
+});
+
+test("a schedule records a run's error after an outage that outlasts its lease", async (t) => {
+  const servers = await startServers('quorate');
+  t.after(() => servers.stop());
+  const store = await connect(servers.endpoints, { callTimeoutMs: HOUR_MS });
+  t.after(() => store.close({ timeoutMs: 0 }));
+  const stopping = new AbortController();
+  const attempts: number[] = [];
+  const errors: unknown[] = [];
+
+  const work = async ({ attempt, signal }: { attempt: number; signal: AbortSignal }): Promise<void> => {
+    if (attempts.push(attempt) > 1) return stopping.abort();
+    await servers.kill(0);
+    signal.addEventListener('abort', () => servers.run(0));
+    throw new Error('the report failed');
+  };
+  await store.schedule('s', '* * * * * *', work, {
+    ttlMs: 3_000,
+    signal: stopping.signal,
+    onError: (error) => errors.push(error),
+  });
+
+  assert.deepEqual(attempts, [1, 1]);
+  assert.match(String(errors[0]), /the report failed/);
 });

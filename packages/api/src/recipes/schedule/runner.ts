@@ -28,6 +28,9 @@ import {
   toStartedRun,
 } from './state.js';
 
+/** Milliseconds for which a stopped schedule without a lease still waits for the write of a run's result. */
+const LAST_WRITE_MS = 2_000;
+
 const CRASHED_MESSAGE = 'the process ended before the run did';
 const MISSED_MESSAGE = 'no process was up when the run was due';
 
@@ -252,11 +255,21 @@ export class Runner {
     runs: string,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { store, keys } = this.#participant;
+    const { store, keys, interrupted } = this.#participant;
+    // A write in flight outlives the lease, or the run would be repeated. Only a stop in an outage cuts it short.
+    const cancel = new AbortController();
+    let stopTimer: (() => void) | undefined;
+    const startTimer = (): void => {
+      if (signal.aborted && interrupted.aborted) stopTimer ??= store.clock.after(LAST_WRITE_MS, () => cancel.abort());
+    };
+    const listeners = [signal, interrupted].map((one) => onAbort(one, startTimer));
+
     // The failure branch finds the record of an earlier try whose response was lost.
     const write = (): ReturnType<typeof commit> =>
-      commit(store, conditions, writes, [op.get(keys.runs)], withIdleTimeout({ signal }));
-    const done = await retryUntilAborted(store, signal, write, isRetryable);
+      commit(store, conditions, writes, [op.get(keys.runs)], withIdleTimeout({ signal: cancel.signal }));
+    const done = await retryUntilAborted(store, signal, write, isRetryable).finally(() => {
+      for (const stop of [...listeners, stopTimer]) stop?.();
+    });
     const stored = firstKeyValueOf(done?.results[0]);
     return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
   }
