@@ -1,5 +1,6 @@
 /** Process setup and exit handling, shared by `quorate` and `quorate-etcd`. */
 import { closeSync, fstatSync, writeFileSync } from 'node:fs';
+import { Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
@@ -68,8 +69,9 @@ export async function runProgram(
 
 /** Node.js ignores a short write to a file, as on a nearly full disk. writeFileSync() writes the rest, or throws. */
 function standardOutput(): Writable {
-  // A pipe may be non-blocking, as under Bun. writeFileSync() then throws when the reader is slow.
-  if (!fstatSync(1).isFile()) return process.stdout;
+  // Under Bun, a pipe is no Socket. It does not block either, so writeFileSync() would throw when the reader is slow.
+  const stats = fstatSync(1);
+  if (process.stdout instanceof Socket || stats.isFIFO() || stats.isSocket()) return process.stdout;
 
   return new Writable({
     write(bytes: Buffer, _encoding, done): void {

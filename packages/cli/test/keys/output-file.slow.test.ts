@@ -28,3 +28,8 @@ test('a command fails if its output file can be only partially written', { skip:
     await assert.rejects(run(8, command), { code: 1, stderr: /^cannot write to standard output: EFBIG.*\n$/ });
   }
 });
+
+test('a command fails if its output is of a kind that Node.js would discard', { skip: WITHOUT_SHELL }, async () => {
+  const run = promisify(execFile)('sh', ['-c', 'exec "$@" --version 1< /', 'sh', ...shortLived('quorate')]);
+  await assert.rejects(run, { code: 1, stderr: /^cannot write to standard output/ });
+});
