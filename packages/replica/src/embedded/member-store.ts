@@ -43,6 +43,7 @@ export class MemberStore extends Store implements Member {
   /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. */
   readonly stopped: Promise<Error | undefined>;
   readonly #member: BareMember;
+  #lastSave: Promise<unknown> = Promise.resolve();
   readonly #backend: MemberBackend;
 
   /** Use open() to create a MemberStore. */
@@ -82,9 +83,17 @@ export class MemberStore extends Store implements Member {
    */
   async saveSnapshot(file: string): Promise<SnapshotSummary> {
     const path = resolve(filePath('file', file));
+    if (arguments[1] !== undefined) {
+      throw invalidArgument('saveSnapshot() takes no options, and replaces an existing file');
+    }
+
     // A linearizable read proves that this member is up to date. One that is cut off would save old data.
     await this.kv.range({ key: '\0', countOnly: true });
-    return await saveSnapshot(this.door, path);
+
+    // Saves take turns, or a slow earlier one could replace the file of a later one.
+    const saved = this.#lastSave.then(() => saveSnapshot(this.door, path));
+    this.#lastSave = saved.catch(() => {});
+    return await this.task(saved);
   }
 
   /**

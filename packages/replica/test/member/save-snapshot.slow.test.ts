@@ -1,4 +1,5 @@
 /** Tests saveSnapshot() of an embedded store. */
+
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -7,6 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { freePorts } from '@quorate/testkit';
+import { waitUntil } from '@quorate/testkit/common/waiting';
 import { type ClusterOptions, inspectSnapshot, type MemberStore, open, openStandalone } from '../../src/index.js';
 
 const MAY_MOUNT = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'none', '/mnt']).status === 0;
@@ -62,6 +64,23 @@ test('simultaneous saves to one file all succeed', async (t) => {
   assert.deepEqual(readdirSync(folder), ['saved.db']);
 });
 
+test('the later of two overlapping saves stays in the file, and close() waits for it', async (t) => {
+  const { folder, file, start } = setUp(t);
+  const store = await start('a');
+  for (let key = 0; key < 10; key += 1) await store.kv.put(String(key), randomBytes(1_000_000));
+  const snapshots = t.mock.method(store.door, 'snapshot');
+
+  const earlier = store.saveSnapshot(file);
+  await store.kv.compact((await store.kv.deleteRange({ from: '1' })).revision);
+  const later = store.saveSnapshot(file);
+  await earlier;
+  await waitUntil(() => snapshots.mock.callCount() === 2);
+  await store.close({ timeoutMs: 60_000 });
+
+  assert.deepEqual(readdirSync(folder), ['saved.db']);
+  assert.equal((await inspectSnapshot(readFileSync(file))).revision, (await later).revision);
+});
+
 test('a path that cannot hold the backup is refused', async (t) => {
   const { folder, file, start } = setUp(t);
   const store = await start('a');
@@ -70,7 +89,12 @@ test('a path that cannot hold the backup is refused', async (t) => {
     await assert.rejects(store.saveSnapshot(wrong as string), { code: 'invalid-argument', message: /a file path/ });
   }
   await assert.rejects(store.saveSnapshot(folder), { code: 'invalid-argument', message: /not a regular file/ });
-  await assert.rejects(store.saveSnapshot(path.join(folder, 'missing', 'a.db')), { code: 'disk', message: /ENOENT/ });
+  await assert.rejects(store.saveSnapshot(path.join(folder, 'missing', 'a.db')), {
+    kind: 'invalid',
+    message: /the directory .*missing does not exist/,
+  });
+  const options = [path.join(folder, 'a.db'), { overwrite: false }] as unknown as [string];
+  await assert.rejects(store.saveSnapshot(...options), /takes no options/);
   assert.deepEqual(readdirSync(folder), []);
 });
 

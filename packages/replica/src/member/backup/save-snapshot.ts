@@ -1,5 +1,6 @@
 /** Saves the state of a member in this process as a backup file. */
 import { stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { nextIteration } from '@quorate/io/node';
@@ -12,6 +13,9 @@ export async function saveSnapshot(door: MemberDoor, file: string): Promise<Snap
   // The backup replaces the file by a rename, which would also replace a device such as /dev/null.
   const present = await stat(file).catch(() => undefined);
   if (present?.isFile() === false) throw invalidArgument(`cannot save the snapshot: ${file} is not a regular file`);
+  if ((await stat(dirname(file)).catch((error: NodeJS.ErrnoException) => error.code)) === 'ENOENT') {
+    throw invalidArgument(`cannot save the snapshot: the directory ${dirname(file)} does not exist`);
+  }
 
   const snapshot = door.snapshot();
   try {
