@@ -105,8 +105,11 @@ export class WaitingCalls {
         } else if (known !== undefined) this.#take(call).resolve(known.value);
       }
     } catch (error) {
-      // An oversized value or a full store refuses only this write, and the earlier ones still get their turn.
-      const isOwn = error instanceof StoreError && (error.kind === 'invalid' || error.kind === 'no-space');
+      // A value that is oversized or no JSON, or a full store, fails only this write. Earlier ones still get their turn.
+      const isOwn =
+        error instanceof StoreError
+          ? error.kind === 'invalid' || error.kind === 'no-space'
+          : error instanceof TypeError;
       for (const call of isOwn ? [last] : covered) if (call.write !== undefined) this.#take(call).reject(error);
     }
   }

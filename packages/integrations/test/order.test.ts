@@ -263,6 +263,23 @@ test('reads that are called together during a renewal share a request', async (t
   assert.equal(mock.callCount(), 2, "the renewal's read, and one for all callers");
 });
 
+test('many reads that arrive apart during a renewal share requests too', async (t) => {
+  const store = testStore({ delayMs: 20 });
+  const sessions = new SessionStore(store);
+  await promisify(sessions.set.bind(sessions))('a', sessionOf(1));
+  const { mock } = t.mock.method(store.kv, 'get');
+
+  sessions.touch('a', sessionOf(0), assert.ifError);
+  const reads: Promise<unknown>[] = [];
+  for (let caller = 0; caller < 64; caller += 1) {
+    reads.push(promisify(sessions.get.bind(sessions))('a'));
+    for (const _ of [1, 2, 3]) await Promise.resolve();
+  }
+
+  for (const found of await Promise.all(reads)) assert.deepEqual(found, sessionOf(1));
+  assert.equal(mock.callCount(), 10, "the renewal's read, eight that overtake it, and one for the rest");
+});
+
 test('reads see all earlier changes of a session among its renewals', async () => {
   for (const seed of SEEDS) {
     const store = testStore({ seed, delayMs: 20 });
@@ -298,4 +315,15 @@ test("Fastify's saves of one generation are merged, and those of an ended genera
   assert.deepEqual(await Promise.all([...later, ...stale]), [true, false, true, false, false]);
   const found = await store.kv.get('sessions/a');
   assert.deepEqual([JSON.parse(String(found?.value)), found?.version], [of('new', 23), 5]);
+});
+
+test('a Fastify save that is no JSON does not fail the saves that it would replace', async () => {
+  const sessions = new FastifyStore(testStore({ delayMs: 20 }));
+  const save = (session: SessionData): Promise<unknown> =>
+    new Promise((resolve) => sessions.compareAndSet('a', 'old', session, (error) => resolve(error === null)));
+  await promisify(sessions.set.bind(sessions))('a', of('old', 0));
+
+  const saves = [of('old', 1), of('old', 2), { ...of('old', 3), id: 7n }].map(save);
+  assert.deepEqual(await Promise.all(saves), [true, true, false]);
+  assert.deepEqual(await promisify(sessions.get.bind(sessions))('a'), of('old', 2));
 });
