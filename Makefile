@@ -3,7 +3,7 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-vendure test-kubernetes clients coverage check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-vendure test-kubernetes clients coverage check reference format build build-programs package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9%-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/%:/N:/; s/^([^:]+):.*## /  make \1\t/' | expand -t 20
@@ -11,7 +11,7 @@ help: ## show this list
 cluster: ## start three members on this machine; Ctrl-C stops them
 	@exec $(TASK) start
 
-run%: build-in-turn ## start the member of the file .envN: run1 bootstraps the cluster, and run2, run3 and so on join it
+run%: build-programs ## start the member of the file .envN: run1 bootstraps the cluster, and run2, run3 and so on join it
 	@exec $(SERVE) --env-file .env$*
 
 run-test: test ## the same as `make test`
@@ -39,10 +39,10 @@ test-kubernetes: build ## move Kubernetes' API server from etcd to Quorate and b
 	@sh tools/install-test-tools.sh kubernetes
 	@CI=true node tools/dist/run-tests.js --verbose test/kubeadm/
 
-test-guest: package ## run the unit, the images and power cuts in an emulated Debian; needs QEMU and root; PARTS='unit containers power-cuts'
+test-guest: build package ## run the unit, the images and power cuts in an emulated Debian; needs QEMU and root; PARTS='unit containers power-cuts'
 	@node packages/system-tests/dist/test/guest/bin.js $(PARTS)
 
-test-kubelet: package ## run the Helm chart on an emulated node; needs QEMU and root; PARTS='failures scaling password restore force upgrade'
+test-kubelet: build package ## run the Helm chart on an emulated node; needs QEMU and root; PARTS='failures scaling password restore force upgrade'
 	@sh tools/install-test-tools.sh kubelet
 	@node packages/system-tests/dist/test/guest/kubelet/bin.js $(PARTS)
 
@@ -69,15 +69,13 @@ reference: build ## generate the references in docs/ and the API report from the
 	@node tools/dist/reference/main.js
 
 format: ## format every file
-	@$(TASK) install
-	@node_modules/.bin/biome check --write .
+	@$(TASK) format
 
-build: ## compile everything that changed
+build: ## install all libraries, compile, check the types and bundle; an editor then finds all types
 	@$(TASK) build
 
-# The members may be started at the same time, and two installs at once would leave node_modules broken.
-build-in-turn:
-	@$(if $(shell command -v flock),flock Makefile) $(TASK) build-product
+build-programs:
+	@$(TASK) build-programs
 
 package: ## make the archive that `npm install` takes, and print its path
 	@$(TASK) package
@@ -112,5 +110,5 @@ mutants: build ## plant bugs in copies of the code, check that each is still fou
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay packages/simulator/mutants/results.md --write packages/simulator/mutants/results.md --totals docs/internals/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
-	rm -rf node_modules .tools dist archives coverage packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist tools/site/dist tools/site/node_modules bench/dist bench/results
+	rm -rf node_modules .build .tools dist archives coverage packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist tools/site/dist tools/*/node_modules bench/dist bench/results
 	rm -rf node[0-9] node[0-9][0-9] *.rescued-*.db

@@ -12,13 +12,14 @@
  *
  * An argument names the directory in which to build `dist`. Default: the repository.
  */
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Plugin, rolldown } from 'rolldown';
 import { minifySync, parseSync, Visitor } from 'rolldown/utils';
 import { isDependency, ROOT } from './files.js';
 import { LIBRARIES } from './libraries.js';
+import { copyBundles } from './shipped-bundles.js';
 
 const PACKAGES = path.join(ROOT, 'packages');
 const DIST = path.resolve(process.argv[2] ?? ROOT, 'dist');
@@ -103,9 +104,8 @@ async function writeCommonJs(programs: string, to: string): Promise<void> {
 async function assemble(): Promise<void> {
   rmSync(DIST, { recursive: true, force: true });
 
-  const programs = path.join(PACKAGES, 'server', 'dist', 'programs');
-  if (!existsSync(programs)) throw new Error('build first: make build');
-  cpSync(programs, path.join(DIST, 'programs'), { recursive: true });
+  const programs = path.join(DIST, 'programs');
+  copyBundles(programs);
 
   const forRequire = path.join(DIST, 'require');
   const forImport = path.join(DIST, 'types');

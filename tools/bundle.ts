@@ -14,32 +14,24 @@
  * The programs get their own copy of the code, which is tuned for V8: constants are inlined, and private members become
  * ordinary properties (plain-members.ts).
  *
- * Up-to-date bundles are not rewritten, because a member may be loading them at that moment: `make run1`, `make run2`
- * and `make run3` may run at the same time.
- *
- * With `--remove-stale`, stale programs and libraries are removed instead of rebuilt (tests/bundles.ts).
+ * The bundler reads the TypeScript itself. The arguments name what to build: `page`, `programs` or `libraries`.
+ * tasks/bundles.mjs decides that.
  */
-import { copyFileSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
-import type { InputOptions, Plugin, SourceDescription } from 'rolldown';
+import { type InputOptions, type OutputOptions, type Plugin, type ResolvedId, rolldown } from 'rolldown';
+import { transformSync } from 'rolldown/utils';
 import { mergingChunks } from './chunks.js';
-import { isDependency, packagesWith } from './files.js';
+import { bundleListOf, isDependency, PROGRAMS, ROOT } from './files.js';
 import { LIBRARIES } from './libraries.js';
-import { buildPage, PAGE_INPUTS, PAGE_LICENSES, PAGE_MODULE } from './page.js';
-import { MAP_OPTIONS, SOURCE_MAPS } from './source-maps.js';
+import { buildPage, PAGE_LICENSES, PAGE_MODULE, READING_SOURCES } from './page.js';
+import { withPlainMembers } from './plain-members.js';
 
-const SELF = fileURLToPath(import.meta.url);
-const PACKAGES = path.join(path.dirname(SELF), '..', '..', 'packages');
-const CLI = path.join(PACKAGES, 'cli', 'dist', 'src');
-/**
- * The directory of the bundles. Scripts that run a checkout, and benchmarks that compare two checkouts, rely on this
- * path.
- */
-const PROGRAMS = path.join(PACKAGES, 'server', 'dist', 'programs');
+const PACKAGES = path.join(ROOT, 'packages');
+const CLI = path.join(PACKAGES, 'cli', 'src');
 const PROGRAM_ENTRIES = {
-  quorate: path.join(CLI, 'bin.js'),
-  'quorate-etcd': path.join(CLI, 'etcd-bin.js'),
+  quorate: path.join(CLI, 'bin.ts'),
+  'quorate-etcd': path.join(CLI, 'etcd-bin.ts'),
 };
 /**
  * The modules that the server and the most common commands load on demand. Each of them loads only the code that it
@@ -61,55 +53,60 @@ const LAZY_PROGRAM_ENTRIES = [
     'backup/bucket-commands',
     'backup/snapshot',
     'undo/undo',
-  ].map((name) => path.join(CLI, `${name}.js`)),
-  path.join(PACKAGES, 'server', 'dist', 'src', 'startup', 'defaults.js'),
+  ].map((name) => path.join(CLI, `${name}.ts`)),
+  path.join(PACKAGES, 'server', 'src', 'startup', 'defaults.ts'),
 ];
 const LICENSES = 'web-page-licenses.txt';
-const LIBRARY_ENTRIES = Object.fromEntries(LIBRARIES.map(({ name, module }) => [name, path.join(PACKAGES, module)]));
-const ENTRY_FILES = Object.keys({ ...PROGRAM_ENTRIES, ...LIBRARY_ENTRIES }).map((name) =>
-  path.join(PROGRAMS, `${name}.js`),
-);
+const LIBRARY_ENTRIES = Object.fromEntries(LIBRARIES.map(({ name, module }) => [name, sourceOf(module)]));
+/**
+ * The maps hold no text. A source has its path in the repository, below the root of the installed package:
+ * `node_modules/quorate/packages/api/src/store.ts`.
+ */
+const MAP_OPTIONS: OutputOptions = {
+  sourcemap: true,
+  sourcemapExcludeSources: true,
+  sourcemapPathTransform: (source, map) =>
+    `../../${path.relative(ROOT, path.resolve(path.dirname(map), source)).replaceAll(path.sep, '/')}`,
+};
 
-function modifiedMs(file: string): number {
-  return statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+const wanted = new Set(process.argv.slice(2));
+const pageBuilt = wanted.has('page') ? buildPage() : undefined;
+
+/** Returns the source of a compiled module, whose path or URL ends like `api/dist/src/index.js`. */
+function sourceOf(compiled: string): string {
+  return path.join(PACKAGES, compiled.replace(/^(?:.*\/)?([^/]+)\/dist\/(src\/.+)\.js$/, '$1/$2.ts'));
 }
 
-function newestMs(folder: string): number {
-  const times = readdirSync(folder, { withFileTypes: true }).map((entry) => {
-    const at = path.join(folder, entry.name);
-    return entry.isDirectory() ? newestMs(at) : modifiedMs(at);
-  });
-  return Math.max(0, ...times);
-}
-
-function isPageUpToDate(): boolean {
-  const tool = modifiedMs(path.join(path.dirname(SELF), 'page.js'));
-  return modifiedMs(PAGE_MODULE) > Math.max(tool, ...PAGE_INPUTS.map(newestMs));
-}
-
-function isUpToDate(): boolean {
-  const shipped = packagesWith('src').filter((name) => name !== 'testkit');
-  const inputs = shipped.map((name) => newestMs(path.join(PACKAGES, name, 'dist', 'src')));
-  const tools = [
-    SELF,
-    PAGE_MODULE,
-    ...['chunks.js', 'libraries.js', 'plain-members.js', 'source-maps.js'].map((name) =>
-      path.join(path.dirname(SELF), name),
-    ),
-  ].map(modifiedMs);
-  return Math.min(...ENTRY_FILES.map(modifiedMs)) > Math.max(...tools, ...inputs);
-}
+/** Leads an import of one of our packages to its source. The page is built meanwhile, because that is slow. */
+const OWN_PACKAGES: Plugin = {
+  name: 'own-packages',
+  resolveId: {
+    filter: { id: /^@quorate\// },
+    async handler(specifier) {
+      if (specifier === '@quorate/ui/files') return (await pageBuilt, PAGE_MODULE);
+      // The bundler's own resolution also reads `sideEffects` in the package's manifest.
+      if (!resolved.has(specifier)) resolved.set(specifier, this.resolve(sourceOf(import.meta.resolve(specifier))));
+      return await resolved.get(specifier);
+    },
+  },
+};
+const resolved = new Map<string, Promise<ResolvedId | null>>();
 
 /**
- * Copies each CommonJS module instead of bundling it, and adds its name to `copied`. In an ES module, its require()
+ * Compiles each CommonJS module instead of bundling it, and adds its name to `copied`. In an ES module, its require()
  * would become a call of createRequire(), which the bundlers of applications cannot follow.
  */
 function keepingCommonJs(copied: Set<string>): Plugin {
   const handler = (source: string, importer = ''): { id: string; external: true } => {
     const name = path.basename(source);
-    mkdirSync(PROGRAMS, { recursive: true });
-    copyFileSync(path.join(path.dirname(importer), source), path.join(PROGRAMS, name));
-    copied.add(name);
+    if (!copied.has(name)) {
+      const file = path.join(path.dirname(importer), source.replace(/js$/, 'ts'));
+      const { code, errors } = transformSync(file, readFileSync(file, 'utf8'), { tsconfig: false });
+      if (errors.length > 0) throw errors[0] as Error;
+      // The compiler marks a file with imports of types as an ES module.
+      writeFileSync(path.join(PROGRAMS, name), `'use strict';\n${code.replace(/^export \{\};\n/m, '')}`);
+      copied.add(name);
+    }
     return { id: `./${name}`, external: true };
   };
   return { name: 'keep-commonjs', resolveId: { filter: { id: /\.cjs$/ }, handler } };
@@ -132,53 +129,55 @@ const ASCII_ONLY: Plugin = {
   },
 };
 
-/** Writes one bundle, and returns the names of its files. */
-async function write(options: InputOptions, lazyEntries: readonly string[] = []): Promise<readonly string[]> {
-  // Import late: rolldown takes a quarter of a second to load.
-  const { rolldown } = await import('rolldown');
+/** Writes one bundle, and lists its files. */
+async function write(kind: string, options: InputOptions, lazyEntries: readonly string[] = []): Promise<void> {
+  const copied = new Set([LICENSES]);
+  const buildWith = (plugins: InputOptions['plugins']): ReturnType<typeof rolldown> =>
+    rolldown({
+      ...options,
+      ...READING_SOURCES,
+      platform: 'node',
+      // The merging requires this mode. It adds no export, which public-api.slow.test.ts checks.
+      preserveEntrySignatures: 'allow-extension',
+      external: isDependency,
+      makeAbsoluteExternalsRelative: false,
+      plugins: [OWN_PACKAGES, keepingCommonJs(copied), plugins],
+    });
+  mkdirSync(PROGRAMS, { recursive: true });
 
-  const copied = new Set<string>();
-  const build = await rolldown({
-    ...options,
-    platform: 'node',
-    // The merging requires this mode. It adds no export, which public-api.slow.test.ts checks.
-    preserveEntrySignatures: 'allow-extension',
-    external: isDependency,
-    makeAbsoluteExternalsRelative: false,
-    plugins: [SOURCE_MAPS, options.plugins, keepingCommonJs(copied), ASCII_ONLY],
-  });
-
-  const merging = mergingChunks(await build.generate(), lazyEntries);
+  // The first pass only finds out which modules each entry point loads.
+  const trial = await buildWith([]);
+  const merging = mergingChunks(await trial.generate({ comments: false }), lazyEntries);
+  const build = await buildWith([options.plugins, ASCII_ONLY]);
   const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false, ...merging, ...MAP_OPTIONS });
-  await build.close();
-  return [...output.map(({ fileName }) => fileName), ...copied];
-}
+  await Promise.all([trial.close(), build.close()]);
 
-async function bundle(): Promise<void> {
-  const { withPlainMembers } = await import('./plain-members.js');
-  // The rewriting keeps every line where it is, so the compiler's map still fits.
-  const handler = (code: string, file: string): SourceDescription => ({
-    code: withPlainMembers(code, file),
-    map: null,
-  });
-
-  const programs = await write(
-    {
-      input: PROGRAM_ENTRIES,
-      optimization: { inlineConst: { mode: 'all', pass: 3 } },
-      plugins: [{ name: 'plain-members', transform: { filter: { code: 'this.#' }, handler } }],
-    },
-    LAZY_PROGRAM_ENTRIES,
-  );
-
-  const written = new Set([LICENSES, ...programs, ...(await write({ input: LIBRARY_ENTRIES }))]);
   copyFileSync(PAGE_LICENSES, path.join(PROGRAMS, LICENSES));
-  for (const name of readdirSync(PROGRAMS)) if (!written.has(name)) rmSync(path.join(PROGRAMS, name));
+  const entries = Object.keys(options.input ?? {}).map((name) => `${name}.js`);
+  writeFileSync(bundleListOf(`${kind}-entries`), entries.join('\n'));
+  writeFileSync(bundleListOf(kind), [...output.map(({ fileName }) => fileName), ...copied].join('\n'));
 }
 
-if (!isPageUpToDate()) await buildPage();
-if (!isUpToDate()) {
-  if (process.argv.includes('--remove-stale')) {
-    for (const file of ENTRY_FILES) rmSync(file, { force: true });
-  } else await bundle();
+const PROGRAM_OPTIONS: InputOptions = {
+  input: PROGRAM_ENTRIES,
+  optimization: { inlineConst: { mode: 'all', pass: 3 } },
+  // The rewriting keeps every line where it is, so the map still fits.
+  plugins: [
+    {
+      name: 'plain-members',
+      renderChunk: (code, { fileName }) => ({ code: withPlainMembers(code, fileName), map: null }),
+    },
+  ],
+};
+
+try {
+  await Promise.all([
+    pageBuilt,
+    wanted.has('programs') && write('programs', PROGRAM_OPTIONS, LAZY_PROGRAM_ENTRIES),
+    wanted.has('libraries') && write('libraries', { input: LIBRARY_ENTRIES }),
+  ]);
+} catch (error) {
+  // The message of a syntax error names its file and line. The bundler's stack would only hide that.
+  console.error((error as Error).message);
+  process.exit(1);
 }

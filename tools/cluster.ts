@@ -127,6 +127,7 @@ async function announce(): Promise<void> {
   while (!stopping.signal.aborted) {
     const leader = await settledLeader();
     if (leader !== undefined) {
+      say(`starting the members ... ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
       say(greeting(leader));
       return;
     }
@@ -157,6 +158,8 @@ function greeting(leader: string): string {
     `  node ${QUORATE} status --endpoint ${first}`,
     `  ${curl} ${scheme}://${first}/metrics`,
     '',
+    `The web page: ${scheme}://${first}/ui/`,
+    '',
     `Kill one (${IS_WINDOWS ? 'taskkill /f /pid' : 'kill -9'} ${members[0]?.process.pid ?? ''} is ${members[0]?.name ?? ''}) and go on; the command that brings it back then appears here.`,
     'Ctrl-C stops all of them.',
     '',
@@ -183,6 +186,7 @@ async function stop(): Promise<void> {
   process.exit(0);
 }
 
+const startMs = performance.now();
 const members = ENV_FILES.map(start);
 onStopSignal(() => void stop());
 await announce();

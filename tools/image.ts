@@ -10,11 +10,11 @@
  * Timestamps, owners, modes and file order are fixed, so that the same Node.js and the same sources make the same
  * image, byte for byte.
  */
+
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   copyFileSync,
-  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -28,6 +28,7 @@ import path from 'node:path';
 import { constants, gzipSync } from 'node:zlib';
 import { copyDependencies } from './dependencies.js';
 import { ROOT } from './files.js';
+import { copyBundles } from './shipped-bundles.js';
 
 /**
  * The image's user id, as in deploy/Dockerfile. It must be numeric for Kubernetes to verify that the user is not root.
@@ -123,9 +124,7 @@ function layNode(root: string): void {
 }
 
 function layPackage(root: string): void {
-  const programs = path.join(ROOT, 'packages', 'server', 'dist', 'programs');
-  if (!existsSync(programs)) throw new Error('build first: make build');
-  cpSync(programs, path.join(root, HOME, 'dist', 'programs'), { recursive: true });
+  copyBundles(path.join(root, HOME, 'dist', 'programs'));
   for (const file of ['package.json', 'LICENSE']) place(path.join(ROOT, file), root, path.join(HOME, file));
   copyDependencies(path.join(root, HOME));
   for (const name of PROGRAMS) layProgram(root, name, name);

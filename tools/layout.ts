@@ -141,7 +141,9 @@ function* orderProblems(name: string): Generator<string> {
 
 function* manifestProblems(name: string): Generator<string> {
   const manifest = `packages/${name}/package.json`;
-  const { dependencies, peerDependencies } = JSON.parse(read(manifest)) as Record<string, object | undefined>;
+  const { dependencies } = JSON.parse(read(manifest)) as Record<string, object | undefined>;
+  // Only the published package names the optional peers. npm would install those of a workspace for `npm start`.
+  const { peerDependencies } = JSON.parse(read('package.json')) as Record<string, object | undefined>;
   const named = { ...dependencies, ...peerDependencies };
   const order = Object.keys(ORDER).map((one) => `@quorate/${one}`);
   for (const { file, specifier, target } of sources(`packages/${name}/src`).flatMap(importsOf)) {

@@ -38,7 +38,9 @@ try {
   const name = process.env['NPM_PACKAGE'] || manifest['name'];
   const published = { ...(source === undefined ? {} : { repository: source }), ...kept, name };
   writeFileSync(path.join(folder, 'package.json'), `${JSON.stringify(published, undefined, 2)}\n`);
-  for (const file of ['LICENSE', 'README.md']) copyFileSync(path.join(ROOT, file), path.join(folder, file));
+  for (const file of ['LICENSE', 'README.md', 'CHANGELOG.md']) {
+    copyFileSync(path.join(ROOT, file), path.join(folder, file));
+  }
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
   cpSync(path.join(ROOT, 'docs'), path.join(folder, 'docs'), { recursive: true });
   const archives = path.join(OUTPUT, 'archives');

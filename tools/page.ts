@@ -1,5 +1,5 @@
 /**
- * Builds the web page: bundles and minifies the compiled modules of packages/ui, joins its style sheets, and compresses
+ * Builds the web page: bundles and minifies the modules of packages/ui, joins its style sheets, and compresses
  * every file.
  *
  * The result is one module that holds the files as strings (packages/ui/files.d.ts). The server imports that module at
@@ -7,10 +7,11 @@
  * application's own bundle.
  */
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { brotliCompressSync, constants, gzipSync } from 'node:zlib';
-import type { OutputChunk } from 'rolldown';
+import { promisify } from 'node:util';
+import { brotliCompress, constants, gzipSync } from 'node:zlib';
+import { type InputOptions, type OutputChunk, rolldown } from 'rolldown';
 import { filesOf, ROOT, read } from './files.js';
 
 const SOURCES = 'packages/ui/src';
@@ -18,8 +19,11 @@ const DIST = path.join(ROOT, 'packages', 'ui', 'dist');
 export const PAGE_MODULE = path.join(DIST, 'files.js');
 /** The licences of the libraries in the page. */
 export const PAGE_LICENSES = path.join(DIST, 'licenses.txt');
-/** The files and folders that the page is made from. */
-export const PAGE_INPUTS = [path.join(ROOT, SOURCES), path.join(DIST, 'src')];
+/** Compiles TypeScript as tsconfig.base.json does. */
+export const READING_SOURCES: InputOptions = {
+  tsconfig: path.join(ROOT, 'tsconfig.base.json'),
+  transform: { target: 'es2023', jsx: { runtime: 'automatic', importSource: 'preact' } },
+};
 
 const TYPES: Readonly<Record<string, string>> = {
   '.css': 'text/css; charset=utf-8',
@@ -30,8 +34,11 @@ const TYPES: Readonly<Record<string, string>> = {
 };
 
 async function scripts(): Promise<OutputChunk[]> {
-  const { rolldown } = await import('rolldown');
-  const build = await rolldown({ input: path.join(DIST, 'src', 'main.js'), platform: 'browser' });
+  const build = await rolldown({
+    input: path.join(ROOT, SOURCES, 'main.tsx'),
+    ...READING_SOURCES,
+    platform: 'browser',
+  });
   const { output } = await build.generate({
     format: 'esm',
     minify: true,
@@ -70,11 +77,11 @@ function hashedName(name: string, content: string): string {
   return name.replace('.', `-${createHash('sha256').update(content).digest('hex').slice(0, 10)}.`);
 }
 
-function packed(name: string, content: string): object {
+async function packed(name: string, content: string): Promise<object> {
   return {
     type: TYPES[path.extname(name)],
     gzip: gzipSync(content, { level: constants.Z_BEST_COMPRESSION }).toString('base64'),
-    brotli: brotliCompressSync(content).toString('base64'),
+    brotli: (await promisify(brotliCompress)(content)).toString('base64'),
   };
 }
 
@@ -88,7 +95,10 @@ export async function buildPage(): Promise<void> {
   }
   const notices = licenses(chunks);
   files.set('index.html', html).set('licenses.txt', notices);
-  const table = Object.fromEntries([...files].map(([name, content]) => [name, packed(name, content)]));
+
+  const rows = [...files].map(async ([name, content]) => [name, await packed(name, content)] as const);
+  const table = Object.fromEntries(await Promise.all(rows));
+  mkdirSync(DIST, { recursive: true });
   writeFileSync(PAGE_LICENSES, notices);
   writeFileSync(PAGE_MODULE, `export const PAGE_FILES = ${JSON.stringify(table, undefined, 1)};\n`);
 }

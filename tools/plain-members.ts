@@ -22,12 +22,19 @@ interface ClassScope {
    * same-named member of its superclass.
    */
   readonly suffix: string;
+  /** Whether the class uses `#name in object`, which an ordinary property could fake. Such a class stays as it is. */
+  readonly hasBrandCheck: boolean;
 }
 
-function scopeOf(node: ESTree.Class): ClassScope {
+function scopeOf(node: ESTree.Class, variable: string | undefined, code: string): ClassScope {
   const keys = node.body.body.flatMap((member) => ('key' in member ? [member.key] : []));
   const names = new Set(keys.flatMap((key) => (key.type === 'PrivateIdentifier' ? [key.name] : [])));
-  return { names, suffix: node.superClass === null ? '' : `$${node.id?.name ?? node.start}` };
+  const hasBrandCheck = /#\w+ in /.test(code.slice(node.start, node.end));
+  return {
+    names,
+    hasBrandCheck,
+    suffix: node.superClass === null ? '' : `$${node.id?.name ?? variable ?? node.start}`,
+  };
 }
 
 /** Returns the names of the private fields that the constructor assigns unconditionally. */
@@ -63,16 +70,17 @@ function redundantFields(node: ESTree.Class): readonly ESTree.PropertyDefinition
   );
 }
 
-/**
- * Returns the module's code with each private name `#name` replaced by `$name`. A module that uses `#name in object` is
- * returned unchanged.
- */
+/** Returns the code with each private name `#name` replaced by `$name`. */
 export function withPlainMembers(code: string, file: string): string {
+  if (!code.includes('.#')) return code;
   const edits = new Map<number, Edit>();
   const scopes: ClassScope[] = [];
-  let hasBrandCheck = false;
+  /** The bundler writes a class as `var Name = class`. */
+  const variables = new Map<unknown, string>();
   const enter = (node: ESTree.Class): void => {
-    scopes.push(scopeOf(node));
+    const scope = scopeOf(node, variables.get(node), code);
+    scopes.push(scope);
+    if (scope.hasBrandCheck) return;
     for (const { start, end } of redundantFields(node)) edits.set(start, { start, end, text: '' });
   };
   const leave = (): void => void scopes.pop();
@@ -80,20 +88,21 @@ export function withPlainMembers(code: string, file: string): string {
   const { program, errors } = parseSync(file, code);
   if (errors.length > 0) throw new Error(`${file}: ${errors[0]?.message}`);
   new Visitor({
+    VariableDeclarator: ({ id, init }) => {
+      if (id.type === 'Identifier' && init?.type === 'ClassExpression') variables.set(init, id.name);
+    },
     ClassDeclaration: enter,
     ClassExpression: enter,
     'ClassDeclaration:exit': leave,
     'ClassExpression:exit': leave,
-    BinaryExpression: ({ left }: ESTree.BinaryExpression | ESTree.PrivateInExpression) => {
-      hasBrandCheck ||= left.type === 'PrivateIdentifier';
-    },
     PrivateIdentifier: ({ name, start, end }) => {
-      const suffix = scopes.findLast(({ names }) => names.has(name))?.suffix ?? '';
-      if (!edits.has(start)) edits.set(start, { start, end, text: `$${name}${suffix}` });
+      const scope = scopes.findLast(({ names }) => names.has(name));
+      if (scope?.hasBrandCheck !== false || edits.has(start)) return;
+      edits.set(start, { start, end, text: `$${name}${scope.suffix}` });
     },
   }).visit(program);
 
-  return hasBrandCheck ? code : edited(code, [...edits.values()]);
+  return edited(code, [...edits.values()]);
 }
 
 function edited(code: string, edits: readonly Edit[]): string {

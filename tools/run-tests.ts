@@ -5,10 +5,10 @@ import { availableParallelism, cpus, tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { ROOT } from './files.js';
-import { prepareBundles, usesBundle } from './tests/bundles.js';
 import { costliest, plan, readCosts, writeCosts } from './tests/costs.js';
 import { IS_CI, IS_WINDOWS, prepareEnvironments, SEED, USUAL_SEED } from './tests/environment.js';
 import { compiledOf, isQuick, matches, testFiles } from './tests/files.js';
+import { prepareFor, usesBundle } from './tests/needs.js';
 import { Report } from './tests/report.js';
 import { NODE_INTERNALS, PORTABLE, staleFragments } from './tests/selections.js';
 import { type Limits, runInProcess } from './tests/test-process.js';
@@ -98,8 +98,7 @@ const files = isDefault
   ? all.filter((file) => isQuick(file) && (!IS_WINDOWS || matches(file, PORTABLE)))
   : all.filter((file) => matches(file, fragments) || (isQuick(file) ? values['each-node'] : values.slow));
 
-const needsBundles = files.some(usesBundle);
-prepareBundles(needsBundles);
+prepareFor(files);
 console.log(`running ${files.length} of ${all.length} test files`);
 
 const [idleBeforeMs, allBeforeMs] = processorTimes();
@@ -117,7 +116,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   });
 }
 
-const { quick, slow } = await prepareEnvironments(scratch, needsBundles);
+const { quick, slow } = await prepareEnvironments(scratch, files.some(usesBundle));
 const waiting = plan(files, readCosts());
 async function work(): Promise<void> {
   for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {

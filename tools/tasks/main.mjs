@@ -1,83 +1,115 @@
 /**
- * The tasks behind npm's scripts and the Makefile: `node tools/tasks/main.mjs TASK [ARGUMENT...]`. They need only
- * Node.js.
+ * The tasks behind npm's scripts and the Makefile: `node tools/tasks/main.mjs TASK [ARGUMENT...]`. They are JavaScript,
+ * because they run before anything is installed.
  */
-import { fileURLToPath } from 'node:url';
-import { bundle, compile, generate, install, node, TSC } from './steps.mjs';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { bundle, keepForMembers } from './bundles.mjs';
+import { checkTypes, compile, generate, runnable, TSC } from './compile.mjs';
+import { install, installApart } from './install.mjs';
+import { node, step, timed } from './step.mjs';
 
-const PRODUCT = 'tools/tsconfig.product.json';
 const SITE = 'tools/site';
+const LINTERS = 'tools/linters';
+const BIOME = `${LINTERS}/node_modules/@biomejs/biome/bin/biome`;
+/** The projects whose declarations the package has. They refer to all its other code. */
+const SHIPPED = ['cli', 'integrations', 'library'].map((name) => `packages/${name}/src`);
 
-function buildProduct() {
-  install();
-  console.error('building Quorate; the first time takes up to a minute');
-  compile(PRODUCT);
-  bundle();
+async function buildPrograms() {
+  await install('bundler');
+  await generate();
+  await bundle('programs');
+  keepForMembers();
 }
 
-function compileAll() {
-  install();
-  console.error('building Quorate and its tests; the first time takes a minute or two');
-  compile('.');
+async function compileAll() {
+  await generate();
+  await compile('packages', 'tools', 'bench');
 }
 
-function build() {
-  compileAll();
-  bundle();
+async function build() {
+  await install('slow-tests');
+  await compileAll();
+  await checkTypes('.');
+  await bundle('programs', 'libraries');
 }
 
-function buildSite() {
-  install();
-  install(SITE);
-  console.error(`building the manual's site into ${SITE}/dist/site; this takes a minute or two`);
-  node(TSC, '-p', SITE);
-  node(`${SITE}/dist/code/site/main.js`);
-}
-
-function check() {
-  build();
-  console.error('checking formatting, lint, types, layout, links and generated files');
-  node('node_modules/@biomejs/biome/bin/biome', 'ci', '--colors=off', '.');
-  node('node_modules/oxlint/bin/oxlint', '--type-aware', '--deny-warnings');
-  node(TSC, '-p', 'examples');
-  node('tools/dist/check.js');
-  node('tools/dist/reference/main.js', '--check');
+async function assemble() {
+  await generate();
+  await compile('tools');
+  await checkTypes(...SHIPPED);
+  await bundle('programs', 'libraries');
+  await step(
+    'assembling the package',
+    () => true,
+    () => void node('tools/dist/assemble.js'),
+  );
 }
 
 /** @type {Readonly<Record<string, () => void | Promise<void>>>} */
 const TASKS = {
-  install,
-  generate,
   build,
-  'build-product': buildProduct,
-  check,
+  'build-programs': buildPrograms,
+  async generate() {
+    await install('bundler');
+    await generate();
+  },
   // The cluster and the test runner are imported, so that they get this process's signals and remaining arguments.
   async start() {
-    buildProduct();
-    console.error('starting the members');
-    await import('../dist/cluster.js');
+    await buildPrograms();
+    await import(pathToFileURL(await runnable('tools/cluster.ts')).href);
   },
   async test() {
-    compileAll();
+    await install('quick-tests');
+    await compileAll();
     await import('../dist/run-tests.js');
   },
+  // The test runner asks for what its files need (tests/needs.ts).
+  async 'prepare-tests'() {
+    if (process.argv.includes('slow-tests')) await install('slow-tests');
+    if (process.argv.includes('declarations')) await checkTypes(...SHIPPED);
+    await (process.argv.includes('bundles') ? bundle('programs', 'libraries') : bundle());
+  },
+  async check() {
+    await build();
+    await installApart(LINTERS, 'the linters');
+    await timed('checking the formatting', () => void node(BIOME, 'ci', '--colors=off', '.'));
+    await timed('linting', () => {
+      process.env['OXLINT_TSGOLINT_PATH'] = `${LINTERS}/node_modules/.bin/tsgolint`;
+      node(`${LINTERS}/node_modules/oxlint/bin/oxlint`, '--type-aware', '--deny-warnings');
+    });
+    await timed("checking the examples' types", () => void node(TSC, '-p', 'examples'));
+    await timed('checking imports, names and links', () => void node('tools/dist/check.js'));
+    await timed('checking the generated files', () => void node('tools/dist/reference/main.js', '--check'));
+  },
+  async format() {
+    await installApart(LINTERS, 'the linters');
+    await timed('formatting', () => void node(BIOME, 'check', '--write', '.'));
+  },
   async docs() {
-    buildSite();
+    await install('declarations');
+    await installApart(SITE, "the site's generator");
+    await timed(`building the manual's site into ${SITE}/dist/site, for a minute or two`, () => {
+      node(TSC, '-p', SITE);
+      node(`${SITE}/dist/code/site/main.js`);
+    });
     await import('../site/dist/code/site/serve.js');
   },
-  package() {
-    build();
-    console.error('making the package');
-    node('tools/dist/assemble.js');
-    node('tools/dist/pack.js');
+  async package() {
+    await install('declarations');
+    await assemble();
+    let archive = '';
+    await timed('packing', () => void (archive = node('tools/dist/pack.js')));
+    process.stdout.write(archive);
   },
   // npm runs this task after it has installed the dependencies, as in an install from a git URL.
-  prepare() {
-    compile(PRODUCT);
-    bundle();
-    node('tools/dist/assemble.js');
-  },
+  prepare: assemble,
 };
+
+const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
+if (!(major > 22 || (major === 22 && minor >= 2) || (major === 20 && minor >= 19))) {
+  console.error(`Quorate requires Node.js 20.x (20.19 or later), or 22.2 or later; this is ${process.version}`);
+  process.exit(1);
+}
 
 const [name = ''] = process.argv.splice(2, 1);
 if (!Object.hasOwn(TASKS, name)) {

@@ -82,7 +82,8 @@ export const ALONE = [
   '/deploy/',
   // These files shorten the pages of every worker in their process.
   'recipes/queue/long-queues.',
-  // This file has a `before` hook at its top level, whose failure would fail the other files too.
+  // These files have a `before` hook at their top level, whose failure would fail the other files too.
+  'tools/test/first-commands.',
   'migrate/revisions.',
 ];
 

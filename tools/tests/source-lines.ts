@@ -24,7 +24,7 @@ export function withSourceLines(text: string): string {
     const entry = readMap(url)?.findEntry(Number(line) - 1, Number(column) - 1);
     if (entry === undefined || !('originalSource' in entry) || entry.originalSource === undefined) return position;
 
-    // A bundle's map names its sources from the root of the installed package (source-maps.ts).
+    // A bundle's map names its sources from the root of the installed package (bundle.ts).
     const source = url.includes('/dist/programs/')
       ? entry.originalSource.replace('../../', '')
       : path.relative(ROOT, fileURLToPath(new URL(entry.originalSource, url)));

@@ -36,7 +36,7 @@ test('transpiling private class members preserves behaviour and leaves string li
 test('transpiled private class members do not collide with public, superclass or subclass members', () => {
   const plain = changed(`class A { #x = 1; x = 2; a() { return this.#x; } }
   class B extends A { #x = 3; b() { return this.#x; } }
-  class C extends B { #x = 4; c() { return this.#x; } }
+  var C = class extends B { #x = 4; c() { return this.#x; } };
   const c = new C();
   [c.x, c.a(), c.b(), c.c()].join()`);
   assert.doesNotMatch(plain, /#/);

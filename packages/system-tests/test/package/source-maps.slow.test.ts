@@ -1,11 +1,13 @@
-/** Tests the source maps of the bundles. */
+/** Tests the source maps of the package's bundles. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { SourceMap } from 'node:module';
 import { test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { packedArchive } from './application.js';
 
 const ROOT = new URL('../../../../../', import.meta.url);
-const PROGRAMS = new URL('packages/server/dist/programs/', ROOT);
+const PROGRAMS = new URL('../dist/programs/', pathToFileURL(await packedArchive()));
 const read = (file: string, folder: URL): string => readFileSync(new URL(file, folder), 'utf8');
 const mapOf = (file: string): SourceMap => new SourceMap(JSON.parse(read(`${file}.map`, PROGRAMS)));
 const mapped = readdirSync(PROGRAMS)

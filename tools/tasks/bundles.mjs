@@ -1,0 +1,57 @@
+/** Decides which bundles are stale. tools/bundle.ts writes them. */
+import { copyFileSync, readdirSync, rmSync } from 'node:fs';
+import { runnable } from './compile.mjs';
+import { filesIn, node, STATE, stampOf, step, textOf } from './step.mjs';
+
+const PROGRAMS = 'packages/server/dist/programs';
+const TOOLS = ['bundle', 'chunks', 'files', 'libraries', 'page', 'plain-members'].map((name) => `tools/${name}.ts`);
+const LABELS = { page: 'the web page', programs: 'the programs', libraries: 'the libraries' };
+
+/** @param {string} name A kind of bundle, or `started`. */
+function filesOf(name) {
+  return textOf(`${STATE}/${name}.files`).split('\n').filter(Boolean);
+}
+
+/**
+ * Renews the web page and the wanted bundles. Other stale bundles lose their entry points, so that a test which needs
+ * one fails on a missing file, instead of passing on old code.
+ * @param {('programs' | 'libraries')[]} wanted
+ */
+export async function bundle(...wanted) {
+  const packages = readdirSync('packages').filter((name) => name !== 'testkit' && !name.startsWith('.'));
+  const sources = packages.flatMap((name) => [`packages/${name}/package.json`, ...filesIn(`packages/${name}/src`)]);
+  const stamps = {
+    page: stampOf('page', [...TOOLS, ...filesIn('packages/ui/src')], 'packages/ui/dist/files.js'),
+    programs: stampOf('programs', [...TOOLS, ...sources], `${PROGRAMS}/quorate.js`),
+    libraries: stampOf('libraries', [...TOOLS, ...sources], `${PROGRAMS}/index.js`),
+  };
+
+  for (const kind of /** @type {const} */ (['programs', 'libraries'])) {
+    if (wanted.includes(kind) || !stamps[kind].isStale()) continue;
+    for (const name of filesOf(`${kind}-entries`)) rmSync(`${PROGRAMS}/${name}`, { force: true });
+  }
+
+  const findStale = () => [/** @type {const} */ ('page'), ...wanted].filter((kind) => stamps[kind].isStale());
+  const label = new Intl.ListFormat('en-GB').format(findStale().map((kind) => LABELS[kind]));
+  await step(
+    `bundling ${label}`,
+    () => findStale().length > 0,
+    async () => {
+      const stale = findStale();
+      for (const kind of stale) stamps[kind].remove();
+      node(await runnable('tools/bundle.ts'), ...stale);
+      if (stale.some((kind) => kind !== 'page')) removeOldFiles();
+      for (const kind of stale) stamps[kind].write();
+    },
+  );
+}
+
+/** Keeps the present programs through later builds, because a running member loads some of their files on demand. */
+export function keepForMembers() {
+  copyFileSync(`${STATE}/programs.files`, `${STATE}/started.files`);
+}
+
+function removeOldFiles() {
+  const kept = new Set(['programs', 'libraries', 'started'].flatMap(filesOf));
+  for (const name of readdirSync(PROGRAMS)) if (!kept.has(name)) rmSync(`${PROGRAMS}/${name}`);
+}

@@ -1,0 +1,147 @@
+/** Runs a newcomer's commands in a copy of the repository, with real installs. Each test continues the last. */
+import assert from 'node:assert/strict';
+import { execFile, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, before, test } from 'node:test';
+import { freePorts, installerEnvironment, waitUntil } from '@quorate/testkit';
+import { ROOT } from '../files.js';
+
+const PROGRAM = 'packages/server/dist/programs/quorate.js';
+const VERSION_SOURCE = 'packages/server/src/common/version.ts';
+const PAGE_SOURCE = 'packages/ui/src/index.html';
+
+const skip = !existsSync(path.join(ROOT, '.git')) && 'this is not a git repository';
+const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-clone-'));
+const at = (file: string): string => path.join(cwd, file);
+const env = {
+  ...installerEnvironment(),
+  npm_config_prefer_offline: 'true',
+  NO_COLOR: '1',
+  NODE_TEST_CONTEXT: undefined,
+};
+
+function node(...args: string[]): Promise<{ code: unknown; text: string }> {
+  return new Promise((resolve) => {
+    execFile(process.execPath, args, { cwd, env }, (error, out, err) =>
+      resolve({ code: error?.code ?? 0, text: err + out }),
+    );
+  });
+}
+
+async function task(...args: string[]): Promise<string> {
+  const { code, text } = await node('tools/tasks/main.mjs', ...args);
+  assert.equal(code, 0, text);
+  return text;
+}
+
+/** Changes a file, and returns a function that undoes the change. */
+function edit(file: string, change: (text: string) => string): () => void {
+  const text = readFileSync(at(file), 'utf8');
+  writeFileSync(at(file), change(text));
+  return () => writeFileSync(at(file), text);
+}
+
+before(() => {
+  if (skip) return;
+  const files = execFileSync('git', ['ls-files', '-z'], { cwd: ROOT, encoding: 'utf8' }).split('\0').filter(Boolean);
+  for (const file of files) if (existsSync(path.join(ROOT, file))) cpSync(path.join(ROOT, file), at(file));
+});
+after(() => rmSync(cwd, { recursive: true, force: true }));
+
+test('a fresh clone builds the programs once for three members that start together, without the tools of the tests', {
+  skip,
+}, async () => {
+  const text = (await Promise.all([1, 2, 3].map(() => task('build-programs')))).join('');
+  const steps = text.match(/^\w+(?=.* \.\.\. \d+\.\d s$)/gm)?.toSorted();
+  assert.deepEqual(steps, ['bundling', 'generating', 'installing'], text);
+  assert.match((await node(PROGRAM, '--version')).text, /^\d+\.\d+\.\d+\n$/);
+
+  for (const name of ['typescript', 'fast-check', '@aws-sdk', 'playwright-core']) {
+    assert.equal(existsSync(at(`node_modules/${name}`)), false, name);
+  }
+  assert.equal(await task('build-programs'), '');
+});
+
+test('a fresh clone keeps a member working while the tests install their libraries and replace the programs', {
+  skip,
+}, async (t) => {
+  const [port] = await freePorts(1);
+  const member = spawn(process.execPath, [PROGRAM, 'dev', '--port', String(port)], { cwd, env, stdio: 'ignore' });
+  t.after(() => member.kill('SIGKILL') && once(member, 'exit'));
+  await waitUntil(async () => (await fetch(`http://localhost:${port}/readyz`)).ok);
+
+  edit(PAGE_SOURCE, (text) => text.replace('<title>', '<title>Edited '));
+  assert.match(await task('test', 'three-calls'), /^installing the quick tests'.* 0 failed/s);
+  assert.equal(existsSync(at('node_modules/playwright-core')), false);
+
+  // The member loads the page's file only now.
+  const page = await fetch(`http://localhost:${port}/ui/`);
+  assert.equal(page.status, 200);
+  assert.doesNotMatch(await page.text(), /Edited/);
+  assert.ok((await fetch(`http://localhost:${port}/metrics`)).ok);
+  assert.equal(await task('build-programs'), '');
+});
+
+test('a fresh clone runs tests despite a type error, and names the TypeScript line of a failure', {
+  skip,
+}, async () => {
+  const file = 'packages/wal/test/added.test.ts';
+  const lines = ["import { test } from 'node:test';", 'interface Unused {}', "const count: number = 'one';", ''];
+  writeFileSync(at(file), `${lines.join('\n')}test('fails', () => {\n  throw new Error(count);\n});\n`);
+  const { code, text } = await node('tools/tasks/main.mjs', 'test', file);
+  assert.equal(code, 1);
+  assert.match(text, /packages\/wal\/test\/added\.test\.ts:5:/);
+  assert.doesNotMatch(text, /installing|bundling/);
+
+  rmSync(at(file));
+  await task('test', 'wal/test/identity');
+  assert.equal(existsSync(at('packages/wal/dist/test/added.test.js')), false);
+});
+
+test('a fresh clone names the file and line of a syntax error', { skip }, async () => {
+  const undo = edit(VERSION_SOURCE, (text) => `\n\nconst = 1;\n${text}`);
+  for (const args of [['build-programs'], ['test', 'wal/test/identity']]) {
+    const { code, text } = await node('tools/tasks/main.mjs', ...args);
+    assert.notEqual(code, 0);
+    assert.match(text, /server\/src\/common\/version\.ts[:(]3\b/);
+  }
+  undo();
+});
+
+test('a fresh clone never runs stale programs, even if the changed file is older than they are', { skip }, async () => {
+  await task('build-programs');
+  edit(VERSION_SOURCE, (text) => text.replace(/(?<=QUORATE_VERSION: string = ')[^']+/, '9.9.9'));
+  utimesSync(at(VERSION_SOURCE), 1, 1);
+
+  await task('test', 'wal/test/identity');
+  assert.equal(existsSync(at(PROGRAM)), false);
+  await task('build-programs');
+  assert.equal((await node(PROGRAM, '--version')).text, '9.9.9\n');
+});
+
+test('a fresh clone repairs an interrupted install, and follows a changed lockfile without rewriting it', {
+  skip,
+}, async () => {
+  rmSync(at('node_modules/.package-lock.json'));
+  rmSync(at('node_modules/commander/index.js'));
+  assert.match(await task('generate'), /^installing/);
+  assert.ok(existsSync(at('node_modules/commander/index.js')));
+
+  appendFileSync(at('package-lock.json'), '\n');
+  const lockfile = readFileSync(at('package-lock.json'), 'utf8');
+  assert.match(await task('generate'), /^installing/);
+  assert.equal(readFileSync(at('package-lock.json'), 'utf8'), lockfile);
+  assert.equal(await task('generate'), '');
+});
