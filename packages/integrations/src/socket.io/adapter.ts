@@ -3,6 +3,7 @@
  * an outage would silence local clients, and a later `socket.emit()` would overtake a broadcast.
  */
 import { EventEmitter } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Adapter, type BroadcastOptions, MessageType } from 'socket.io-adapter';
 import type { LocalNamespace, LocalServer } from './local-server.js';
 import type { MessageData, ServerMessage } from './messages.js';
@@ -10,6 +11,9 @@ import { collectInto, detailsOf, type LocalSocket, responsesOf } from './socket-
 
 /** Default time for a request. It outlasts the time in which the peers drop a server that has crashed. */
 const REQUEST_TIMEOUT_MS = 12_000;
+const CLOSED_TIMEOUT_MS = 5_000;
+/** Number of sockets above which a list waits for earlier ones, so that many requests cannot block the heartbeats. */
+const SHORT_LIST_MAX = 100;
 
 type Callback = (...values: unknown[]) => void;
 
@@ -36,7 +40,7 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
 
   override broadcast(packet: unknown, opts: BroadcastOptions): void {
     this.#share(MessageType.BROADCAST, opts, { packet });
-    super.broadcast(packet, opts);
+    for (const one of this.#twins) super.broadcast.call(one, packet, opts);
   }
 
   override broadcastWithAck(
@@ -51,26 +55,26 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
       const requestId = this.#server.requests.expectAcks(servers, onCount, onAck, opts.flags?.timeout);
       this.#share(MessageType.BROADCAST, opts, { packet, requestId });
     }
-    super.broadcastWithAck(packet, opts, onCount, onAck);
+    onCount(this.#broadcastHereWithAck(packet, opts, onAck));
   }
 
   override addSockets(opts: BroadcastOptions, rooms: string[]): void {
     this.#share(MessageType.SOCKETS_JOIN, opts, { rooms });
-    super.addSockets(opts, rooms);
+    for (const one of this.#twins) super.addSockets.call(one, opts, rooms);
   }
 
   override delSockets(opts: BroadcastOptions, rooms: string[]): void {
     this.#share(MessageType.SOCKETS_LEAVE, opts, { rooms });
-    super.delSockets(opts, rooms);
+    for (const one of this.#twins) super.delSockets.call(one, opts, rooms);
   }
 
   override disconnectSockets(opts: BroadcastOptions, close: boolean): void {
     this.#share(MessageType.DISCONNECT_SOCKETS, opts, { close });
-    super.disconnectSockets(opts, close);
+    for (const one of this.#twins) super.disconnectSockets.call(one, opts, close);
   }
 
   override async fetchSockets(opts: BroadcastOptions): Promise<unknown[]> {
-    const local = super.fetchSockets(opts);
+    const local = this.#socketsHere(opts);
     if (opts.flags?.local === true) return await local;
 
     const remote: unknown[] = [];
@@ -88,10 +92,12 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
     const asked = this.#ask(MessageType.SERVER_SIDE_EMIT, { packet: packet.slice(0, -1) }, (data) => {
       responses.push(data.packet);
     });
-    void asked.then(
-      () => (callback as Callback)(null, responses),
-      (error: unknown) => (callback as Callback)(error, responses),
-    );
+    asked
+      .then(
+        () => (callback as Callback)(null, responses),
+        (error: unknown) => (callback as Callback)(error, responses),
+      )
+      .catch((error: unknown) => this.#server.relay.warn('caught an error in a callback of serverSideEmit()', error));
   }
 
   /** Socket.IO calls this method and restoreSession() only with the option `connectionStateRecovery`. */
@@ -114,7 +120,7 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
   }
 
   #send(type: MessageType, data: MessageData, subject = (): string => 'a response'): void {
-    void this.#server.send(this, type, data, () => `${subject()} in ${this.name}`);
+    void this.#server.send(this.name, type, data, () => `${subject()} in ${this.name}`);
   }
 
   async #ask(
@@ -124,12 +130,16 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
     timeoutMs?: number,
   ): Promise<void> {
     const server = this.#server;
-    // A disconnect handler may outlive its server. A closed server hears no response, so with peers the call times out.
-    if (server.isClosed && server.peers.idsIn(this.name).length === 0) return;
+    if (server.isClosed) {
+      if (server.peers.idsIn(this.name).length === 0) return;
+      // A disconnect handler may outlive its server. An early rejection would end the process amid its shutdown.
+      await sleep(CLOSED_TIMEOUT_MS);
+      throw new Error('this server is closed, so it cannot ask the other servers');
+    }
 
     const send = async (requestId: string): Promise<void> => {
       if (!server.isIntroduced) await server.introduced;
-      if (!server.isClosed) await server.send(this, type, { ...data, requestId });
+      await server.send(this.name, type, { ...data, requestId });
     };
     await server.requests.ask(send, collect, timeoutMs || REQUEST_TIMEOUT_MS);
   }
@@ -141,15 +151,15 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
     const opts = {
       rooms: new Set(data.opts?.rooms),
       except: new Set(data.opts?.except),
-      flags: data.opts?.flags ?? {},
+      flags: { ...data.opts?.flags, local: true },
     };
 
     if (type === MessageType.BROADCAST) {
-      if (requestId === undefined) super.broadcast(packet, opts);
+      if (requestId === undefined) this.broadcast(packet, opts);
       else this.#broadcastAndRespond(packet, opts, requestId);
-    } else if (type === MessageType.SOCKETS_JOIN) super.addSockets(opts, rooms);
-    else if (type === MessageType.SOCKETS_LEAVE) super.delSockets(opts, rooms);
-    else if (type === MessageType.DISCONNECT_SOCKETS) super.disconnectSockets(opts, close);
+    } else if (type === MessageType.SOCKETS_JOIN) this.addSockets(opts, rooms);
+    else if (type === MessageType.SOCKETS_LEAVE) this.delSockets(opts, rooms);
+    else if (type === MessageType.DISCONNECT_SOCKETS) this.disconnectSockets(opts, close);
     else if (type === MessageType.SERVER_SIDE_EMIT) this.#emitHere(packet as [string, ...unknown[]], requestId);
     else if (type === MessageType.FETCH_SOCKETS) {
       // The relay warns of a failure, and the other server's call times out.
@@ -158,22 +168,26 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
   }
 
   #broadcastAndRespond(packet: unknown, opts: BroadcastOptions, requestId: string): void {
-    super.broadcastWithAck(
-      packet,
-      opts,
-      (clientCount) => this.#send(MessageType.BROADCAST_CLIENT_COUNT, { requestId, clientCount }),
-      (value: unknown) => this.#send(MessageType.BROADCAST_ACK, { requestId, packet: value }),
-    );
+    const onAck = (value: unknown): void => this.#send(MessageType.BROADCAST_ACK, { requestId, packet: value });
+    const clientCount = this.#broadcastHereWithAck(packet, opts, onAck);
+    this.#send(MessageType.BROADCAST_CLIENT_COUNT, { requestId, clientCount });
   }
 
   /** Release 0.12.0 reads a list only in one piece. */
   async #sendSockets(opts: BroadcastOptions, requestId: string | undefined, mayBeSplit: boolean): Promise<void> {
-    const sockets = ((await super.fetchSockets(opts)) as LocalSocket[]).map(detailsOf);
-    // Each part waits for the last, so that broadcasts pass between them.
-    for (const data of mayBeSplit ? responsesOf(sockets) : [{ sockets }]) {
+    const endMs = performance.now() + (opts.flags?.timeout || REQUEST_TIMEOUT_MS);
+    const found = await this.#socketsHere(opts);
+
+    const send = async (): Promise<void> => {
+      if (performance.now() > endMs) return;
+      const sockets = found.map(detailsOf);
       const subject = (): string => `a list of sockets in ${this.name}`;
-      await this.#server.send(this, MessageType.FETCH_SOCKETS_RESPONSE, { ...data, requestId }, subject);
-    }
+      // Each part waits for the last, so that broadcasts pass between them.
+      for (const data of mayBeSplit ? responsesOf(sockets) : [{ sockets }]) {
+        await this.#server.send(this.name, MessageType.FETCH_SOCKETS_RESPONSE, { ...data, requestId }, subject);
+      }
+    };
+    await (found.length > SHORT_LIST_MAX ? this.#server.inTurn(send) : send());
   }
 
   #emitHere([event, ...values]: [string, ...unknown[]], requestId: string | undefined): void {
@@ -183,7 +197,35 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
       hasResponded = true;
     };
     // A namespace's own emit() would send the event to its clients.
-    EventEmitter.prototype.emit.call(this.nsp, event, ...values, ...(requestId === undefined ? [] : [respond]));
+    for (const { nsp } of this.#twins) {
+      EventEmitter.prototype.emit.call(nsp, event, ...values, ...(requestId === undefined ? [] : [respond]));
+    }
+  }
+
+  // ---- the local sockets -----------------------------------------------------------------------------------------
+
+  /**
+   * This adapter and the open ones of the same name. Socket.IO creates a dynamic namespace anew while a disconnect
+   * handler still uses the closed one, and after a join that overlaps the last leave it can have two open ones.
+   */
+  get #twins(): readonly ChannelAdapter[] {
+    const open = this.#server.namespacesOf(this.name) as readonly ChannelAdapter[];
+    return open.includes(this) ? open : [this, ...open];
+  }
+
+  /** Returns the number of clients that got the packet. */
+  #broadcastHereWithAck(packet: unknown, opts: BroadcastOptions, onAck: Callback): number {
+    let total = 0;
+    for (const one of this.#twins) {
+      // Each namespace writes its own id into the packet.
+      const own = one === this ? packet : { ...(packet as object) };
+      super.broadcastWithAck.call(one, own, opts, (count) => (total += count), onAck);
+    }
+    return total;
+  }
+
+  async #socketsHere(opts: BroadcastOptions): Promise<LocalSocket[]> {
+    return (await Promise.all(this.#twins.map((one) => super.fetchSockets.call(one, opts)))).flat();
   }
 }
 

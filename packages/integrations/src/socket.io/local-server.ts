@@ -11,6 +11,8 @@ import { OpenRequests } from './requests.js';
 const PROBE_MS = 1_000;
 /** Milliseconds for which a new server waits for the others to respond to its first heartbeat. */
 const GREETING_MS = 500;
+/** Round trips that replace GREETING_MS at a test store, where a test may have faked the timers. */
+const GREETING_ROUND_TRIPS = 4;
 const FLUSH_MS_MAX = 3_000;
 
 /** The adapter of a namespace. */
@@ -27,7 +29,9 @@ export class LocalServer {
   /** Resolves when the server hears the others, and knows who they are. */
   readonly introduced: Promise<void>;
   isIntroduced = false;
-  readonly #namespaces = new Map<string, LocalNamespace>();
+  readonly #namespaces = new Map<string, readonly LocalNamespace[]>();
+  #lastTurn: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
   readonly #life = new AbortController();
 
   constructor(relay: ChannelRelay) {
@@ -35,54 +39,72 @@ export class LocalServer {
     this.introduced = this.#introduce();
   }
 
+  /** Whether the server has no namespace left, and hears the others only for its open requests. */
   get isClosed(): boolean {
-    return this.#life.signal.aborted;
+    return this.#isClosed;
+  }
+
+  namespacesOf(name: string): readonly LocalNamespace[] {
+    return this.#namespaces.get(name) ?? [];
   }
 
   add(namespace: LocalNamespace): void {
-    this.#namespaces.set(namespace.name, namespace);
-    if (this.peers.hasOlder) void this.#announce(MessageType.INITIAL_HEARTBEAT, [namespace.name]);
+    const { name } = namespace;
+    this.#namespaces.set(name, [...this.namespacesOf(name), namespace]);
+    if (this.peers.hasOlder) void this.#announce(MessageType.INITIAL_HEARTBEAT, [name]);
   }
 
   /** After the last namespace, waits for messages and responses, because the program may close the store next. */
   async remove(namespace: LocalNamespace): Promise<void> {
     const { name } = namespace;
-    if (this.#namespaces.get(name) !== namespace) return;
-    if (name === MAIN || this.peers.hasOlder) this.send(namespace, MessageType.ADAPTER_CLOSE).catch(() => {});
-    this.#namespaces.delete(name);
-    if (this.#namespaces.size > 0) return;
+    if (!this.namespacesOf(name).includes(namespace)) return;
+    const remaining = this.namespacesOf(name).filter((one) => one !== namespace);
+    if (remaining.length > 0) return void this.#namespaces.set(name, remaining);
 
+    if (name === MAIN || this.peers.hasOlder) this.send(name, MessageType.ADAPTER_CLOSE).catch(() => {});
+    this.#namespaces.delete(name);
+    if (this.#namespaces.size === 0) await this.#close();
+  }
+
+  async #close(): Promise<void> {
     const finished = this.relay.flushed.then(() => this.requests.finished()).then(() => this.relay.flushed);
     await Promise.race([finished, sleep(FLUSH_MS_MAX, undefined, { ref: false })]);
-    this.#life.abort();
+
+    this.#isClosed = true;
+    void this.requests.finished().then(() => this.#life.abort());
   }
 
   /** Resolves when the message is committed. With a `subject`, a failure causes a warning, and may be ignored. */
-  send(
-    from: Pick<LocalNamespace, 'name'>,
-    type: MessageType,
-    data?: MessageData,
-    subject?: () => string,
-  ): Promise<void> {
-    const uid = this.#namespaces.get(from.name) === from ? this.id : NO_PEER;
-    return this.relay.publish({ type, data, nsp: from.name, uid, server: this.id }, subject);
+  send(nsp: string, type: MessageType, data?: MessageData, subject?: () => string): Promise<void> {
+    const uid = this.#namespaces.has(nsp) ? this.id : NO_PEER;
+    return this.relay.publish({ type, data, nsp, uid, server: this.id }, subject);
+  }
+
+  /** Runs `work` when that of all earlier calls has ended. */
+  inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#lastTurn.then(work);
+    this.#lastTurn = done.catch(() => {});
+    return done;
   }
 
   async #introduce(): Promise<void> {
+    const { signal } = this.#life;
     // The other servers respond to the first heartbeat, so it must follow the subscription.
-    await this.relay.subscribe((message) => this.#receive(message), this.#life.signal);
-    while (this.#namespaces.has(MAIN) && !(await this.#announce(MessageType.INITIAL_HEARTBEAT, [MAIN]))) {
+    await this.relay.subscribe((message) => this.#receive(message), signal);
+    while (!signal.aborted && !(await this.#announce(MessageType.INITIAL_HEARTBEAT, [MAIN]))) {
       await sleep(PROBE_MS, undefined, { ref: false });
     }
 
     void this.#beat();
-    await sleep(GREETING_MS, undefined, { ref: false });
+    if (!signal.aborted && (await this.relay.hasTestStore())) {
+      for (let trip = 0; trip < GREETING_ROUND_TRIPS; trip += 1) await this.#announce(MessageType.HEARTBEAT, [MAIN]);
+    } else await sleep(GREETING_MS, undefined, { ref: false });
     this.isIntroduced = true;
   }
 
   /** Sends one heartbeat at a time. Those of an outage would otherwise return at once, and drop healthy peers. */
   async #beat(): Promise<void> {
-    for (let elapsedMs = PROBE_MS; this.#namespaces.has(MAIN); elapsedMs += PROBE_MS) {
+    for (let elapsedMs = PROBE_MS; !this.#life.signal.aborted; elapsedMs += PROBE_MS) {
       await sleep(PROBE_MS, undefined, { ref: false });
       const isDue = elapsedMs % HEARTBEAT_MS === 0;
       if (!isDue && !this.peers.hasSilent) continue;
@@ -90,10 +112,13 @@ export class LocalServer {
     }
   }
 
-  /** Sends a heartbeat for those of the namespaces that are open. Resolves with false if that fails. */
+  /**
+   * Sends a heartbeat for those of the namespaces that are open, and resolves with false if that fails. A closing
+   * server still needs its own heartbeats to drop a dead peer. They have no id, and so do not make it a peer again.
+   */
   #announce(type: MessageType, names: readonly string[]): Promise<boolean> {
-    const open = names.flatMap((name) => this.#namespaces.get(name) ?? []);
-    const sent = open.map((namespace) => this.send(namespace, type, undefined, () => 'a heartbeat'));
+    const open = names.filter((name) => this.#namespaces.has(name) || (name === MAIN && this.requests.isAsking));
+    const sent = open.map((name) => this.send(name, type, undefined, () => 'a heartbeat'));
     return Promise.all(sent).then(
       () => true,
       () => false,
@@ -101,28 +126,30 @@ export class LocalServer {
   }
 
   #receive(message: ServerMessage): void {
-    const { type, nsp, uid, server, data } = message;
+    const { type, nsp, server, data } = message;
     if (server !== this.id) this.#trackPeer(message);
     else if (type === MessageType.HEARTBEAT && nsp === MAIN) this.peers.heardOwnHeartbeat();
 
-    // An open namespace has already acted on its own message. A closed one may have a successor, which has not.
-    if (this.requests.receive(message) || uid === this.id) return;
-    const namespace = this.#namespaces.get(nsp);
+    if (this.requests.receive(message) || server === this.id) return;
+    const [namespace] = this.namespacesOf(nsp);
     if (namespace !== undefined) namespace.receive(message);
     else if (data?.requestId !== undefined && server !== undefined) {
       const absence = { requestId: data.requestId, isAbsent: true };
-      void this.send({ name: nsp }, MessageType.FETCH_SOCKETS_RESPONSE, absence, () => 'a response');
+      void this.send(nsp, MessageType.FETCH_SOCKETS_RESPONSE, absence, () => 'a response');
     }
   }
 
   #trackPeer(message: ServerMessage): void {
-    const { type, nsp, server } = message;
-    // A server of 0.12.0 announces each of its namespaces, so this server's namespaces must greet theirs.
-    const isFirstOlder = server === undefined && type <= MessageType.HEARTBEAT && !this.peers.hasOlder;
+    const { type, nsp, uid, server } = message;
+    const isUnknownOlder = server === undefined && uid !== NO_PEER && !this.peers.has(uid);
+    const hadOlder = isUnknownOlder && this.peers.hasOlder;
     this.peers.heard(message);
 
-    if (isFirstOlder) void this.#announce(MessageType.INITIAL_HEARTBEAT, [...this.#namespaces.keys()]);
-    else if (type === MessageType.INITIAL_HEARTBEAT && (server === undefined || nsp === MAIN)) {
+    // A server of 0.12.0 is a peer in each of its namespaces, and sends no heartbeat while it sends requests.
+    if (isUnknownOlder && type !== MessageType.ADAPTER_CLOSE) {
+      const isFirst = !hadOlder && this.peers.has(uid);
+      void this.#announce(MessageType.INITIAL_HEARTBEAT, isFirst ? [...this.#namespaces.keys()] : [nsp]);
+    } else if (type === MessageType.INITIAL_HEARTBEAT && (server === undefined || nsp === MAIN)) {
       void this.#announce(MessageType.HEARTBEAT, [nsp]);
     }
   }

@@ -6,7 +6,7 @@
  * server's own heartbeats have passed through the store, without a message from the peer between them.
  */
 import { MessageType } from 'socket.io-adapter';
-import { MAIN, type ServerMessage } from './messages.js';
+import { MAIN, NO_PEER, type ServerMessage } from './messages.js';
 
 export const HEARTBEAT_MS = 5_000;
 const SILENT_MS = HEARTBEAT_MS + 500;
@@ -28,6 +28,10 @@ export class PeerServers {
     this.#onGone = onGone;
   }
 
+  has(id: string): boolean {
+    return this.#peers.has(id);
+  }
+
   idsIn(name: string): readonly string[] {
     return [...this.#peers].filter(([, { namespace = name }]) => namespace === name).map(([id]) => id);
   }
@@ -45,7 +49,7 @@ export class PeerServers {
   heard({ type, nsp, uid, server }: ServerMessage): void {
     const id = server ?? uid;
     const isHeartbeat = type === MessageType.HEARTBEAT || type === MessageType.INITIAL_HEARTBEAT;
-    const concernsPeer = server === undefined || nsp === MAIN;
+    const concernsPeer = uid !== NO_PEER && (server === undefined || nsp === MAIN);
 
     if (type === MessageType.ADAPTER_CLOSE && concernsPeer) this.#drop(id);
     else if ((isHeartbeat && concernsPeer) || this.#peers.has(id)) {

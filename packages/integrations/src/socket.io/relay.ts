@@ -62,6 +62,11 @@ export class ChannelRelay {
     }
   }
 
+  async hasTestStore(): Promise<boolean> {
+    const store = await this.#source.store.catch(() => undefined);
+    return store !== undefined && 'advance' in store.clock;
+  }
+
   warn(what: string, cause: unknown, intervalMs: number = WARNING_INTERVAL_MS): void {
     if (performance.now() - (this.#warnedAtMs.get(what) ?? -Infinity) < intervalMs) return;
     this.#warnedAtMs.set(what, performance.now());

@@ -53,9 +53,9 @@ export class OpenRequests {
         if (response?.data?.hasMore !== true) awaited.delete(from);
         if (awaited.size === 0) resolve();
       };
-      const returned = ({ nsp, uid }: ServerMessage): void => {
+      const returned = ({ nsp }: ServerMessage): void => {
         for (const id of this.#peers.idsIn(nsp)) awaited.add(id);
-        if (uid === this.#ownId) responded(uid);
+        responded(this.#ownId);
       };
       this.#open.set(requestId, { returned, responded });
 
@@ -109,8 +109,12 @@ export class OpenRequests {
     for (const request of this.#open.values()) request.responded(id);
   }
 
+  get isAsking(): boolean {
+    return this.#questions.size > 0;
+  }
+
   /** Resolves when no call of ask() is open. */
   async finished(): Promise<void> {
-    while (this.#questions.size > 0) await Promise.allSettled(this.#questions);
+    while (this.isAsking) await Promise.allSettled(this.#questions);
   }
 }

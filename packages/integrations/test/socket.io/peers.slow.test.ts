@@ -1,13 +1,17 @@
 /** Tests the requests of `quorate/socket.io` while servers and namespaces come and go. */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { createServer } from 'node:http';
+import { syncBuiltinESMExports } from 'node:module';
 import { describe, type TestContext, test } from 'node:test';
 import { Client, ClientStore } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { Server } from 'socket.io';
 import { createAdapter } from '../../src/socket.io.js';
 import { storeForUser } from '../stores.js';
 import { createAdapter as createOlderAdapter } from './0.12.0/adapter.js';
-import { hears, idsOf, met, type Site, site, siteWith, twoSites } from './sites.js';
+import { hears, idsOf, met, type Site, site, siteWith, twoSites, warningsOf } from './sites.js';
 
 const HEADERS = {
   host: 'app.example.org',
@@ -99,6 +103,21 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
     assert.deepEqual(await Promise.all(lists), [[a.socket.id]]);
     await met(a);
     assert.deepEqual(idsOf(await a.io.fetchSockets()), [a.socket.id]);
+  });
+
+  test('a closing server outlasts a crashed peer, and a closed one says that it is closed', async (t) => {
+    const store = storeForUser(t, 'socket.io/');
+    const doomed = store.another();
+    const [a, b, c] = [await site(t, store.another()), await site(t, store.another()), await site(t, doomed)];
+    await met(a, b, c);
+    await doomed.close();
+    await c.io.close();
+
+    const asked = b.io.timeout(30_000).fetchSockets();
+    await b.io.close();
+    await assert.rejects(b.io.fetchSockets(), /this server is closed/);
+    assert.deepEqual(idsOf((await asked).slice(1)), [a.socket.id]);
+    await met(a);
   });
 
   test('a closed server without peers lists nobody', async (t) => {
@@ -229,4 +248,63 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
     await newer.io.close();
     assert.deepEqual(idsOf(await older.io.of('/team-early').fetchSockets()), [early.socket.id]);
   });
+});
+
+test('two open namespaces of one name both keep their clients', async (t) => {
+  const { a, b } = await twoSites(t);
+  const first = await a.visit('/team-1');
+  // Socket.IO does this when a client leaves an earlier namespace of that name.
+  a.io._nsps.delete('/team-1');
+  const visitors = [first, await a.visit('/team-1')];
+  for (const { socket } of visitors) socket.on('ask', (reply) => reply(socket.id));
+  const ids = idsOf(visitors.map(({ socket }) => socket));
+
+  for (const { io } of [a, b]) {
+    io.of('/team-1').emit('said', 'hello');
+    for (const visitor of visitors) await hears(visitor, ['hello']);
+    assert.deepEqual(idsOf(await io.of('/team-1').fetchSockets()), ids);
+    assert.deepEqual(
+      idsOf((await io.of('/team-1').timeout(10_000).emitWithAck('ask')).map((id: string) => ({ id }))),
+      ids,
+    );
+  }
+});
+
+test('a server encodes one long list at a time, so that a burst of requests cannot block it', async (t) => {
+  const { store, a, b } = await twoSites(t);
+  populate(b, '/many', 101, 10);
+  const events: string[] = [];
+  for (const socket of [...b.io.of('/many').sockets.values()].slice(0, 1)) {
+    Object.defineProperty(socket, 'data', { get: () => void events.push('encoded') });
+  }
+  const channel = store.channel('socket.io/events').json<{ type: number }>();
+  await channel.subscribe(({ type }) => type === 8 && events.push('sent'));
+
+  const lists = await Promise.all(Array.from({ length: 8 }, () => a.io.of('/many').fetchSockets()));
+  assert.deepEqual(new Set(lists.map(({ length }) => length)), new Set([101]));
+  assert.ok(events.indexOf('sent') < events.lastIndexOf('encoded'), events.join());
+});
+
+test('a callback of serverSideEmit() that throws causes a warning', async (t) => {
+  const { a, b } = await twoSites(t);
+  const count = warningsOf(t);
+  b.io.on('who', (reply) => reply('b'));
+  a.io.serverSideEmit('who', () => assert.fail('a bug'));
+  await waitUntil(() => count(/callback of serverSideEmit.*a bug/) === 1);
+});
+
+test('requests at a test store work under fake timers', { timeout: 30_000 }, async (t) => {
+  const store = storeForUser(t, 'socket.io/');
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
+  syncBuiltinESMExports();
+  t.after(() => {
+    t.mock.timers.reset();
+    syncBuiltinESMExports();
+  });
+
+  const start = () => new Server(createServer(), { adapter: createAdapter(store.another()) });
+  const [a, b] = [start(), start()];
+  a.on('who', (reply) => reply('a'));
+  assert.deepEqual(await b.serverSideEmitWithAck('who'), ['a']);
+  await Promise.all([a.close(), b.close()]);
 });
