@@ -1,8 +1,10 @@
 /** Tests the HTTP API in-process: key requests, unusual inputs, errors, cluster endpoints and health probes. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type FailureMode, FakeMember } from '@quorate/testkit/servers/fake-member';
 import * as fc from 'fast-check';
+import { QUORATE_VERSION } from '../../src/common/version.js';
 import type { HttpResponse } from '../../src/http/types.js';
 import { HttpApi } from '../../src/http-api/api.js';
 import { ROUTES } from '../../src/http-api/routes.js';
@@ -334,7 +336,10 @@ test('members are listed, added, promoted and removed, by id or name', async () 
   const last = await call(api, 'DELETE', '/cluster/members/node1');
   assert.equal(last.status, 409);
   const status = await call(api, 'GET', '/cluster/status');
-  assert.deepEqual(JSON.parse(status.body), JSON.parse(JSON.stringify(member.cluster.status())));
+  assert.deepEqual(JSON.parse(status.body), {
+    ...JSON.parse(JSON.stringify(member.cluster.status())),
+    release: QUORATE_VERSION,
+  });
 });
 
 test('a voter or learner can be added by specifying only its peer URLs', async () => {
