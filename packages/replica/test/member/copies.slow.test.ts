@@ -5,9 +5,12 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { decodePeerView } from '@quorate/core';
 import { LockRenewer } from '@quorate/io';
+import { nodePlatform } from '@quorate/io/node';
 import { STEADY_ELECTION_MS, TestCa, waitUntil } from '@quorate/testkit';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { queryPeer } from '@quorate/transport/tcp';
 import { type Member, type OpenOptions, open } from '../../src/index.js';
 
 const isLasting = (file: string) => !/^lock-|\.tmp$/.test(path.basename(file));
@@ -76,7 +79,7 @@ test('a copy of a single-member cluster can start alongside its original', async
 });
 
 test('a member that may have lost its directory does not make its replacement count as a copy', async (t) => {
-  const { start } = await clonedCluster(t, 2, false);
+  const { start, addresses } = await clonedCluster(t, 2, false);
   // Only the originals' locks have been renewed too long ago.
   const originals = new Set<LockRenewer>();
   const confirm = t.mock.method(LockRenewer.prototype, 'confirm', function (this: LockRenewer) {
@@ -88,6 +91,8 @@ test('a member that may have lost its directory does not make its replacement co
     return originals.has(this);
   });
 
+  // Other checks, such as that before an automatic restore, must still find the cluster.
+  assert.ok(decodePeerView(await queryPeer(nodePlatform, addresses[0] ?? '', 0, 30_000)).isMember);
   const replacement = await start('copy', 0).finally(() => mayBeLost.mock.restore());
   assert.equal(replacement.cluster.status().name, 'm0');
 });

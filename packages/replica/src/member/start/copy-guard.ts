@@ -46,7 +46,7 @@ export async function refuseCopy({ identity, recovered }: BootResult, member: St
   if (!existsSync(file)) {
     if (transport.schemes !== undefined) transport.schemes.currentMembers = () => directory.list();
     const timeoutMs = peerAddress === listed ? TIMEOUT_MS.unmoved : TIMEOUT_MS.moved;
-    const view = await queryPeer(nodePlatform, listed, 0, timeoutMs, undefined, transport, CONNECT_MS)
+    const view = await queryPeer(nodePlatform, listed, identity.memberId, timeoutMs, undefined, transport, CONNECT_MS)
       .then(decodePeerView)
       .catch(() => undefined);
     if (view?.isMember !== true || view.clusterId !== identity.clusterId || view.memberId !== identity.memberId) return;
