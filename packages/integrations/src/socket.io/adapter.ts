@@ -12,7 +12,7 @@ import { collectInto, detailsOf, type LocalSocket, responsesOf } from './socket-
 /** Default time for a request. It outlasts the time in which the peers drop a server that has crashed. */
 const REQUEST_TIMEOUT_MS = 12_000;
 const CLOSED_TIMEOUT_MS = 5_000;
-/** Number of sockets above which a list waits for earlier ones, so that many requests cannot block the heartbeats. */
+/** Number of sockets above which a list waits for its turn, so that a burst of requests cannot block heartbeats. */
 const SHORT_LIST_MAX = 100;
 
 type Callback = (...values: unknown[]) => void;
@@ -177,17 +177,15 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
   async #sendSockets(opts: BroadcastOptions, requestId: string | undefined, mayBeSplit: boolean): Promise<void> {
     const endMs = performance.now() + (opts.flags?.timeout || REQUEST_TIMEOUT_MS);
     const found = await this.#socketsHere(opts);
+    if (found.length > SHORT_LIST_MAX) await this.#server.nextTurn();
+    if (performance.now() > endMs) return;
 
-    const send = async (): Promise<void> => {
-      if (performance.now() > endMs) return;
-      const sockets = found.map(detailsOf);
-      const subject = (): string => `a list of sockets in ${this.name}`;
-      // Each part waits for the last, so that broadcasts pass between them.
-      for (const data of mayBeSplit ? responsesOf(sockets) : [{ sockets }]) {
-        await this.#server.send(this.name, MessageType.FETCH_SOCKETS_RESPONSE, { ...data, requestId }, subject);
-      }
-    };
-    await (found.length > SHORT_LIST_MAX ? this.#server.inTurn(send) : send());
+    const sockets = found.map(detailsOf);
+    const subject = (): string => `a list of sockets in ${this.name}`;
+    // Each part waits for the last, so that broadcasts pass between them.
+    for (const data of mayBeSplit ? responsesOf(sockets) : [{ sockets }]) {
+      await this.#server.send(this.name, MessageType.FETCH_SOCKETS_RESPONSE, { ...data, requestId }, subject);
+    }
   }
 
   #emitHere([event, ...values]: [string, ...unknown[]], requestId: string | undefined): void {

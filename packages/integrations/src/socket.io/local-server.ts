@@ -1,6 +1,6 @@
 /** This process's Socket.IO server as the others see it: its id, its heartbeats, and its open requests. */
 import { randomBytes } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { MessageType } from 'socket.io-adapter';
 import { MAIN, type MessageData, NO_PEER, type ServerMessage } from './messages.js';
 import { HEARTBEAT_MS, PeerServers } from './peers.js';
@@ -30,7 +30,7 @@ export class LocalServer {
   readonly introduced: Promise<void>;
   isIntroduced = false;
   readonly #namespaces = new Map<string, readonly LocalNamespace[]>();
-  #lastTurn: Promise<unknown> = Promise.resolve();
+  #lastTurn: Promise<void> = Promise.resolve();
   #isClosed = false;
   readonly #life = new AbortController();
 
@@ -80,11 +80,9 @@ export class LocalServer {
     return this.relay.publish({ type, data, nsp, uid, server: this.id }, subject);
   }
 
-  /** Runs `work` when that of all earlier calls has ended. */
-  inTurn(work: () => Promise<void>): Promise<void> {
-    const done = this.#lastTurn.then(work);
-    this.#lastTurn = done.catch(() => {});
-    return done;
+  /** Resolves in an iteration of the event loop that no other call of this method gets. */
+  nextTurn(): Promise<void> {
+    return (this.#lastTurn = this.#lastTurn.then(() => setImmediate()));
   }
 
   async #introduce(): Promise<void> {

@@ -138,20 +138,6 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
     assert.deepEqual(await a.io.local.timeout(5_000).emitWithAck('ask'), ['a']);
   });
 
-  test('fetchSockets() returns 10,000 sockets of browsers, and names its limit beyond 32 MiB', async (t) => {
-    const { a, b } = await twoSites(t);
-    populate(b, '/many', 10_000, 300);
-    const found = await a.io.of('/many').timeout(60_000).fetchSockets();
-    assert.deepEqual(idsOf(found), idsOf([...b.io.of('/many').sockets.values()]));
-    assert.deepEqual(found.at(-1)?.data, { made: 9_999 });
-
-    populate(b, '/huge', 100, 300_000);
-    await assert.rejects(
-      a.io.of('/huge').timeout(60_000).fetchSockets(),
-      /100 matching sockets of 39 MiB.*limit is 32 MiB/,
-    );
-  });
-
   test('fetchSockets() names a socket of another server whose data cannot travel', async (t) => {
     const { a, b } = await twoSites(t);
     for (const socket of b.io.sockets.sockets.values()) socket.data = { id: 7n };
@@ -270,19 +256,20 @@ test('two open namespaces of one name both keep their clients', async (t) => {
   }
 });
 
-test('a server encodes one long list at a time, so that a burst of requests cannot block it', async (t) => {
-  const { store, a, b } = await twoSites(t);
+test('a server lets its event loop run between long lists, so that a burst of requests cannot block it', async (t) => {
+  const { a, b } = await twoSites(t);
   populate(b, '/many', 101, 10);
-  const events: string[] = [];
-  for (const socket of [...b.io.of('/many').sockets.values()].slice(0, 1)) {
-    Object.defineProperty(socket, 'data', { get: () => void events.push('encoded') });
-  }
-  const channel = store.channel('socket.io/events').json<{ type: number }>();
-  await channel.subscribe(({ type }) => type === 8 && events.push('sent'));
+  let [isSameIteration, hasBlocked] = [false, false];
+  const onEncoded = (): void => {
+    hasBlocked ||= isSameIteration;
+    isSameIteration = true;
+    setImmediate(() => (isSameIteration = false));
+  };
+  Object.defineProperty(b.io.of('/many').sockets.values().next().value, 'data', { get: onEncoded });
 
   const lists = await Promise.all(Array.from({ length: 8 }, () => a.io.of('/many').fetchSockets()));
   assert.deepEqual(new Set(lists.map(({ length }) => length)), new Set([101]));
-  assert.ok(events.indexOf('sent') < events.lastIndexOf('encoded'), events.join());
+  assert.equal(hasBlocked, false);
 });
 
 test('a callback of serverSideEmit() that throws causes a warning', async (t) => {
@@ -307,4 +294,19 @@ test('requests at a test store work under fake timers', { timeout: 30_000 }, asy
   a.on('who', (reply) => reply('a'));
   assert.deepEqual(await b.serverSideEmitWithAck('who'), ['a']);
   await Promise.all([a.close(), b.close()]);
+});
+
+// This test blocks its process for seconds, so it must not run beside those above.
+test('fetchSockets() returns 10,000 sockets of browsers, and names its limit beyond 32 MiB', async (t) => {
+  const { a, b } = await twoSites(t);
+  populate(b, '/many', 10_000, 300);
+  const found = await a.io.of('/many').timeout(60_000).fetchSockets();
+  assert.deepEqual(idsOf(found), idsOf([...b.io.of('/many').sockets.values()]));
+  assert.deepEqual(found.at(-1)?.data, { made: 9_999 });
+
+  populate(b, '/huge', 100, 300_000);
+  await assert.rejects(
+    a.io.of('/huge').timeout(60_000).fetchSockets(),
+    /100 matching sockets of 39 MiB.*limit is 32 MiB/,
+  );
 });
