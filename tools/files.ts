@@ -43,5 +43,6 @@ export function packagesWith(part: 'src' | 'test'): string[] {
 
 /** Whether an import names a module of Node.js or a third-party package. Bundles leave those out. */
 export function isDependency(specifier: string): boolean {
-  return !specifier.startsWith('.') && !path.isAbsolute(specifier) && !specifier.startsWith('@quorate/');
+  // The bundler has the helpers of @oxc-project/runtime built in, with which it compiles `await using`.
+  return !/^(?:\.|@quorate\/|@oxc-project\/runtime\/)/.test(specifier) && !path.isAbsolute(specifier);
 }
