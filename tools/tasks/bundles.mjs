@@ -1,5 +1,5 @@
 /** Decides which bundles are stale. tools/bundle.ts writes them. */
-import { copyFileSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { runnable } from './compile.mjs';
 import { filesIn, node, STATE, stampOf, step, textOf } from './step.mjs';
 
@@ -27,8 +27,13 @@ export async function bundle(...wanted) {
   };
 
   for (const kind of /** @type {const} */ (['programs', 'libraries'])) {
-    if (wanted.includes(kind) || !stamps[kind].isStale()) continue;
-    for (const name of filesOf(`${kind}-entries`)) rmSync(`${PROGRAMS}/${name}`, { force: true });
+    if (wanted.includes(kind)) continue;
+    const entries = [stamps[kind].output, ...filesOf(`${kind}-entries`).map((name) => `${PROGRAMS}/${name}`)];
+    await step(
+      `removing ${LABELS[kind]}, which are stale`,
+      () => stamps[kind].isStale() && entries.some(existsSync),
+      () => entries.forEach((file) => rmSync(file, { force: true })),
+    );
   }
 
   const findStale = () => [/** @type {const} */ ('page'), ...wanted].filter((kind) => stamps[kind].isStale());
@@ -48,7 +53,9 @@ export async function bundle(...wanted) {
 
 /** Keeps the present programs through later builds, because a running member loads some of their files on demand. */
 export function keepForMembers() {
-  copyFileSync(`${STATE}/programs.files`, `${STATE}/started.files`);
+  const [kept, present] = [new Set(filesOf('started')), filesOf('programs')];
+  if (present.every((name) => kept.has(name))) return;
+  writeFileSync(`${STATE}/started.files`, [...new Set([...kept, ...present])].join('\n'));
 }
 
 function removeOldFiles() {

@@ -1,5 +1,5 @@
 /** Generates and compiles the sources. Only checkTypes() looks at their types. */
-import { existsSync, mkdirSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { filesIn, node, STATE, stampOf, step, textOf, versionOf } from './step.mjs';
 
@@ -48,6 +48,14 @@ function readCompiled() {
   return JSON.parse(textOf(COMPILED) || '{}');
 }
 
+/** Removes the output of deleted sources that this build has no record of, as after a bare `tsc -b`. */
+function removeOrphans() {
+  const expected = new Set(sourcesIn(['packages']).map(outputOf));
+  for (const file of readdirSync('packages').flatMap((name) => filesIn(`packages/${name}/dist/src`))) {
+    if (file.endsWith('.js') && !expected.has(file)) rmSync(file);
+  }
+}
+
 /**
  * Compiles each changed file on its own, to the same JavaScript that `tsc -b` writes.
  * @param {string[]} folders
@@ -66,6 +74,7 @@ export async function compile(...folders) {
     'compiling',
     () => Object.values(findChanges()).flat().length > 0,
     () => {
+      if (!existsSync(COMPILED)) removeOrphans();
       const compiled = readCompiled();
       const { changed, removed } = findChanges(compiled);
       // An import of a deleted file must fail.

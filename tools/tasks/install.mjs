@@ -1,9 +1,11 @@
 /** Installs the dependencies that a command needs, in the versions of the lockfile. */
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { hashOf, run, STATE, step, textOf } from './step.mjs';
 
 /** npm lists the installed packages in this file, once an install is complete. */
 const INSTALLED = 'node_modules/.package-lock.json';
+/** That list from before an install that has not finished. */
+const EARLIER = 'node_modules/.earlier-package-lock.json';
 const RECORD = `${STATE}/installed`;
 /** At a higher log level, npm warns that a library of the tests asks for Node.js 22, although it works on 20. */
 const FLAGS = '--include=dev --ignore-scripts --no-fund --no-audit --loglevel=error';
@@ -54,6 +56,15 @@ function installedGroups() {
   return state === stateOf() ? groups : [];
 }
 
+/** Removes the packages that an interrupted install may have half unpacked, because npm would take them as complete. */
+function removeUnfinished() {
+  const earlier = packagesIn(EARLIER);
+  for (const [folder, { version }] of Object.entries(packagesIn('package-lock.json'))) {
+    if (!folder.includes('node_modules/') || earlier[folder]?.version === version) continue;
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
 /** @param {keyof typeof GROUPS} group */
 export async function install(group) {
   const isNeeded = () => !installedGroups().includes(group) && !isComplete('.');
@@ -61,12 +72,14 @@ export async function install(group) {
   await step(`installing ${GROUPS[group]}`, isNeeded, () => {
     // Every other group includes the bundler's.
     const groups = new Set([...installedGroups(), group, 'bundler']);
-    // `npm ci` would delete node_modules under a running cluster. But only that repairs an interrupted install, which
-    // the missing list reveals.
-    const command = existsSync(INSTALLED) ? 'install --no-save' : 'ci';
-    rmSync(INSTALLED, { force: true });
+    if (existsSync(INSTALLED)) renameSync(INSTALLED, EARLIER);
+    else if (existsSync(EARLIER)) removeUnfinished();
+
+    // `npm ci` would delete node_modules under a running cluster.
+    const command = existsSync(EARLIER) ? 'install --no-save' : 'ci';
     const workspaces = group === 'slow-tests' ? [] : [...groups].map((name) => `--workspace tools/installs/${name}`);
     npm('.', [command, ...workspaces].join(' '));
+    rmSync(EARLIER, { force: true });
     writeFileSync(RECORD, [stateOf(), ...groups].join('\n'));
   });
 }

@@ -74,7 +74,8 @@ const TASKS = {
     await installApart(LINTERS, 'the linters');
     await timed('checking the formatting', () => void node(BIOME, 'ci', '--colors=off', '.'));
     await timed('linting', () => {
-      process.env['OXLINT_TSGOLINT_PATH'] = `${LINTERS}/node_modules/.bin/tsgolint`;
+      process.env['OXLINT_TSGOLINT_PATH'] =
+        `${LINTERS}/node_modules/.bin/tsgolint${process.platform === 'win32' ? '.cmd' : ''}`;
       node(`${LINTERS}/node_modules/oxlint/bin/oxlint`, '--type-aware', '--deny-warnings');
     });
     await timed("checking the examples' types", () => void node(TSC, '-p', 'examples'));

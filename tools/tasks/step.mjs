@@ -7,7 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 /** The directory with the records of finished steps. */
 export const STATE = '.build';
 /** Folders without sources that the build compiles. */
-const SKIPPED = new Set(['dist', 'node_modules', 'results', 'site', 'applications', 'typed']);
+const SKIPPED =
+  /\/(?:\.[^/]*|dist|node_modules)$|^(?:bench\/results|tools\/site)$|\/test\/(?:typed|package\/applications)$/;
 
 /**
  * @param {string} label
@@ -91,8 +92,9 @@ export function node(...args) {
 export function filesIn(folder) {
   if (!existsSync(folder)) return [];
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-    if (entry.name.startsWith('.') || SKIPPED.has(entry.name)) return [];
-    return entry.isDirectory() ? filesIn(`${folder}/${entry.name}`) : [`${folder}/${entry.name}`];
+    const file = `${folder}/${entry.name}`;
+    if (SKIPPED.test(file)) return [];
+    return entry.isDirectory() ? filesIn(file) : [file];
   });
 }
 
@@ -127,6 +129,7 @@ export function stampOf(name, inputs, output) {
   const hash = hashOf([textOf('package-lock.json'), ...versions]);
   return {
     hash,
+    output,
     isStale: () => textOf(file) !== hash || !existsSync(output),
     remove: () => rmSync(file, { force: true }),
     write: () => writeFileSync(file, hash),

@@ -1,11 +1,12 @@
 /** Runs a newcomer's commands in a copy of the repository, with real installs. Each test continues the last. */
 import assert from 'node:assert/strict';
-import { execFile, execFileSync, spawn } from 'node:child_process';
+import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   appendFileSync,
   cpSync,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readFileSync,
   rmSync,
@@ -20,6 +21,7 @@ import { ROOT } from '../files.js';
 
 const PROGRAM = 'packages/server/dist/programs/quorate.js';
 const VERSION_SOURCE = 'packages/server/src/common/version.ts';
+const HALF_UNPACKED = 'node_modules/@types/express-session';
 const PAGE_SOURCE = 'packages/ui/src/index.html';
 
 const skip = !existsSync(path.join(ROOT, '.git')) && 'this is not a git repository';
@@ -86,12 +88,16 @@ test('a fresh clone keeps a member working while the tests install their librari
   assert.match(await task('test', 'three-calls'), /^installing the quick tests'.* 0 failed/s);
   assert.equal(existsSync(at('node_modules/playwright-core')), false);
 
+  // Another member starts with the new programs, and a later build replaces those too.
+  assert.equal(await task('build-programs'), '');
+  edit(PAGE_SOURCE, (text) => text.replace('Edited', 'Edited again'));
+  await task('build-programs');
+
   // The member loads the page's file only now.
   const page = await fetch(`http://localhost:${port}/ui/`);
   assert.equal(page.status, 200);
   assert.doesNotMatch(await page.text(), /Edited/);
   assert.ok((await fetch(`http://localhost:${port}/metrics`)).ok);
-  assert.equal(await task('build-programs'), '');
 });
 
 test('a fresh clone runs tests despite a type error, and names the TypeScript line of a failure', {
@@ -134,6 +140,22 @@ test('a fresh clone never runs stale programs, even if the changed file is older
 test('a fresh clone repairs an interrupted install, and follows a changed lockfile without rewriting it', {
   skip,
 }, async () => {
+  // A stand-in for npm begins to unpack a package, and is killed.
+  mkdirSync(at('dying'));
+  const script = `#!/bin/sh\nmkdir -p node_modules/@types/express-session\ncp '${ROOT}/${HALF_UNPACKED}/package.json' ${HALF_UNPACKED}\nkill -9 $$\n`;
+  writeFileSync(at('dying/npm'), script, { mode: 0o755 });
+  const PATH = `${at('dying')}${path.delimiter}${process.env['PATH']}`;
+  assert.notEqual(
+    spawnSync(process.execPath, ['tools/tasks/main.mjs', 'package'], { cwd, env: { ...env, PATH } }).status,
+    0,
+  );
+  assert.ok(existsSync(at(HALF_UNPACKED)));
+
+  writeFileSync(at('node_modules/commander/in-use'), '');
+  assert.match(await task('generate'), /^installing/);
+  assert.deepEqual([existsSync(at(HALF_UNPACKED)), existsSync(at('node_modules/commander/in-use'))], [false, true]);
+
+  // An interrupted `npm ci` leaves no list of packages.
   rmSync(at('node_modules/.package-lock.json'));
   rmSync(at('node_modules/commander/index.js'));
   assert.match(await task('generate'), /^installing/);
