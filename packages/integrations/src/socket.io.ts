@@ -1,5 +1,5 @@
 /** The entry point `quorate/socket.io`. */
-import type { Store } from '@quorate/api';
+import type { Operation, Store } from '@quorate/api';
 import { checks, type OptionChecks } from '@quorate/api/arguments';
 import type { Adapter } from 'socket.io-adapter';
 import { ADAPTER_CHECKS, PrefixedStore } from './prefixed-store.js';
@@ -9,7 +9,7 @@ import { LocalServer } from './socket.io/local-server.js';
 import { MAIN } from './socket.io/messages.js';
 import { ChannelRelay } from './socket.io/relay.js';
 
-export type { SocketEmitter };
+export type { AnyEvents, Operation, SocketEmitter };
 
 const DEFAULT_PREFIX = 'socket.io/';
 
