@@ -45,7 +45,7 @@ describe('backups after quorum loss', { concurrency: true }, () => {
       const restarted = await save('--stale');
       assert.equal(restarted.code, 0, restarted.err);
       if (keysOf(restarted) < KEYS) {
-        assert.match(restarted.err, /warning: the backup is missing the last \d+ entries .* --force-new-cluster/);
+        assert.match(restarted.err, /warning: the backup is missing the last \d+ entr(?:y|ies) .* --force-new-cluster/);
       }
       if (mode.login !== 'password') return;
       const wrong = await save('--stale', '--user', 'root:wrong', '--timeout', '1s');

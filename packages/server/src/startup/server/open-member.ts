@@ -29,7 +29,9 @@ type GivenOption =
   | 'onFault'
   | 'signal';
 
-type GivenOptions = { readonly [Name in GivenOption]: Exclude<OpenOptions[Name], undefined> };
+type GivenOptions = {
+  readonly [Name in keyof Pick<OpenOptions, GivenOption>]-?: Exclude<OpenOptions[Name], undefined>;
+};
 
 /** The member's options, plus whether it may create a new cluster. */
 export interface OpenMemberOptions extends Omit<OpenOptions, 'join' | GivenOption>, GivenOptions {
