@@ -105,7 +105,7 @@ export class WaitingCalls {
         } else if (known !== undefined) this.#take(call).resolve(known.value);
       }
     } catch (error) {
-      // A value that is oversized or no JSON, or a full store, fails only this write. Earlier ones still get their turn.
+      // A full store, or a value that is too large or no JSON, fails only this write. Earlier ones get their turn.
       const isOwn =
         error instanceof StoreError
           ? error.kind === 'invalid' || error.kind === 'no-space'
