@@ -5,9 +5,6 @@
 import { type Bytes, bounded, type Store } from '@quorate/api';
 import { delayClose, EXTENT, type KeyRead, type KeyWrite, WaitingCalls } from './waiting-calls.js';
 
-/** Requests with which one key's reads may overtake its renewals at once. A browser has six connections. */
-const OVERTAKING_READS_MAX = 8;
-
 /** The running deletions of one prefix. */
 interface Clears {
   /** Resolves when the earlier writes below the prefix have ended. */
@@ -22,8 +19,6 @@ export class KeyOrder {
   /** The ends of those writes in #pending that change only the expiry. */
   readonly #renewals = new WeakSet<Promise<void>>();
   readonly #unsentReads = new Map<string, Promise<Bytes | undefined>>();
-  /** For each key: the number of requests in flight that have overtaken a renewal. */
-  readonly #overtaking = new Map<string, number>();
   readonly #clears = new Map<string, Clears>();
   /** Number of writes in flight that did not have to wait. WaitingCalls makes close() wait for the others. */
   #directWrites = 0;
@@ -60,9 +55,7 @@ export class KeyOrder {
    */
   readAfterWrites(key: string, read: KeyRead): Promise<Bytes | undefined> | undefined {
     const pending = this.#pending.get(key);
-    // Further reads of a hot key wait for the renewal, and then share one request.
-    const isHot = (this.#overtaking.get(key) ?? 0) >= OVERTAKING_READS_MAX;
-    if (pending !== undefined && (isHot || !this.#onlyRenews(pending))) return this.#callsOf(key)?.add(undefined, read);
+    if (pending !== undefined && !this.#onlyRenews(pending)) return this.#callsOf(key)?.add(undefined, read);
     // A read behind a clear is not pending, or the next clear would wait for both.
     const cleared = this.#clearsOf(key);
     if (cleared !== undefined) return new WaitingCalls(cleared, this.#store(), () => {}).add(undefined, read);
@@ -119,18 +112,11 @@ export class KeyOrder {
   #readTogether(key: string, read: KeyRead): Promise<Bytes | undefined> {
     const send = (): Promise<Bytes | undefined> => {
       this.#unsentReads.delete(key);
-      this.#countOvertaking(key, 1);
-      return read().finally(() => this.#countOvertaking(key, -1));
+      return read();
     };
     const value = this.#unsentReads.get(key) ?? Promise.resolve().then(send);
     this.#unsentReads.set(key, value);
     return value;
-  }
-
-  #countOvertaking(key: string, change: number): void {
-    const count = (this.#overtaking.get(key) ?? 0) + change;
-    if (count === 0) this.#overtaking.delete(key);
-    else this.#overtaking.set(key, count);
   }
 
   #onlyRenews(pending: Promise<void> | WaitingCalls): boolean {

@@ -6,6 +6,8 @@ import { type Bytes, runOutsideTransactionScope, type Store, StoreError } from '
 
 /** The part of an entry that a write overwrites. Each part includes those with lower numbers, except `unknown`. */
 export const EXTENT = { unknown: 0, expiry: 1, existingValue: 2, all: 3 } as const;
+/** Number of waiting calls from which a key counts as hot, until none is left. One page sends fewer requests. */
+const HOT_CALLS = 24;
 
 export interface KeyWrite {
   readonly extent: number;
@@ -37,24 +39,29 @@ export class WaitingCalls {
   /** Number of calls that change more than the expiry. */
   #changes = 0;
   #awaitsChange: boolean;
+  #hasRenewed: boolean;
+  #isHot = false;
 
   /** Sends the calls once `earlier` has resolved, and then calls `onEmpty`. */
   constructor(earlier: Promise<void>, store: Promise<Store>, onEmpty: () => void, isEarlierRenewal: boolean = false) {
     this.#awaitsChange = !isEarlierRenewal;
+    this.#hasRenewed = isEarlierRenewal;
     // The first caller may be a transaction's function, which must not be blamed for the writes of later callers.
     this.ended = runOutsideTransactionScope(() => this.#sendAll(earlier, onEmpty));
     store.then((opened) => this.#expireCalls(opened)).catch(() => {});
     delayClose(store, this.ended, () => this.#flush());
   }
 
-  /** Whether the unsettled writes change only the expiry. */
+  /** Whether the unsettled writes change only the expiry. The reads of a hot key wait anyway, and share a request. */
   get onlyRenews(): boolean {
-    return !this.#awaitsChange && this.#changes === 0;
+    return this.#hasRenewed && !this.#isHot && !this.#awaitsChange && this.#changes === 0;
   }
 
   /** Adds a write or a read. A call with neither only waits for the earlier writes. */
   add<Result>(write?: KeyWrite, read?: KeyRead): Promise<Result> {
     if (isChange(write)) this.#changes += 1;
+    else if (write !== undefined) this.#hasRenewed = true;
+    this.#isHot ||= this.#calls.size >= HOT_CALLS;
     return new Promise((resolve, reject) => this.#calls.add({ write, read, resolve, reject, ticks: 0 }));
   }
 

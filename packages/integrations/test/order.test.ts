@@ -263,13 +263,13 @@ test('reads that are called together during a renewal share a request', async (t
   assert.equal(mock.callCount(), 2, "the renewal's read, and one for all callers");
 });
 
-test('many reads that arrive apart during a renewal share requests too', async (t) => {
+test('the reads of a hot session share requests, even if they arrive apart', async (t) => {
   const store = testStore({ delayMs: 20 });
   const sessions = new SessionStore(store);
   await promisify(sessions.set.bind(sessions))('a', sessionOf(1));
   const { mock } = t.mock.method(store.kv, 'get');
 
-  sessions.touch('a', sessionOf(0), assert.ifError);
+  for (let caller = 0; caller < 64; caller += 1) sessions.touch('a', sessionOf(0), assert.ifError);
   const reads: Promise<unknown>[] = [];
   for (let caller = 0; caller < 64; caller += 1) {
     reads.push(promisify(sessions.get.bind(sessions))('a'));
@@ -277,7 +277,7 @@ test('many reads that arrive apart during a renewal share requests too', async (
   }
 
   for (const found of await Promise.all(reads)) assert.deepEqual(found, sessionOf(1));
-  assert.equal(mock.callCount(), 10, "the renewal's read, eight that overtake it, and one for the rest");
+  assert.equal(mock.callCount(), 3, 'the reads of two renewals, and one for all callers');
 });
 
 test('reads see all earlier changes of a session among its renewals', async () => {
