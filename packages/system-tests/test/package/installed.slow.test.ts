@@ -28,7 +28,7 @@ const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 const INSTALL_MS_MAX = 300_000;
 /** Matches the static and dynamic imports in the bundler's output. */
 const IMPORTS = /(?:^(?:import|export)\b[^"\n]*|\bimport\()"([^"\n]+)"/gm;
-const REQUIRES = /\brequire\('([^'\n]+)'\)/g;
+const REQUIRES = /\brequire\("([^"\n]+)"\)/g;
 
 let folder = '';
 let archive = '';
