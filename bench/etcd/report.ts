@@ -78,6 +78,17 @@ export function throughputTables(results: Results, rows: readonly Row[]): string
   return `${speeds}\n\n${costs}`;
 }
 
+/** The leader's event loop runs on one thread, so its CPU time per request bounds the rate on any number of cores. */
+function ceilingTable(results: Results): string {
+  return table(
+    ['Quorate', "CPU µs of the leader's main thread per request", 'estimated ceiling, requests per second'],
+    lines(results, Object.values(SUMMARY_ROWS), (rounds) => {
+      const micros = rounds.map(({ quorate }) => quorate.mainThreadMicros);
+      return [medianAndRange(micros), shown(Number((1e6 / median(micros)).toPrecision(2)))];
+    }),
+  );
+}
+
 /**
  * Returns a figure of one client, at etcd and at Quorate. A cell is empty if the client does not run against that
  * system.
@@ -133,6 +144,7 @@ export function sections(results: Results, rows: readonly Row[]): Readonly<Recor
     summary: summary(results),
     setup,
     throughput: throughputTables(results, rows),
+    ceiling: ceilingTable(results),
     failover: failoverTable(results),
     lone: table(
       ['', 'put, ms', 'read, ms', 'memory of a member, MB'],

@@ -49,6 +49,10 @@ export function residentBytes(pid: number, field: 'VmRSS' | 'VmHWM' | 'RssAnon' 
   return Number(new RegExp(`${field}:\\s+(\\d+) kB`).exec(status)?.[1] ?? 0) * 1024;
 }
 
+function threadSeconds(pid: number, thread: string): number {
+  return Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1').split(' ')[0]) / 1e9;
+}
+
 /** How clients reach the members of one system. */
 interface Access {
   readonly scheme: 'http' | 'https';
@@ -116,12 +120,13 @@ export class SystemMember {
 
   usage(): Usage {
     const { pid } = this;
-    const threads = `/proc/${pid}/task`;
-    const nanoseconds = readdirSync(threads).reduce(
-      (sum, thread) => sum + Number(readFileSync(`${threads}/${thread}/schedstat`, 'latin1').split(' ')[0]),
-      0,
-    );
-    return { cpuSeconds: nanoseconds / 1e9, residentBytes: residentBytes(pid) };
+    const cpuSeconds = readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + threadSeconds(pid, thread), 0);
+    return { cpuSeconds, residentBytes: residentBytes(pid) };
+  }
+
+  /** CPU time of the thread that runs a Node.js process's event loop. Linux gives it the id of the process. */
+  mainThreadSeconds(): number {
+    return threadSeconds(this.pid, String(this.pid));
   }
 
   diskBytes(): number {

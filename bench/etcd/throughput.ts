@@ -63,6 +63,8 @@ export function rowsOf(pattern: string | undefined): readonly Row[] {
 export interface Figures extends LoadResult {
   /** CPU time of all members per request, in microseconds. */
   readonly cpuMicros: number;
+  /** CPU time of the leader's main thread per request, in microseconds. It says nothing about etcd. */
+  readonly mainThreadMicros: number;
 }
 
 /** Sends a row's load to the leader. */
@@ -81,14 +83,20 @@ export function withRow<T>(
     await workload.prepare(leader.origin);
 
     const run: Run = async (seconds) => {
-      const { origin } = await leaderMember(system);
-      const before = system.usage().cpuSeconds;
-      const result = await workload.run(origin, {
+      const target = await leaderMember(system);
+      const [cpuBefore, mainThreadBefore] = [system.usage().cpuSeconds, target.mainThreadSeconds()];
+      const result = await workload.run(target.origin, {
         connections,
         streams: inFlight / connections,
         durationMs: seconds * 1000,
       });
-      return { ...result, cpuMicros: ((system.usage().cpuSeconds - before) * 1e6) / result.calls };
+
+      const perRequest = (cpuSeconds: number): number => (cpuSeconds * 1e6) / result.calls;
+      return {
+        ...result,
+        cpuMicros: perRequest(system.usage().cpuSeconds - cpuBefore),
+        mainThreadMicros: perRequest(target.mainThreadSeconds() - mainThreadBefore),
+      };
     };
 
     return await work(run, system, leader);

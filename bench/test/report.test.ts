@@ -6,7 +6,7 @@ import { type Results, sections, withSections } from '../etcd/report.js';
 import { type Figures, rowsOf } from '../etcd/throughput.js';
 
 function rate(perSecond: number): Figures {
-  return { perSecond, calls: 1, p50Ms: 1, p99Ms: 2, cpuMicros: 3 };
+  return { perSecond, calls: 1, p50Ms: 1, p99Ms: 2, cpuMicros: 3, mainThreadMicros: 120_000 / perSecond };
 }
 
 function losses(client: string, failed: number, ...waitsMs: number[]) {
@@ -45,6 +45,10 @@ test('the README and the benchmarks page show the same median throughput', () =>
   const rates = '2,000 (1,000-4,000) | 4,000 (4,000-12,000)';
   assertLine('summary', `| puts a second, 64 at once | ${rates} |`);
   assertLine('throughput', `| put of random keys, 64 in flight | ${rates} | 3.0 (2.0-4.0) | 3 |`);
+});
+
+test('the ceiling is the rate at which the median CPU time fills one thread', () => {
+  assertLine('ceiling', '| put of random keys, 64 in flight | 30 (10-30) | 33,000 |');
 });
 
 test('the README compares failover times that were measured with the same client', () => {
