@@ -1,5 +1,6 @@
 /** Reads and writes the results as the table in results.md. */
 import { readFileSync, writeFileSync } from 'node:fs';
+import { sourceOf } from './catalogue.js';
 import type { Hunt } from './hunt.js';
 import type { Inexpressible, Mutant } from './mutant.js';
 
@@ -25,7 +26,7 @@ export function describeTable(
   without: readonly Inexpressible[],
   args: readonly string[],
 ): string {
-  const rows = verdicts.map((verdict, i) => row(i + 1, verdict));
+  const rows = verdicts.map(row);
   const date = new Date().toISOString().slice(0, 10);
   const command = ['node packages/simulator/dist/mutants/bin.js', ...args].join(' ');
 
@@ -34,13 +35,11 @@ export function describeTable(
     '',
     `Measured on ${date} with Node.js ${process.versions.node}: \`${command}\`.`,
     '',
-    '| | bug | mutant | what is planted | where | kind | detected by |',
-    '|---|---|---|---|---|---|---|',
+    '| bug | mutant | detected by |',
+    '|---|---|---|',
     ...rows,
     '',
-    'Known bugs that the design rules out:',
-    '',
-    ...without.map(({ bug, reason }) => `- ${linkTo(bug)}: ${reason}`),
+    `Known bugs that [the design rules out](inexpressible.ts): ${without.map(({ bug }) => linkTo(bug)).join(', ')}.`,
   ].join('\n');
 }
 
@@ -60,7 +59,7 @@ export type Recorded = number | 'test';
 
 /** Reads the table of mutants in the Markdown file. */
 export function readTable(file: string): ReadonlyMap<string, Recorded> {
-  const rows = readFileSync(file, 'utf8').matchAll(/^\| \d+ \| \S+ \| `([\w-]+)` .*(?:\(seed (\d+)\) \||\| test: )/gm);
+  const rows = readFileSync(file, 'utf8').matchAll(/^\| \S+ \| \[`([\w-]+)`\].*(?:\(seed (\d+)\) \||\| test: )/gm);
   return new Map(Array.from(rows, ([, name = '', seed]) => [name, seed === undefined ? 'test' : Number(seed)]));
 }
 
@@ -74,15 +73,11 @@ export function summary(verdicts: readonly Verdict[]): string {
   );
 }
 
-function row(number: number, verdict: Verdict): string {
+function row(verdict: Verdict): string {
   const { mutant } = verdict;
   const cells = [
-    number,
     mutant.bug === 'own' ? mutant.bug : linkTo(mutant.bug),
-    `\`${mutant.name}\``,
-    mutant.planted,
-    whereOf(mutant),
-    mutant.kind,
+    `[\`${mutant.name}\`](${sourceOf(mutant)})`,
     detectedBy(verdict),
   ];
   return `| ${cells.join(' | ')} |`;
@@ -92,19 +87,12 @@ function linkTo(bug: string): string {
   return `[${bug}](bugs.md#${bug.toLowerCase()})`;
 }
 
-/** Returns the source files that the mutant edits, each in the form package/folder/file. */
-function whereOf({ edits }: Mutant): string {
-  const files = edits.map(({ file }) => file.replace(/^packages\/(.*)\/dist\/src\/(.*)\.js$/, '$1/$2'));
-  return [...new Set(files)].join(', ');
-}
-
 function detectedBy({ mutant, hunt, failedTest }: Verdict): string {
   if (hunt?.found !== undefined) return `${hunt.found.rule} (seed ${hunt.found.seed})`;
-  const test = failedTest === undefined ? undefined : `test: ${failedTest.replaceAll('|', '\\|')}`;
-  if (test !== undefined) {
-    return mutant.outOfReach === undefined ? test : `${test}; the simulator: ${mutant.outOfReach}`;
-  }
-  return '**not detected**';
+  if (failedTest === undefined || mutant.test === undefined) return '**not detected**';
+
+  const link = mutant.test.replace(/^packages\/(.*)\/dist\/test\/(.*)\.test\.js$/, '[$1/$2](../../$1/test/$2.test.ts)');
+  return `test: ${link}${mutant.outOfReach === undefined ? '' : ' (unsimulated)'}`;
 }
 
 function median(values: readonly number[]): number {
