@@ -8,6 +8,9 @@ import { reportOf } from './report.js';
 
 const SETTING_FLAGS: ReadonlySet<string | undefined> = new Set(Object.values(settings).map(({ flag }) => `--${flag}`));
 
+/** The two lines that the help of every command with a time repeats. The page has them once. */
+const TIME_FORMATS = /^Time formats: .*\nTimes are .*$/m;
+
 export function commandLineBlock([program, ...all]: readonly CommandHelp[]): string {
   if (program === undefined) return '';
   const commands = all.filter(({ command }) => command.commands.length === 0);
@@ -16,15 +19,13 @@ export function commandLineBlock([program, ...all]: readonly CommandHelp[]): str
   const lines = commands.flatMap(({ command }) => linesOf(command));
   const common = [...new Set(lines)].filter((line) => lines.filter((one) => one === line).length > commands.length / 3);
   const sections = commands.map((help) => {
-    const own = linesOf(help.command);
-    return sectionOf(help, common.every((line) => own.includes(line)) ? common : []);
+    const shared = linesOf(help.command).filter((line) => common.includes(line));
+    return sectionOf(help, shared.length > common.length / 2 ? common : []);
   });
+  const times = commands.map(({ epilogue }) => TIME_FORMATS.exec(epilogue)?.[0]).find((text) => text !== undefined);
 
   return paragraphs(
-    table(
-      ['command', 'description'],
-      commands.map(({ path, command }) => [`[${code(path)}](#${anchorOf(path)})`, summaryOf(command)]),
-    ),
+    table(['command', 'description'], program.command.commands.map(indexRowOf)),
     '## Global options',
     table(
       HEAD,
@@ -35,10 +36,13 @@ export function commandLineBlock([program, ...all]: readonly CommandHelp[]): str
     ),
     epilogueOf(program.epilogue),
     '## Common options',
+    "A row in a command's own table replaces the common option of that name.",
     table(
       HEAD,
       common.map((line) => line.split('\t')),
     ),
+    '## Times',
+    prose(times ?? ''),
     ...sections,
   );
 }
@@ -48,6 +52,14 @@ const HEAD = ['argument or option', 'description'];
 /** Returns the rows of a command's options, each as one string so that rows can be compared. */
 function linesOf(command: Command): readonly string[] {
   return command.options.map((option) => rowOf(command, option).join('\t'));
+}
+
+/** Returns a command's row in the list of commands. Subcommands share the row of their parent. */
+function indexRowOf(command: Command): readonly string[] {
+  const path = `quorate ${command.name()}`;
+  const link = (label: string, heading: string): string => `[${code(label)}](#${anchorOf(heading)})`;
+  const subcommands = command.commands.map((one) => link(one.name(), `${path} ${one.name()}`));
+  return [subcommands.length === 0 ? link(path, path) : `${code(path)} ${subcommands.join(', ')}`, summaryOf(command)];
 }
 
 function summaryOf(command: Command): string {
@@ -85,16 +97,24 @@ function sectionOf({ path, command, epilogue, ownHelp }: CommandHelp, common: re
 
   return paragraphs(
     `## ${path}`,
-    codeBlock('text', `${path} ${command.usage()}`),
+    // The usage of a command without arguments would only repeat the heading.
+    described.length === 0 ? '' : codeBlock('text', `${path} ${command.usage()}`),
     prose(command.description()),
     table(HEAD, [
       ...described.filter(([, text]) => text !== ''),
       ...options.filter((row) => !common.includes(row.join('\t'))),
     ]),
-    common.length === 0 ? '' : 'Takes the [common options](#common-options).',
+    commonNoteOf(command, common),
     hasSettings ? 'Takes a flag for each [setting](settings.md).' : '',
-    epilogueOf(epilogue),
+    epilogueOf(epilogue.replace(TIME_FORMATS, 'See the [formats of times](#times).')),
   );
+}
+
+function commonNoteOf(command: Command, common: readonly string[]): string {
+  if (common.length === 0) return '';
+  const own = command.options.map(({ flags }) => code(flags));
+  const missing = common.map((line) => line.split('\t')[0] ?? '').filter((flags) => !own.includes(flags));
+  return `Takes the [common options](#common-options)${missing.length === 0 ? '' : `, except ${missing.join(', ')}`}.`;
 }
 
 /** Turns indented lines into code, and leaves the other lines as prose. */

@@ -23,6 +23,14 @@ const SECTIONS: readonly (readonly [title: string, names: RegExp])[] = [
   ['Logging', /^QUORATE_LOG_|AUDIT/],
 ];
 
+/** The hints on spelling that many settings' error messages have. The page gives each once, above its tables. */
+const SPELLINGS: readonly string[] = [
+  ', written like 500ms, 5s or 1m30s',
+  ', in bytes or with a unit such as KiB, MiB, GiB or GB',
+  ', such as localhost:8888, 10.0.0.1:8888 or [::1]:8888',
+  ' (also 1, 0, t, f)',
+];
+
 function sectionOf({ name }: Setting<unknown>): number {
   const at = SECTIONS.findIndex(([, names]) => names.test(name));
   return Math.max(0, at);
@@ -64,7 +72,8 @@ function settingsBlock(): string {
     const rows = SETTINGS.filter((setting) => sectionOf(setting) === at).map((setting) => {
       const { variable, flag, doc, kind } = setting;
       const unset = isRequired(setting) ? 'required' : code(defaultOf(setting));
-      return [`${code(`--${flag}`)} ${code(variable)}`, prose(doc), unset, prose(kind.allowed)];
+      const allowed = SPELLINGS.reduce((text, spelling) => text.replace(spelling, ''), kind.allowed);
+      return [`${code(`--${flag}`)} ${code(variable)}`, prose(doc), unset, prose(allowed)];
     });
     return paragraphs(`## ${title}`, table(['flag and variable', 'description', 'default', 'allowed values'], rows));
   });

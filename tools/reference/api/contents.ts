@@ -11,6 +11,8 @@ export interface Page {
   readonly sections: Readonly<Record<string, readonly string[]>>;
   /** Whether the page explains only what its sections list, and not the types that these mention. */
   readonly isBrief?: true;
+  /** Whether the page links to the previous page's tables for the fields that both have. */
+  readonly continuesPrevious?: true;
   /** Title of a last section, which lists the entry point's remaining exports with one line each. */
   readonly rest?: string;
 }
@@ -57,7 +59,12 @@ export const PAGES: readonly Page[] = [
     },
   },
   { name: 'open', entry: 'index', sections: { 'Opening a member': ['open'], 'Without a disk': ['openStandalone'] } },
-  { name: 'shared', entry: 'index', sections: { 'Sharing a directory': ['SharedOptions', 'SharedStore'] } },
+  {
+    name: 'shared',
+    entry: 'index',
+    sections: { 'Sharing a directory': ['SharedOptions', 'SharedStore'] },
+    continuesPrevious: true,
+  },
   {
     name: 'member',
     entry: 'index',

@@ -9,6 +9,7 @@ import { simplify } from './simplify.js';
 
 /** Length of the longest list of field names that refers to an earlier table. */
 const NAMED_FIELDS_MAX = 20;
+const ANY_STORE = 'AnyStore';
 
 /** Returns the generated block of each page, and the index of all exports. */
 export function apiBlocks(entries: readonly EntryPoint[]): ReadonlyMap<string, string> {
@@ -59,7 +60,7 @@ class Pages {
 
   page(page: Page): string {
     this.#page = page;
-    this.#printedRows.clear();
+    if (!page.continuesPrevious) this.#printedRows.clear();
     const sections = this.#sectionsOf(page);
     const contents = sections.map(({ title, topics }) => {
       const calls = topics.flatMap((topic) => this.#contentsOf(topic));
@@ -201,8 +202,15 @@ class Pages {
   }
 
   #code(signatures: readonly Signature[], start: string): string {
-    const lines = new Set(signatures.map(({ text }) => wrapped(start + simplify(text))));
+    const lines = new Set(signatures.map((one) => wrapped(start + this.#textOf(one))));
     return paragraphs(codeBlock('ts', [...lines].join('\n')), docsOf(signatures));
+  }
+
+  /** The sources call the store's interface `Store`, but the export of that name is deprecated. */
+  #textOf({ text, references }: Signature): string {
+    const store = references.get('Store');
+    const isAnyStore = store !== undefined && this.#nameOf(store) === ANY_STORE;
+    return simplify(isAnyStore ? text.replaceAll(/(?<![\w.])Store\b/g, ANY_STORE) : text);
   }
 
   /** Links the types of a block of code, which cannot contain links itself. */
@@ -215,7 +223,7 @@ class Pages {
     const mentioned = new Map(signatures.flatMap((signature) => [...this.#placement.mentionedIn(signature)]));
     return [...mentioned]
       .filter(([, to]) => to !== self && this.#places.has(to))
-      .map(([name, to]) => this.#link(name, to));
+      .map(([name, to]) => this.#link(this.#nameOf(to) === ANY_STORE ? ANY_STORE : name, to));
   }
 
   #row({ name, isOptional, signatures }: Member): readonly string[] {
