@@ -105,7 +105,10 @@ export interface UserSources {
 export class Metrics {
   readonly requests: RequestMetrics = new RequestMetrics();
   readonly contentType: string;
-  /** Registry for the process metrics that prom-client collects itself. */
+  /**
+   * Registry for the process metrics that prom-client collects itself. The library loads here and not with the first
+   * scrape, because that scrape would stall requests, and Node.js never repeats a failed import.
+   */
   readonly #registry: Registry = new (onDemand.promClient().Registry)();
   readonly #metrics: Metric[] = [];
   readonly #member: () => Member | undefined;

@@ -126,6 +126,7 @@ export interface WatchLimits {
   readonly watchersMax: number;
   /**
    * Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision.
+   * With 200, other requests wait less during a large revocation, but the watchers fall behind under load.
    */
   readonly changesPerReadMax: number;
   /** A revision with more events than this is delivered over several turns (large-revision.ts). */
