@@ -5,6 +5,8 @@
  *     6@2 add-learner(4)                         a configuration entry
  *     1>2 append t2 prev=4@1 commit=3 [5@2]      a message from member 1 to member 2 of term 2
  *     n1 leader t2 vote=1 leader=1 log=(1,5] last=5@2 persisted=5 commit=5 applied=5 voters=(1 2 3)
+ *
+ * `log=(1,5]` are the entries in memory, after position 1 up to 5.
  */
 
 import type { ConfigChange, Entry, Message, RaftStatus, Ready, SnapshotMetadata } from './common/types.js';

@@ -1,4 +1,7 @@
-/** The parts of a member that the simulator and the tests of other packages use. */
+/**
+ * The parts of a member that the simulator and the tests of other packages use. Their declarations must compile without
+ * Node.js's types.
+ */
 
 export { idsOf, restoredToken, type StaticIds } from './member/arguments/member-ids.js';
 export {
