@@ -1,4 +1,4 @@
-# docs/operating/kubernetes.md has the procedures that use these values.
+# docs/operating/kubernetes.md and this chart's README.md have the procedures that use these values.
 
 # Number of members. Scaling needs nothing else: new pods join, and leaving pods remove their members first.
 replicaCount: 3
@@ -43,6 +43,7 @@ extraVolumeMounts: []
 
 tls:
   # Makes CAs and certificates for each port that has no Secret below. Clients get theirs in the Secret <fullname>-client.
+  # <fullname>-ca has both CAs with their keys. <fullname>-tls and <fullname>-peer-tls have the ports' certificates.
   generate: false
   # Validity of generated certificates. Another number issues them again. The CAs last ten years.
   days: 1095
@@ -67,7 +68,7 @@ auth:
   # At least 8 characters. Default: generated, in the Secret <fullname>-auth. Another value does not change root's password in the cluster.
   rootPassword: ""
   # The secret with which members join, 16 to 256 characters. Default: generated where members need one.
-  # Another value can lock out the next pod that restarts: docs/operating/kubernetes.md has the steps to change it.
+  # Another value can lock out the next pod that restarts: README.md has the steps to change it.
   joinToken: ""
   # Your own Secret in place of the two values, with the keys root-password and join-token.
   existingSecret: ""
@@ -85,7 +86,7 @@ ui:
 persistence:
   # Without it a pod that restarts has lost its data and gets it back from the others. If all stop, everything is lost.
   enabled: true
-  # A later change of the size or the class needs the steps in docs/operating/kubernetes.md.
+  # A later change of the size or the class needs the steps in README.md.
   size: 8Gi
   storageClass: ""
   accessModes: [ReadWriteOnce]
@@ -185,14 +186,18 @@ livenessProbe:
   failureThreshold: 6
 
 metrics:
-  # The next three need the Prometheus operator, or Grafana's sidecar.
+  # The next three need the Prometheus operator, or Grafana's sidecar. By default, kube-prometheus-stack ignores monitors and rules
+  # without its label: set labels.release in the first two to the name of the stack's Helm release.
+  # If you scrape without the ServiceMonitor, label the targets with the release's `namespace`, and with the Service's name as `job`.
   serviceMonitor:
     enabled: false
     interval: 30s
     # Further fields of the endpoint, such as scheme, tlsConfig and basicAuth. With users, the names of queues need a login.
-    # HTTPS needs tlsConfig.serverName: see "Monitoring" in docs/operating/kubernetes.md.
+    # HTTPS needs the Service's name in tlsConfig.serverName, because the certificate lacks the pods' IP addresses.
+    # README.md has an example.
     endpoint: {}
     labels: {}
+  # With replicaCount=0, the chart leaves the rules out.
   prometheusRule:
     enabled: false
     labels: {}
@@ -245,7 +250,8 @@ continuousBackup:
     credentialsSecret: ""
   # Your ReadWriteMany claim for a url of file:///archive.
   existingClaim: ""
-  # Further variables of the members and the verify job.
+  # Further variables of the members and the verify job. For IRSA, set QUORATE_BACKUP_S3_AWS_SDK to "true" here, and name the role in
+  # serviceAccount.annotations.
   extraEnvVars: []
   # Pods that are all empty restore the backup, and do not bootstrap an empty cluster. They wait while the bucket cannot be read.
   restoreIfEmpty: true

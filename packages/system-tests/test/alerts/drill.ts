@@ -34,7 +34,7 @@ function faster(rules: string): string {
 
 async function startTeam(t: TestContext, namespace: string): Promise<Team> {
   const cluster = await ExampleCluster.create(t);
-  const backup = new Page('continuous-backup');
+  const backup = new Page('backup');
   for (const step of [1, 2]) await cluster.run(backup.commands('Turn it on', step));
   await cluster.run('mkdir share; mount --bind share backup; export QUORATE_QUOTA=4MiB');
   await cluster.start();

@@ -24,7 +24,7 @@ test('Prometheus can scrape queue metrics over TLS with the ServiceMonitor setti
     writeFileSync(path.join(shell.folder, name), content, { mode: 0o600 });
     return path.join(shell.folder, name);
   };
-  const manual = readFileSync(path.join(ROOT, 'docs/operating/kubernetes.md'), 'utf8');
+  const manual = readFileSync(path.join(ROOT, 'deploy/helm/quorate/README.md'), 'utf8');
   const values = write('values.yaml', /```yaml\n(metrics:[^`]+)/.exec(manual)?.[1] ?? '');
   const rendered = await new Tool('helm').run('template', 'quorate', CHART, '--set=tls.generate=true', '-f', values);
   const objects = parseAllDocuments(rendered).map((document) => document.toJS());

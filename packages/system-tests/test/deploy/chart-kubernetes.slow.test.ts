@@ -9,6 +9,7 @@ import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { frozenVersions, unpack } from '@quorate/testkit/releases/frozen';
+import { CHART_README } from '../processes/example-cluster.js';
 import { ControlPlane } from './control-plane.js';
 import { Namespace } from './namespace.js';
 import { CHART } from './tools.js';
@@ -112,7 +113,7 @@ function scaling(): void {
 function upgrades(): void {
   it('backups can be enabled with "helm upgrade --wait"', async (t) => {
     const space = await installed(t);
-    await space.follow('Backups', 1);
+    await space.follow('Backup files in Kubernetes', 1, 'backup');
     assert.equal(await space.field('pvc/quorate-backup', '.status.phase'), 'Bound');
     await space.upgrade('image.tag=next', '--wait');
     // The schedule may have started a job meanwhile.
@@ -150,7 +151,7 @@ function upgrades(): void {
     for (const value of ['size=16Gi', 'storageClass=fast']) {
       await assert.rejects(space.upgrade(`persistence.${value}`), /--cascade=orphan/);
     }
-    for (const step of [1, 2]) await space.follow('Change the volumes', step);
+    for (const step of [1, 2]) await space.follow('Change the volumes', step, CHART_README);
     await space.settle();
     assert.deepEqual(await space.podIds(), ids);
     assert.equal(await space.field('pvc/data-quorate-2', '.spec.resources.requests.storage'), '16Gi');
@@ -195,7 +196,7 @@ async function drains(t: TestContext): Promise<void> {
 
 async function restores(t: TestContext): Promise<void> {
   const space = await installed(t, 'persistence.size=2Gi,backup.enabled=true');
-  for (const step of [4, 5, 6]) await space.follow('Restore', step);
+  for (const step of [4, 5, 6]) await space.follow('In Kubernetes', step, 'restoring');
   assert.equal(await space.field('pvc/data-quorate-0', '.spec.resources.requests.storage'), '2Gi');
 }
 

@@ -68,7 +68,7 @@ async function restoresScheduledBackup({ pods, release }: Installed): Promise<vo
   assert.ok(after > before, `the revision, and so the fencing tokens, went from ${before} back to ${after}`);
 }
 
-/** Follows "Restore" of docs/operating/kubernetes.md. */
+/** Follows "In Kubernetes" of docs/operating/restoring.md. */
 async function restoresFromSurvivor({ pods, release }: Installed): Promise<void> {
   await put(pods, 'quorate-2', 'survived');
   await pods.cluster.waitConverged();
@@ -115,7 +115,7 @@ async function servesMetrics({ pods }: Installed, isOfBackup: boolean): Promise<
   assert.deepEqual(missing, []);
 }
 
-/** Follows "TLS and users" of docs/operating/kubernetes.md. */
+/** Follows "Issue and revoke a client certificate" of the chart's README. */
 async function revokesCertificate({ pods, release, upgrade }: Installed): Promise<void> {
   const dir = path.join(pods.cluster.folder, 'certificates');
   const [node = '', ...words] = shortLived('quorate');

@@ -76,9 +76,9 @@ export class Namespace {
     return this.#plane.shell(`${select}\n${commands}`);
   }
 
-  /** Runs a step of docs/operating/kubernetes.md. */
-  follow(heading: string, step: number): Promise<string> {
-    return this.shell(new Page('kubernetes').commands(heading, step).replaceAll(' --namespace quorate', ''));
+  /** Runs a step of a page of the manual. */
+  follow(heading: string, step: number, page = 'kubernetes'): Promise<string> {
+    return this.shell(new Page(page).commands(heading, step).replaceAll(' --namespace quorate', ''));
   }
 
   install(values: string, chart: string = CHART): Promise<string> {

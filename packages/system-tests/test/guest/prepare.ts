@@ -39,7 +39,7 @@ export function prepareFiles(folder: string): void {
   cpSync(SCRIPTS, folder, { recursive: true });
   cpSync(DEPLOY, path.join(folder, 'deploy'), { recursive: true });
   cpSync(path.join(ROOT, 'archives', archive), path.join(folder, archive));
-  cpSync(path.join(ROOT, 'docs', 'operating', 'audit-log.md'), path.join(folder, 'audit-log.md'));
+  cpSync(path.join(ROOT, 'docs', 'operating', 'users.md'), path.join(folder, 'users.md'));
   unpack('programs', '0.7.0', path.join(folder, 'old'));
   cpSync(path.join(SCRIPTS, '..', 'fixtures', 'unit-0.7.0.service'), path.join(folder, 'old', 'quorate.service'));
 

@@ -15,11 +15,12 @@ function setting(file: string, name: string): string {
   return find(`deploy/systemd/${file}`, new RegExp(`^#?${name}=(.*)$`, 'm'));
 }
 
-test('the VM test covers every systemd and image build command in the deployment guide', () => {
-  const page = new Page('deploying');
-  for (const part of GUEST.parts) assert.match(stepsOf(GUEST, part, page)[0]?.title ?? '', /^A new machine/);
+test('the VM test covers every systemd and image build command in the manual', () => {
+  const pages = new Map(['deploying', 'backup', 'restoring'].map((name) => [name, new Page(name)]));
+  for (const part of GUEST.parts) assert.match(stepsOf(GUEST, part, pages)[0]?.title ?? '', /^A new machine/);
+  const untried = [...pages.values()].flatMap((page) => page.untried);
   assert.deepEqual(
-    page.untried.filter((commands) => /systemctl|systemd|docker (?:build|run)/.test(commands)),
+    untried.filter((commands) => /systemctl|systemd|docker (?:build|run)/.test(commands)),
     [],
   );
 });
@@ -33,7 +34,7 @@ test('the commands used by the kubelet test exist in the manual', () => {
 });
 
 test('the systemd unit allows writing to the documented audit log path', () => {
-  const file = find('docs/operating/audit-log.md', /QUORATE_AUDIT_LOG=(\/[^`\s]+)/);
+  const file = find('docs/operating/users.md', /QUORATE_AUDIT_LOG=(\/[^`\s]+)/);
   assert.equal(path.posix.dirname(file), `/var/log/${setting('quorate.service', 'LogsDirectory')}`);
 });
 

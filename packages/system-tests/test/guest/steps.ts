@@ -38,13 +38,14 @@ export interface Step {
   readonly script: string;
 }
 
-export function stepsOf(suite: Suite, part: string, page: Page = new Page(suite.page)): readonly Step[] {
+/** A caller that passes `pages` can ask them afterwards for the commands that no step has taken. */
+export function stepsOf(suite: Suite, part: string, pages: ReadonlyMap<string, Page> = new Map()): readonly Step[] {
   const [preamble, ...steps] = [...suite.common, part]
     .map((name) => readFileSync(path.join(SCRIPTS, suite.folder, `${name}.sh`), 'utf8'))
     .join('')
-    .replace(/^ *manual '(.+)' (\d)(?: (\S+))?$/gm, (_, heading: string, step: string, other?: string) =>
+    .replace(/^ *manual '(.+)' (\d)(?: (\S+))?$/gm, (_, heading: string, step: string, name: string = suite.page) =>
       // `bash -e` overlooks a failure on the left of `&&`, so each line gets a check of its own.
-      (other === undefined ? page : new Page(other))
+      (pages.get(name) ?? new Page(name))
         .commands(heading, Number(step))
         .replace(/&&.*[^\\\n]\n/g, '$&test $? = 0\n'),
     )

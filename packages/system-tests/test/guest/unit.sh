@@ -28,8 +28,8 @@ install_unit() {
 }
 
 install_backup() {
-  manual 'Continuous backup' 1
-  manual 'Continuous backup' 3
+  manual 'With systemd' 1 backup
+  manual 'With systemd' 3 backup
 }
 
 mount_share() {
@@ -65,7 +65,7 @@ add_data_disk /var/lib/quorate
 
 ## The unit starts with TLS, users and an audit log
 install_unit
-grep -o 'QUORATE_AUDIT_LOG=/[a-z/.]*' /host/audit-log.md >> /etc/quorate/quorate.env
+grep -o 'QUORATE_AUDIT_LOG=/[a-z/.]*' /host/users.md >> /etc/quorate/quorate.env
 manual 'systemd' 4
 put first
 manual 'systemd' 5
@@ -84,11 +84,11 @@ quorate snapshot save --overwrite backup.db
 openssl rand -hex 32 > keys
 mount_share
 install_backup
-manual 'Continuous backup' 4
+manual 'With systemd' 4 backup
 put second
 call /cluster/status | sed -E 's/.*"revision":([0-9]+),"compact.*/\1/' > revision
 eventually uploaded
-manual 'Continuous backup' 5
+manual 'With systemd' 5 backup
 
 ## The member starts and writes while the share hangs
 systemctl stop quorate
@@ -130,7 +130,7 @@ unpack_quorate
 tar -xf /host/rescued.tar
 add_data_disk /var/lib/quorate
 install_unit
-manual 'Restore on new machines' 1
+manual 'With systemd' 1 restoring
 manual 'systemd' 4
 has first
 prints '^/dev/vdb$' findmnt --noheadings --output SOURCE --target /var/lib/quorate/member
@@ -141,7 +141,7 @@ systemctl stop quorate
 rm -r /var/lib/quorate/member
 cp -aT backup $share
 install_backup
-manual 'Restore on new machines' 2
+manual 'With systemd' 2 restoring
 manual 'systemd' 4
 has hanging
 has last
@@ -152,7 +152,7 @@ systemctl stop quorate
 rm -r /var/lib/quorate/member
 REVISION=$(< revision)
 export REVISION
-manual 'Restore on new machines' 3
+manual 'With systemd' 3 restoring
 manual 'systemd' 4
 has second
 fails has last
@@ -164,8 +164,8 @@ systemctl daemon-reload
 systemctl start quorate
 put old
 use_program dist
-manual 'Replace a unit with DynamicUser' 1 upgrade-notes
-manual 'Replace a unit with DynamicUser' 3 upgrade-notes
+manual 'Replace a unit with DynamicUser' 1 ../../CHANGELOG
+manual 'Replace a unit with DynamicUser' 3 ../../CHANGELOG
 has old
 prints '^quorate directory$' stat --format '%U %F' /var/lib/quorate
 never_restarted
@@ -177,12 +177,12 @@ systemctl daemon-reload
 systemctl start quorate
 put disk
 use_program dist
-manual 'Replace a unit with DynamicUser' 1 upgrade-notes
+manual 'Replace a unit with DynamicUser' 1 ../../CHANGELOG
 cp deploy/systemd/quorate.service /etc/systemd/system/
 systemctl daemon-reload
 prints 'Assertion failed' fails systemctl start quorate
-manual 'Replace a unit with DynamicUser' 2 upgrade-notes
-manual 'Replace a unit with DynamicUser' 3 upgrade-notes
+manual 'Replace a unit with DynamicUser' 2 ../../CHANGELOG
+manual 'Replace a unit with DynamicUser' 3 ../../CHANGELOG
 has disk
 prints '^/dev/vdb$' findmnt --noheadings --output SOURCE --target /var/lib/quorate/member
 never_restarted

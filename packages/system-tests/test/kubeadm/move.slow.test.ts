@@ -169,7 +169,7 @@ async function thereAndBack(t: TestContext, size: number): Promise<void> {
   const start: Item = JSON.parse(await cluster.kubectl('create configmap start -n shop -o json'));
   await cluster.kubectl('create configmap at-etcd -n shop');
   const events = ['ADDED at-etcd'];
-  for (const [server, direction] of [['quorate'], ['etcd', commandsIn(section('### Back to etcd'))]] as const) {
+  for (const [server, direction] of [['quorate'], ['etcd', commandsIn(section('## Back to etcd'))]] as const) {
     const before = await cluster.objects();
     assert.equal(new Set(before.map(({ kind }) => kind)).size, KINDS.split(',').length);
     await cluster.move(t, direction);

@@ -83,8 +83,8 @@ for (const { version, oldestNode, builds } of NPMS) {
     });
 
     it('the package tarball and the AWS SDK can be installed globally for use with systemd', async () => {
-      for (const page of ['deploying', 'continuous-backup']) {
-        await install('clone/archives', documented(`docs/operating/${page}.md`, '/usr/local', `"${at('global')}"`));
+      for (const page of ['operating/deploying', 'reference/backup-storage']) {
+        await install('clone/archives', documented(`docs/${page}.md`, '/usr/local', `"${at('global')}"`));
       }
       for (const name of ['quorate', 'quorate-etcd']) {
         assert.match(await shell('global', `bin/${name} --version`), /\d+\.\d+\.\d+/);

@@ -23,7 +23,10 @@ interface Status {
   readonly remarks: readonly string[];
 }
 
-/** A page below docs/operating. */
+/** The name of the Helm chart's README as a Page. */
+export const CHART_README = '../../deploy/helm/quorate/README';
+
+/** A page, named by its path from docs/operating. */
 export class Page {
   readonly #text: string;
   readonly #taken = new Set<string>();

@@ -13,6 +13,17 @@ import { ExampleCluster, MAY_MOUNT, NAMES, Page, WITH_SHELL } from './example-cl
 /** The state that every member must have after each step. */
 const expected = { members: 1, keys: new Map<string, string>(), users: [] as string[] };
 
+/** The pages that the year has followed. Each remembers which of its commands have run. */
+const pages = new Map<string, Page>();
+/** Commands for systemd and Kubernetes, which the tests in guest/ and deploy/ cover. */
+const OTHER_SYSTEMS = /kubectl|helm|\/(?:etc|var\/lib)\/quorate/;
+
+function pageOf(name: string): Page {
+  const page = pages.get(name) ?? new Page(name);
+  pages.set(name, page);
+  return page;
+}
+
 /** Returns the revision of the write. */
 async function put(cluster: ExampleCluster, key: string, value: string): Promise<number> {
   const at = expected.members - 1;
@@ -102,8 +113,12 @@ async function tlsAndUsers(cluster: ExampleCluster, page: Page): Promise<void> {
 }
 
 async function backupOn(cluster: ExampleCluster, page: Page): Promise<void> {
+  // The page repeats the example cluster's settings, so that a reader needs no other page.
+  const words = (commands: string): string[] => commands.trim().split(/[\s\\]+/);
+  assert.deepEqual(words(page.commands('Turn it on')), words(pageOf('deploying').commands('The example cluster', 1)));
+
   for (const step of [1, 2]) await cluster.run(page.commands('Turn it on', step));
-  const limits = 'QUORATE_QUOTA_BYTES=2000000 SERVICE_VAL_MAX_LEN=100000 QUORATE_BACKUP_INTERVAL=200ms';
+  const limits = 'QUORATE_QUOTA=2000000 SERVICE_VAL_MAX_LEN=100000 QUORATE_BACKUP_INTERVAL=200ms';
   await cluster.run(`for n in 1 2 3; do printf '%s\\n' ${limits} >> node$n.env; done`);
   await restartInTurn(cluster);
   await cluster.untilWhole();
@@ -123,9 +138,9 @@ async function fullDisk(cluster: ExampleCluster, page: Page): Promise<void> {
     return /^quorate: .*no space left on device/m.test(cluster.logOf('node2'));
   });
   await put(cluster, 'last', 'without the second');
-  assert.match(await cluster.run(page.commands('Make room', 1)), /100%/);
+  assert.match(await cluster.run(page.commands('A full disk', 1)), /100%/);
   await cluster.run('wait $(cat node2.pid) || true; rm node2; mv disk/data node2');
-  await cluster.run(page.commands('Make room', 3));
+  await cluster.run(page.commands('A full disk', 3));
 }
 
 async function stagingCopy(cluster: ExampleCluster, page: Page): Promise<void> {
@@ -141,13 +156,13 @@ async function deletedPrefix(cluster: ExampleCluster, page: Page): Promise<void>
   const revision = await put(cluster, 'config/limit', '100');
   const moment = await quietMoment();
   await cluster.run('quorate del --prefix config/');
-  const step = (at: number): string => page.commands('Get the keys back', at).replace('14:03:07', moment);
+  const step = (at: number): string => page.commands('Undo a deleted prefix', at).replace('14:03:07', moment);
   assert.match(await cluster.run(step(2)), new RegExp(`^${revision + 1} +delete +- +root `, 'm'));
   await cluster.run(step(3));
   assert.match(await cluster.run('wc -l config.jsonl'), /^ *2 /);
   // The shell has no terminal on which to reply.
   assert.match(await cluster.run(`${step(4).trim()} --yes`), /^put back 2 keys/m);
-  const check = page.commands('Check that it worked').replace('--revision 4', `--revision ${revision}`);
+  const check = step(5).replace('--revision 4', `--revision ${revision}`);
   assert.match(await cluster.run(check), /nothing to undo\n$/);
 }
 
@@ -213,19 +228,20 @@ async function restoredMajority(cluster: ExampleCluster, page: Page): Promise<vo
 
 async function savedSurvivor(cluster: ExampleCluster, page: Page): Promise<void> {
   await loseMajority(cluster, page, 'saved');
-  await cluster.run(page.commands('Save and restore', 1));
-  const backup = new Page('backup');
-  // These two steps also name the members that are lost.
-  for (const step of [1, 2]) await cluster.run(backup.commands('Restore a backup', step), { mayFail: true });
-  await cluster.run(renamed(backup.commands('Restore a backup', 3)).replace('backup.db', 'survivor.db'));
-  await cluster.run(backup.commands('Restore a backup', 4));
+  await cluster.run(page.commands('Save and restore'));
+  const restoring = pageOf('restoring');
+  // This step also names the members that are lost.
+  await cluster.run(restoring.commands('Before any restore', 1), { mayFail: true });
+  await cluster.run(restoring.commands('Before any restore', 2));
+  await cluster.run(renamed(restoring.commands('Restore a backup file')).replace('backup.db', 'survivor.db'));
+  await cluster.run(restoring.commands('Start the members'));
   await checkMajority(cluster, page);
 }
 
 async function checkRestore(cluster: ExampleCluster, page: Page): Promise<void> {
   await cluster.untilWhole();
-  assert.match(await cluster.run(page.commands('Check the result', 1)), /all writes are uploaded[^]*^config\/limit$/m);
-  await cluster.run(page.commands('Check the result', 4));
+  assert.match(await cluster.run(page.commands('After a restore', 1)), /all writes are uploaded[^]*^config\/limit$/m);
+  await cluster.run(page.commands('After a restore', 4));
 }
 
 async function earlierMoment(cluster: ExampleCluster, page: Page): Promise<void> {
@@ -238,17 +254,18 @@ async function earlierMoment(cluster: ExampleCluster, page: Page): Promise<void>
   await cluster.untilWhole();
   await cluster.lose(...NAMES);
   const step = (at: number): string => page.commands('Restore an earlier moment', at).replace('11:19', moment);
-  assert.match(await cluster.run(step(2)), new RegExp(`^revision +${revision},`, 'm'));
-  for (const at of [3, 4]) await cluster.run(step(at));
+  assert.match(await cluster.run(step(1)), new RegExp(`^revision +${revision},`, 'm'));
+  await cluster.run(step(2));
+  await cluster.run(page.commands('Start the members'));
   await checkRestore(cluster, page);
 }
 
 async function everythingLost(cluster: ExampleCluster, page: Page): Promise<void> {
   await cluster.lose(...NAMES);
-  assert.match(await cluster.run(page.commands('Restore the latest state', 2)), /latest/);
-  await cluster.run(page.commands('Restore the latest state', 3));
+  assert.match(await cluster.run(page.commands('Restore the latest state', 1)), /latest/);
+  await cluster.run(page.commands('Restore the latest state', 2));
   await checkRestore(cluster, page);
-  assert.match(await cluster.run(page.commands('Restore the latest state', 4)), /restor/);
+  assert.match(await cluster.run(page.commands('Restore the latest state', 3)), /restor/);
 }
 
 async function prune(cluster: ExampleCluster, page: Page): Promise<void> {
@@ -265,18 +282,18 @@ const YEAR = [
   ['an embedded store becomes a server', 'growing', embeddedToServer],
   ['one server becomes three', 'growing', oneToThree],
   ['TLS and authentication are enabled', 'security', tlsAndUsers],
-  ['continuous backup is enabled', 'continuous-backup', backupOn],
+  ['continuous backup is enabled', 'backup', backupOn],
   ["the first member's disk is replaced", 'membership', replacedDisk],
   ['the quota is full', 'emergencies/full-quota', fullQuota],
-  ['a data disk is full', 'emergencies/full-disk', fullDisk],
-  ['a copy is made for staging', 'continuous-backup', stagingCopy],
-  ['a deletion is undone', 'emergencies/deleted-prefix', deletedPrefix],
-  ['an earlier point in time is restored', 'emergencies/everything-lost', earlierMoment],
+  ['a data disk is full', 'emergencies/full-quota', fullDisk],
+  ['a copy is made for staging', 'restoring', stagingCopy],
+  ['a deletion is undone', 'history', deletedPrefix],
+  ['an earlier point in time is restored', 'restoring', earlierMoment],
   ['the majority is lost, and a member is forced to continue alone', 'emergencies/lost-majority', forcedMember],
   ['the majority is lost, and the backup is restored', 'emergencies/lost-majority', restoredMajority],
   ['the majority is lost, and the survivor is backed up', 'emergencies/lost-majority', savedSurvivor],
-  ['old timelines are pruned', 'continuous-backup', prune],
-  ['all disks are lost', 'emergencies/everything-lost', everythingLost],
+  ['old timelines are pruned', 'backup', prune],
+  ['all disks are lost', 'restoring', everythingLost],
 ] as const;
 
 test(
@@ -284,15 +301,12 @@ test(
   WITH_SHELL,
   async (t) => {
     const cluster = await ExampleCluster.empty(t);
-    const pages = new Map<string, Page>();
     let isUnfinished = false;
     for (const [title, name, step] of YEAR) {
       const skip = step === fullDisk && !MAY_MOUNT && 'needs a mount namespace';
       await t.test(title, { skip }, async () => {
         isUnfinished = true;
-        const page = pages.get(name) ?? new Page(name);
-        pages.set(name, page);
-        await step(cluster, page);
+        await step(cluster, pageOf(name));
         await isAsExpected(cluster);
         await put(cluster, `after ${step.name}`, 'written');
         if (expected.members === 3) await cluster.untilWhole();
@@ -300,6 +314,11 @@ test(
       });
       if (isUnfinished) return;
     }
-    for (const [name, page] of pages) if (/^emergencies|^growing/.test(name)) assert.deepEqual(page.untried, [], name);
+    for (const [name, page] of pages) {
+      if (!/^(?:emergencies|growing|history|restoring)/.test(name)) continue;
+      const untried = page.untried.filter((commands) => !OTHER_SYSTEMS.test(commands));
+      // The full disk shares its page with the full quota, and is skipped without a mount namespace.
+      assert.deepEqual(MAY_MOUNT ? untried : untried.filter((commands) => !commands.includes('node2')), [], name);
+    }
   },
 );

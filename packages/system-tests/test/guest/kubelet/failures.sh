@@ -19,8 +19,8 @@ writer_is_exact
 
 ## A pod loses its volume
 volume=$(field pvc/data-quorate-1 .spec.volumeName)
-manual 'Placement' 1
-manual 'Placement' 2
+manual 'Placement' 1 ../../deploy/helm/quorate/README
+manual 'Placement' 2 ../../deploy/helm/quorate/README
 settles_at 3
 [ "$(field pvc/data-quorate-1 .spec.volumeName)" != "$volume" ]
 writer_is_exact

@@ -5,17 +5,17 @@ is_installed || install_release
 ## Two volumes are lost, and the restarted survivor passes its startup probe without a majority
 count > before-loss
 kubectl delete pod writer
-manual 'Force the survivor' 2
+manual 'Force the survivor' 2 restoring
 kubectl delete pod quorate-2
 await prints '^true$' field pod/quorate-2 '.status.containerStatuses[0].started'
 prints 'etcd_server_has_leader 0' probe quorate-2 /metrics
 
 ## The survivor is copied and forced, and the empty pods join it
-manual 'Force the survivor' 1
+manual 'Force the survivor' 1 restoring
 prints 'member/.*\.log' tar -tf survivor.tar
-manual 'Force the survivor' 3
+manual 'Force the survivor' 3 restoring
 settles_at 3
-manual 'Force the survivor' 4
+manual 'Force the survivor' 4 restoring
 settles_at 3
 prints '^\["serve"\]$' field pod/quorate-2 '.spec.containers[0].args'
 start_writer

@@ -6,7 +6,7 @@ is_installed || install_release
 old=$(secret quorate-auth root-password)
 before=$(containers quorate-{0,1,2})
 printf 'password %s' "$RANDOM" > password
-manual 'Change the root password' 0
+manual 'Change the root password' 0 ../../deploy/helm/quorate/README
 prints 401 fails call /cluster/status --user "root:$old"
 # A change of a pod makes the kubelet renew its files at once, which saves a minute or two of the guest's time.
 kubectl annotate pods quorate-{0,1,2} --overwrite "renewed=$RANDOM"

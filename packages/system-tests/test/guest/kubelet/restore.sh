@@ -3,13 +3,13 @@
 is_installed || install_release
 
 ## An upgrade that waits turns the backups on, and saves the first one
-manual 'Backups' 1
+manual 'Backup files in Kubernetes' 1 backup
 kubectl wait --timeout=1h --for condition=Complete jobs --all
 prints '/backup/quorate-.*\.db' kubectl logs --selector app.kubernetes.io/component=backup
 
 ## The CronJob's job saves a backup
 count > before-backup
-manual 'Backups' 2
+manual 'Backup files in Kubernetes' 2 backup
 count > after-backup
 writer_is_exact
 
@@ -17,10 +17,10 @@ writer_is_exact
 kubectl delete pod writer
 file=$(kubectl logs job/backup-now | grep -oE '/backup/quorate-\S+\.db' | tail -n 1)
 sed -i "s|/backup/.*|$file|; s|image: quorate|image: registry.example/quorate|" deploy/restore.yaml
-manual 'Restore' 1
-manual 'Restore' 4
-manual 'Restore' 5
-manual 'Restore' 6
+manual 'In Kubernetes' 1 restoring
+manual 'In Kubernetes' 4 restoring
+manual 'In Kubernetes' 5 restoring
+manual 'In Kubernetes' 6 restoring
 settles_at 3
 start_writer
 restored=$(($(head -n 1 counts) - 1))
