@@ -1,4 +1,4 @@
-# Fills the first pod's volume from a backup: docs/operating/kubernetes.md, "Restore", has the steps. Set the image, the file and its
+# Fills the first pod's volume from a backup: docs/operating/restoring.md, "In Kubernetes", has the steps. Set the image, the file and its
 # claim. The other names assume the release quorate in the namespace quorate. If the members have a nodeSelector, an affinity or
 # tolerations, give this pod the same: the new volume may stay on this pod's node.
 apiVersion: v1

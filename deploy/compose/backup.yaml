@@ -1,5 +1,5 @@
 # Adds continuous backup to S3: docker compose -f compose.yaml -f backup.yaml up -d
-# Set the variables in your shell or in .env beside this file. docs/operating/deploying.md, "Continuous backup", has the steps.
+# Set the variables in your shell or in .env beside this file. docs/operating/backup.md, "With Compose", has the steps.
 x-backup: &backup
   QUORATE_BACKUP_URL: ${QUORATE_BACKUP_URL:?give the bucket as s3://bucket/prefix}
   QUORATE_BACKUP_S3_ENDPOINT:

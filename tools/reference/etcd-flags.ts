@@ -1,4 +1,4 @@
-/** Writes the tables of etcd's flags in docs/operating/replacing-etcd.md. */
+/** Writes the tables of etcd's flags in docs/reference/quorate-etcd.md. */
 import { etcdFlags } from '@quorate/cli/etcd-command/flags';
 import { code, prose, table } from './markdown.js';
 import { settingsOfFlag } from './settings.js';

@@ -193,7 +193,7 @@ groups:
           severity: warning
         annotations:
           summary: No rehearsal of a restore has succeeded for two days, or ever
-          description: Nothing shows that the backup can be restored. Read the log of the verify job, or run `quorate backup verify`. See docs/operating/continuous-backup.md#verify.
+          description: Nothing shows that the backup can be restored. Read the log of the verify job, or run `quorate backup verify`. See docs/operating/backup.md#verify.
       # The date is absent before the first check, and at a lone member, which has no peers either.
       - alert: QuorateNotChecked
         expr: time() - (max by (namespace, job) (quorate_check_last_equal_timestamp_seconds{job="quorate"}) or 0 * count by (namespace, job) (etcd_network_known_peers{job="quorate"})) > 2 * 3600

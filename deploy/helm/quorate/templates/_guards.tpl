@@ -23,7 +23,7 @@ Refuses upgrades that Kubernetes cannot carry out safely. Both guards take:
 {{- $isResized := ne (include "quorate.bytes" $size) (include "quorate.bytes" $wanted.size) -}}
 {{- $hasOtherClass := and $wanted.storageClass (ne $wanted.storageClass (.spec.storageClassName | default "")) -}}
 {{- if or $isResized $hasOtherClass -}}
-{{- fail (printf "Kubernetes cannot change the size (%s) or the storage class in a StatefulSet. Enlarge each claim with `kubectl patch pvc`, run `kubectl delete statefulset %s --cascade=orphan`, and upgrade again. See \"Change the volumes\" in docs/operating/kubernetes.md" $size $.installed.metadata.name) -}}
+{{- fail (printf "Kubernetes cannot change the size (%s) or the storage class in a StatefulSet. Enlarge each claim with `kubectl patch pvc`, run `kubectl delete statefulset %s --cascade=orphan`, and upgrade again. See \"Change the volumes\" in the chart's README.md" $size $.installed.metadata.name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -46,7 +46,7 @@ Refuses upgrades that Kubernetes cannot carry out safely. Both guards take:
 
 {{- /* The leaving pods may have the only data. Empty pods that stay would no longer see them, and would bootstrap a new cluster. */ -}}
 {{- if and $wanted (lt $wanted $replicas) $status.replicas (not $status.readyReplicas) -}}
-{{- fail (printf "No pod is ready, so no member can be removed: replicaCount=%d would not restore the quorum, and could bootstrap an empty cluster. Repair the pods, or see \"Restore\" in docs/operating/kubernetes.md. If the release has never been ready, uninstall it and install it again" $wanted) -}}
+{{- fail (printf "No pod is ready, so no member can be removed: replicaCount=%d would not restore the quorum, and could bootstrap an empty cluster. Repair the pods, or see \"In Kubernetes\" in docs/operating/restoring.md. If the release has never been ready, uninstall it and install it again" $wanted) -}}
 {{- end -}}
 
 {{- /* A cluster without a majority has none to lose, and may need any other change to recover. */ -}}

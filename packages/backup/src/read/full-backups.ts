@@ -73,7 +73,7 @@ export function mismatchWarning(conflicting: readonly FullBackup[], data: string
   const names = conflicting.map(({ name }) => name).join(' and ');
   return (
     `a check or a rehearsal has found a difference at ${names}, so ${data} may be wrong. All later backup files ` +
-    'are being kept: see docs/operating/emergencies/backup-fails.md#full-backups-that-disagree'
+    'are being kept: see docs/operating/backup.md#full-backups-that-disagree'
   );
 }
 

@@ -30,7 +30,7 @@ const URGENT_POLLS_PER_PERIOD = 50;
 const MISSED_PROGRESS_MESSAGES_MAX = 3;
 const NOTHING_RESTORED_WARNING =
   'nothing was restored because the prefix held no backup, so the cluster started empty: ' +
-  'unless this is its first start, see docs/operating/emergencies/everything-lost.md';
+  'unless this is its first start, see docs/operating/restoring.md';
 /**
  * Milliseconds for which the status warns that nothing was restored. The warning expires, because a cluster's first
  * start gets it too.

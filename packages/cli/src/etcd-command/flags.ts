@@ -7,7 +7,7 @@
  *     refused    ends the program if the value is not etcd's default: ignoring it would be unsafe, or create a
  *                different cluster
  *
- * Parsing, help, the ETCD_* variables and docs/operating/replacing-etcd.md are generated from these entries.
+ * Parsing, help, the ETCD_* variables and docs/reference/quorate-etcd.md are generated from these entries.
  */
 
 export type FlagKind = 'text' | 'boolean' | 'integer' | 'natural' | 'duration' | 'urls';

@@ -38,7 +38,7 @@ const REPLACE_ADVICE =
   'If other members still have the data, follow "Replace a lost disk" in docs/operating/membership.md';
 const RESTORE_ADVICE =
   'Restore only if all members have lost it, and use only the newest backup: the one with the highest revision in `quorate snapshot status`. ' +
-  'Under quorate-etcd, follow "Restore several members at once" in docs/operating/backup.md with that backup';
+  'Under quorate-etcd, follow "Restore several members at once" in docs/operating/restoring.md with that backup';
 
 /** Returns the advice for the operator. After a backup, its last words are the command that restores the backup. */
 export function rescue(state: StateMachine, member: RescuedMember): string {

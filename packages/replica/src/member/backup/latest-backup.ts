@@ -33,7 +33,7 @@ const PROGRESS_MS = 5_000;
 const UNREADABLE_BUCKET_REASON = 'the bucket cannot be read, so it is unknown whether a backup exists';
 const NO_BACKUP_REASON =
   "holds no backup, but one is required: check the URL and the mount, or use 'if-empty' for a cluster's first start";
-const ADVICE = 'Nothing was restored: see docs/operating/emergencies/everything-lost.md';
+const ADVICE = 'Nothing was restored: see docs/operating/restoring.md';
 
 export interface LatestBackupOptions {
   readonly backup: BackupOptions;

@@ -19,7 +19,7 @@ const TIMEOUT_MS = { moved: 6_000, unmoved: 250 };
 const CONNECT_MS = 1_000;
 const COPY_ADVICE =
   "For staging, restore a backup instead, and start it without the original's backup URL and join addresses " +
-  '("Make a copy for staging" in docs/operating/continuous-backup.md). ' +
+  '("Make a copy for staging" in docs/operating/restoring.md). ' +
   'To move the member, delete this copy, stop the original, and then copy its directory';
 
 interface StartingMember {
