@@ -21,7 +21,7 @@ const pages = [
   'bench/README.md',
   'tools/README.md',
   ...manual,
-  ...filesOf('packages', 'README.md'),
+  ...['packages', 'examples', 'deploy'].flatMap((folder) => filesOf(folder, 'README.md')),
 ];
 const shownToUsers = [
   ...pages,

@@ -9,6 +9,7 @@ import { anchorOf } from './reference/markdown.js';
 const LINK = /\]\((?!\w+:)([^)#\s]*)(?:#([^)\s]+))?\)/g;
 const CITATION = /\bdocs\/([a-z][\w/-]*(?:\.md)?)/g;
 const CODE = /^```.*?^```|`[^`\n]+`/gms;
+const CODE_OR_LINK = new RegExp(`${CODE.source}|\\[((?:\`[^\`\\n]+\`|[^\\]\\[\`])+)${LINK.source}`, 'gms');
 
 /** Returns the problems found. All paths are relative to the root directory. */
 export function checkLinks(
@@ -38,6 +39,16 @@ export function checkLinks(
     }
   }
   return problems;
+}
+
+/** Replaces each link to a file that `root` lacks with the link's label and the file's path. */
+export function withoutDeadLinks(root: string, page: string, text: string): string {
+  return text.replaceAll(CODE_OR_LINK, (whole, label: string | undefined, file: string) => {
+    if (label === undefined || file === '') return whole;
+    const target = path.join(path.dirname(page), file).replaceAll(path.sep, '/');
+    if (existsSync(path.join(root, target))) return whole;
+    return target.endsWith(label.replaceAll('`', '')) ? `\`${target}\`` : `${label} (\`${target}\` in the repository)`;
+  });
 }
 
 /** Returns a page's anchors: those that GitHub generates for headings, and explicit ones. */

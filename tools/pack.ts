@@ -4,10 +4,11 @@
  * NPM_PACKAGE gives the package another name. The file keeps its name, by which the Dockerfile and the release find it.
  */
 import { execFileSync, execSync } from 'node:child_process';
-import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { withoutDeadLinks } from './links.js';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const OUTPUT = path.resolve(process.argv[2] ?? ROOT);
@@ -30,6 +31,15 @@ function repository(): { readonly type: 'git'; readonly url: string } | undefine
   }
 }
 
+/** The manual also links to sources, which the package lacks. Those links become text that names the file. */
+function unlinkRepositoryFiles(root: string): void {
+  const pages = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
+  for (const page of pages) {
+    const file = path.join(root, page);
+    writeFileSync(file, withoutDeadLinks(root, page, readFileSync(file, 'utf8')));
+  }
+}
+
 const folder = mkdtempSync(path.join(tmpdir(), 'quorate-package-'));
 try {
   const manifest = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as Record<string, unknown>;
@@ -38,11 +48,13 @@ try {
   const name = process.env['NPM_PACKAGE'] || manifest['name'];
   const published = { ...(source === undefined ? {} : { repository: source }), ...kept, name };
   writeFileSync(path.join(folder, 'package.json'), `${JSON.stringify(published, undefined, 2)}\n`);
-  for (const file of ['LICENSE', 'README.md', 'CHANGELOG.md']) {
+  for (const file of ['LICENSE', 'README.md', 'CHANGELOG.md', 'SECURITY.md']) {
     copyFileSync(path.join(ROOT, file), path.join(folder, file));
   }
+  for (const name of ['docs', 'examples']) cpSync(path.join(ROOT, name), path.join(folder, name), { recursive: true });
+  unlinkRepositoryFiles(folder);
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
-  cpSync(path.join(ROOT, 'docs'), path.join(folder, 'docs'), { recursive: true });
+
   const archives = path.join(OUTPUT, 'archives');
   const archive = path.join(archives, `quorate-${String(manifest['version'])}.tgz`);
   mkdirSync(archives, { recursive: true });

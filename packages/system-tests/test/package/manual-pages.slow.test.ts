@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { test } from 'node:test';
+import { before, test } from 'node:test';
 import { ROOT } from '../deploy/tools.js';
 import { packedArchive, run } from './application.js';
 
-const { anchorsOf } = (await import(new URL('../../../../../tools/dist/links.js', import.meta.url).href)) as {
+const { anchorsOf, checkLinks } = (await import(new URL('../../../../../tools/dist/links.js', import.meta.url).href)) as {
   anchorsOf: (text: string) => ReadonlySet<string>;
+  checkLinks: (root: string, pages: string[], sources: string[], read: (file: string) => string) => string[];
 };
 
 const CITATION = /\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g;
@@ -21,10 +22,23 @@ function citationsIn(folder: string): string[] {
   return cited;
 }
 
-test('the archive contains each page and heading that a message, an alert or a deployment file names', async () => {
+let unpacked = '';
+before(async () => {
   const archive = await packedArchive();
   await run('tar', ['-xzf', path.basename(archive)], path.dirname(archive));
-  const unpacked = path.join(path.dirname(archive), 'package');
+  unpacked = path.join(path.dirname(archive), 'package');
+});
+
+test('no link in the archive is broken', () => {
+  const read = (file: string) => readFileSync(path.join(unpacked, file), 'utf8');
+  const pages = readdirSync(unpacked, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
+  assert.deepEqual(checkLinks(unpacked, pages, [], read), []);
+
+  assert.ok(read('docs/guide/locks.md').includes('](../../examples/recipes/fencing.mjs)'));
+  assert.ok(read('README.md').includes('contributing (`CONTRIBUTING.md` in the repository)'));
+});
+
+test('the archive contains each page and heading that a message, an alert or a deployment file names', () => {
   const cited = [path.join(unpacked, 'dist', 'programs'), path.join(ROOT, 'deploy')].flatMap(citationsIn);
 
   const missing = [...new Set(cited)].filter((citation) => {
