@@ -26,7 +26,11 @@ const filesIn = (folder: string): string[] =>
     (name) => `${folder}/${name.replaceAll(path.sep, '/')}`,
   );
 
-const PAGES = ['README.md', 'docs/README.md', 'docs/start.md', 'docs/concepts.md', ...filesIn('docs/guide')];
+const PAGES = [
+  'README.md',
+  ...['README', 'start', 'concepts', 'web-page', 'reference/tracing'].map((page) => `docs/${page}.md`),
+  ...filesIn('docs/guide'),
+];
 /** A block of JavaScript on a page, with the link to its file if there is one. */
 const BLOCK = /(\[(examples\/[\w/-]+\.m[jt]s)\]\(\S+\):\n\n)?```(?:js|ts)\n[^]*?```/g;
 const EXAMPLES = filesIn('examples').filter((file) => /\.m[jt]s$/.test(file));

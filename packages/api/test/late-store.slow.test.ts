@@ -9,9 +9,10 @@ import { open } from '@quorate/replica';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { userFolder } from './user-folder.js';
 
-function snippetOf(page: string): string {
-  const text = readFileSync(new URL(`../../../../docs/guide/${page}.md`, import.meta.url), 'utf8');
-  return /```ts\n([^]*?)```/.exec(text)?.[1] ?? assert.fail(`${page} has no code`);
+function snippetOf(heading: string): string {
+  const page = readFileSync(new URL('../../../../docs/guide/production.md', import.meta.url), 'utf8');
+  const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`)) ?? '';
+  return /```ts\n([^]*?)```/.exec(section)?.[1] ?? assert.fail(`"${heading}" has no code`);
 }
 
 /**
@@ -60,7 +61,7 @@ async function check(t: TestContext, cwd: string, program: string, bringStore: (
 test('getStore() and the adapters work once the previous process releases the data directory', async (t) => {
   const cwd = userFolder();
   const previous = await open({ dir: path.join(cwd, 'data') });
-  const program = `${snippetOf('bundlers')}
+  const program = `${snippetOf('Next.js')}
     const [source, calls] = [getStore, [getStore]];
     ${ADAPTERS}
     await (await getStore()).close();`;
@@ -70,7 +71,7 @@ test('getStore() and the adapters work once the previous process releases the da
 test('a program that starts before the cluster can use the store once the cluster is up', async (t) => {
   const servers = await EtcdServers.create({ command: QUORATE_ETCD });
   t.after(() => servers.stop());
-  const program = `${snippetOf('production').replace("['localhost:2379']", `${JSON.stringify(servers.endpoints)}, callTimeoutMs: 1_000`)}
+  const program = `${snippetOf('Start without the store').replace("['localhost:2379']", `${JSON.stringify(servers.endpoints)}, callTimeoutMs: 1_000`)}
     const begun = [
       (done) => store.watch({ prefix: '' }).batches().next().then(done),
       (done) => storageDriver(store).watch(() => {}).then(done),

@@ -1,4 +1,4 @@
-/** Tests the tracing channels that docs/guide/tracing.md describes. */
+/** Tests the tracing channels that docs/reference/tracing.md describes. */
 import assert from 'node:assert/strict';
 import { tracingChannel } from 'node:diagnostics_channel';
 import { type TestContext, test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
  * Publishes calls, lock waits, jobs and scheduled runs on the tracing channels of `node:diagnostics_channel`.
- * docs/guide/tracing.md lists them.
+ * docs/reference/tracing.md lists them.
  */
 import type * as Diagnostics from 'node:diagnostics_channel';
 

@@ -8,7 +8,7 @@ import { type Job, JobError, type StoreError } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 
 test("the guide's handler reruns a job after a crash, but not after an error", async () => {
-  const page = readFileSync(new URL('../../../../../docs/guide/bullmq.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../../../docs/guide/redis.md', import.meta.url), 'utf8');
   const work = compileFunction(/queue\.work\(async[^`]*/.exec(page)?.[0] ?? '', ['queue', 'JobError', 'handle']);
   await using store = testStore();
   const doomed = store.another();

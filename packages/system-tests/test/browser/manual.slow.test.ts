@@ -28,7 +28,7 @@ const TERMS = {
   'hot key': 'guide/transactions',
   'load shedding': 'guide/transactions',
   idempotent: 'guide/transactions',
-  'dead letter': 'guide/queue-failures',
+  'dead letter': 'guide/queues',
   'at least once': 'guide/queues',
   'graceful shutdown': 'guide/production',
   pagination: 'guide/keys',

@@ -1,4 +1,4 @@
-/** Runs examples/basics/sale.mjs on the virtual clock, and once at real members. */
+/** Runs examples/sale/sale.mjs on the virtual clock, and once at real members. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JobError, type Queue, type Store, StoreError } from '@quorate/api';
@@ -26,7 +26,7 @@ interface Example {
 /** A provider's reaction to a charge. `take` takes the buyer's money. */
 type Charge = (take: () => void, signal: AbortSignal, order: Order) => unknown;
 
-const FILE = 'basics/sale.mjs';
+const FILE = 'sale/sale.mjs';
 const STOCK = 100;
 const example = await imported<Example>(FILE);
 

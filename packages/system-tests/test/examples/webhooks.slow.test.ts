@@ -1,4 +1,4 @@
-/** Runs examples/recipes/webhooks.mjs on the virtual clock, and once at real members. */
+/** Runs examples/webhooks/webhooks.mjs on the virtual clock, and once at real members. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -20,7 +20,7 @@ interface Example {
   };
 }
 
-const FILE = 'recipes/webhooks.mjs';
+const FILE = 'webhooks/webhooks.mjs';
 const HOOK = 'http://localhost/hook';
 const example = await imported<Example>(FILE);
 

@@ -1,5 +1,5 @@
 /**
- * Checks a queue's fairness (docs/guide/queue-order.md) by the revisions that the cluster commits, once the faults have
+ * Checks a queue's fairness (docs/guide/queue-patterns.md) by the revisions that the cluster commits, once faults have
  * ended. The rules:
  *
  *   turn       a ready job waits for one job of each other group, the ungrouped jobs that were ready before it, and
