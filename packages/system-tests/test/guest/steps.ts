@@ -45,9 +45,7 @@ export function stepsOf(suite: Suite, part: string, pages: ReadonlyMap<string, P
     .join('')
     .replace(/^ *manual '(.+)' (\d)(?: (\S+))?$/gm, (_, heading: string, step: string, name: string = suite.page) =>
       // `bash -e` overlooks a failure on the left of `&&`, so each line gets a check of its own.
-      (pages.get(name) ?? new Page(name))
-        .commands(heading, Number(step))
-        .replace(/&&.*[^\\\n]\n/g, '$&test $? = 0\n'),
+      (pages.get(name) ?? new Page(name)).commands(heading, Number(step)).replace(/&&.*[^\\\n]\n/g, '$&test $? = 0\n'),
     )
     .split(/^## /m);
   return steps.map((text) => ({ title: text.slice(0, text.indexOf('\n')), script: `${preamble}# ${text}` }));

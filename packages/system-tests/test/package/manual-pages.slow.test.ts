@@ -6,7 +6,9 @@ import { before, test } from 'node:test';
 import { ROOT } from '../deploy/tools.js';
 import { packedArchive, run } from './application.js';
 
-const { anchorsOf, checkLinks } = (await import(new URL('../../../../../tools/dist/links.js', import.meta.url).href)) as {
+const { anchorsOf, checkLinks } = (await import(
+  new URL('../../../../../tools/dist/links.js', import.meta.url).href
+)) as {
   anchorsOf: (text: string) => ReadonlySet<string>;
   checkLinks: (root: string, pages: string[], sources: string[], read: (file: string) => string) => string[];
 };
