@@ -1,12 +1,19 @@
 /**
  * Freezes a release for the tests of later ones: its programs, data that they wrote, its Helm chart, and its public
- * names.
+ * names. Removes the programs of older releases that the tests can do without.
  *
  * An argument names the built checkout of the release. Default: this repository, which gets the files in either case.
  */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { frozenFile, type Part, pack, type ReleaseVersion } from '@quorate/testkit/releases/frozen';
+import {
+  frozenFile,
+  frozenVersions,
+  type Part,
+  pack,
+  type ReleaseVersion,
+  surplusPrograms,
+} from '@quorate/testkit/releases/frozen';
 import { formatNames, NAMES_FILE, releasedNames, withRelease } from '@quorate/testkit/releases/names';
 import { ROOT } from '../files.js';
 import { chartOf } from './chart.js';
@@ -44,3 +51,8 @@ for (const part of PARTS) {
 }
 writeFileSync(NAMES_FILE, formatNames(names));
 console.log(`${path.relative(ROOT, NAMES_FILE)}: has the names of ${version}`);
+
+for (const release of surplusPrograms(frozenVersions('programs'))) {
+  rmSync(frozenFile('programs', release));
+  console.log(`${path.relative(ROOT, frozenFile('programs', release))}: removed`);
+}

@@ -39,7 +39,7 @@ function rebuild(commit: string | undefined): void {
   if (commit === undefined) throw new Error('give the commit or the tag of a release: see tools/freeze/rebuild.ts');
   const { version } = JSON.parse(git('show', `${commit}:package.json`)) as { version: ReleaseVersion };
   // Releases without frozen data are older than `make freeze`, and their programs were packed in another way.
-  const versions = frozenVersions('data');
+  const versions = frozenVersions('programs').filter((release) => frozenVersions('data').includes(release));
   if (!versions.includes(version)) {
     throw new Error(`${commit} has version ${version}, not one of ${versions.join(', ')}`);
   }

@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { WORKSPACES } from '@quorate/testkit';
-import { frozenFile, previousRelease } from '@quorate/testkit/releases/frozen';
+import { frozenFile, frozenVersions, previousRelease, surplusPrograms } from '@quorate/testkit/releases/frozen';
 import { releasedNames } from '@quorate/testkit/releases/names';
 import { VERSIONS } from '@quorate/transport/wire';
 
@@ -36,4 +36,18 @@ test('a copy of the previous release is available for compatibility tests', () =
   );
   const remedy = 'build a checkout of its tag, and run node tools/dist/freeze/main.js CHECKOUT';
   assert.deepEqual(missing, [], `release ${version} is not frozen (${missing.join(', ')}): ${remedy}`);
+});
+
+test('frozen programs do not pile up, while the data of every release stays', () => {
+  const releases = ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0', '0.12.0', '0.13.0'] as const;
+  assert.deepEqual(surplusPrograms(releases), ['0.8.0', '0.11.0']);
+  assert.deepEqual(surplusPrograms(frozenVersions('programs')), []);
+
+  // Release 0.6.0 was the first to freeze its data.
+  const headings: string[] = read('CHANGELOG.md').match(/(?<=^## ).*/gm) ?? [];
+  const published = headings.slice(1, headings.indexOf('0.6.0') + 1);
+  assert.deepEqual(
+    published.filter((release) => !(frozenVersions('data') as readonly string[]).includes(release)),
+    [],
+  );
 });

@@ -1,14 +1,23 @@
-/** Tests that producers and workers of releases 0.6.0 to 0.12.0 share a queue with the present ones. */
+/** Tests that producers and workers of the frozen releases from 0.6.0 on share a queue with the present ones. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { connect, op } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { disablePrefetch } from '@quorate/testkit/common/dispatch-requests';
+import {
+  compareVersions,
+  frozenVersions,
+  previousRelease,
+  type ReleaseVersion,
+} from '@quorate/testkit/releases/frozen';
 import { Programs } from '../processes/programs.js';
 
-const RELEASES = ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0', '0.12.0'] as const;
+const releasesFrom = (first: string) =>
+  frozenVersions('programs').filter(
+    (release) => compareVersions(release, first) >= 0 && compareVersions(release, previousRelease()) <= 0,
+  );
 
-async function storesOf(t: TestContext, release: (typeof RELEASES)[number]) {
+async function storesOf(t: TestContext, release: ReleaseVersion) {
   const programs = new Programs();
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   const old = await (await programs.connectOf(release))(servers.endpoints);
@@ -33,7 +42,7 @@ test('a 0.7.0 worker skips grouped jobs so that newer workers can run them in or
   assert.deepEqual(runs, ['old plain', 'new a 1', 'new b 1']);
 });
 
-for (const release of RELEASES) {
+for (const release of releasesFrom('0.6.0')) {
   test(`every job runs exactly once when workers from ${release} and the current release share a queue`, async (t) => {
     const { old, ours } = await storesOf(t, release);
     // The mixed round comes first, because prefetching stays off once a lone worker has run.
@@ -75,18 +84,10 @@ for (const release of RELEASES) {
   });
 }
 
-for (const [release, server] of [
-  ['0.8.0', '0.8.0'],
-  ['0.8.0', 'present'],
-  ['0.9.0', '0.9.0'],
-  ['0.9.0', 'present'],
-  ['0.10.0', '0.10.0'],
-  ['0.10.0', 'present'],
-  ['0.11.0', '0.11.0'],
-  ['0.11.0', 'present'],
-  ['0.12.0', '0.12.0'],
-  ['0.12.0', 'present'],
-] as const) {
+for (const [release, server] of releasesFrom('0.8.0').flatMap((old) => [
+  [old, old] as const,
+  [old, 'present'] as const,
+])) {
   test(`jobs in a group run in order when producers and workers use release ${release} (server: ${server})`, async (t) => {
     const programs = new Programs();
     const cluster = await programs.cluster([server]);
@@ -127,15 +128,15 @@ for (const [release, server] of [
   });
 }
 
-for (const server of ['0.11.0', 'present'] as const) {
-  test(`0.11.0 workers can process a queue that uses features added in later releases (server: ${server})`, async (t) => {
+for (const server of ['0.10.0', 'present'] as const) {
+  test(`0.10.0 workers can process a queue that uses features added in later releases (server: ${server})`, async (t) => {
     const programs = new Programs();
     const cluster = await programs.cluster([server]);
     t.after(() => cluster.stop().finally(() => programs.remove()));
     const member = cluster.member('node1');
     member.start();
     await member.waitReady();
-    await using oldStore = await (await programs.connectOf('0.11.0'))(member.address);
+    await using oldStore = await (await programs.connectOf('0.10.0'))(member.address);
     await using store = await connect(member.address);
     const [old, ours] = [oldStore.queue('q'), store.queue('q', { rememberMs: 0 })];
 

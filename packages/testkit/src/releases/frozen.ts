@@ -54,6 +54,15 @@ export function clusterVersionOf(release: ReleaseVersion): number {
   return Number(rows.findLast(([, , first = '']) => compareVersions(first, release) <= 0)?.[1]);
 }
 
+/**
+ * Returns the releases whose programs need not stay frozen. The oldest of each cluster version stays, and so do the two
+ * newest: the present release, and the previous one.
+ */
+export function surplusPrograms(oldestFirst: readonly ReleaseVersion[]): readonly ReleaseVersion[] {
+  const clusterVersions = oldestFirst.map(clusterVersionOf);
+  return oldestFirst.slice(0, -2).filter((_, at) => at > 0 && clusterVersions[at] === clusterVersions[at - 1]);
+}
+
 export function pack(part: Part, files: ReadonlyMap<string, Buffer>): Buffer {
   const texts = [...files].map(([name, bytes]) => [name, bytes.toString(ENCODINGS[part])]);
   return gzipSync(JSON.stringify(Object.fromEntries(texts)), { level: 9 });
