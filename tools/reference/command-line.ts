@@ -54,10 +54,13 @@ function linesOf(command: Command): readonly string[] {
   return command.options.map((option) => rowOf(command, option).join('\t'));
 }
 
+function link(label: string, heading: string): string {
+  return `[${code(label)}](#${anchorOf(heading)})`;
+}
+
 /** Returns a command's row in the list of commands. Subcommands share the row of their parent. */
 function indexRowOf(command: Command): readonly string[] {
   const path = `quorate ${command.name()}`;
-  const link = (label: string, heading: string): string => `[${code(label)}](#${anchorOf(heading)})`;
   const subcommands = command.commands.map((one) => link(one.name(), `${path} ${one.name()}`));
   return [subcommands.length === 0 ? link(path, path) : `${code(path)} ${subcommands.join(', ')}`, summaryOf(command)];
 }

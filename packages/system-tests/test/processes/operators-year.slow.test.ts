@@ -112,10 +112,12 @@ async function tlsAndUsers(cluster: ExampleCluster, page: Page): Promise<void> {
   expected.users = ['alice', 'bob', 'root'];
 }
 
+const wordsOf = (commands: string): string[] => commands.trim().split(/[\s\\]+/);
+
 async function backupOn(cluster: ExampleCluster, page: Page): Promise<void> {
   // The page repeats the example cluster's settings, so that a reader needs no other page.
-  const words = (commands: string): string[] => commands.trim().split(/[\s\\]+/);
-  assert.deepEqual(words(page.commands('Turn it on')), words(pageOf('deploying').commands('The example cluster', 1)));
+  const settings = pageOf('deploying').commands('The example cluster', 1);
+  assert.deepEqual(wordsOf(page.commands('Turn it on')), wordsOf(settings));
 
   for (const step of [1, 2]) await cluster.run(page.commands('Turn it on', step));
   const limits = 'QUORATE_QUOTA=2000000 SERVICE_VAL_MAX_LEN=100000 QUORATE_BACKUP_INTERVAL=200ms';
