@@ -130,7 +130,7 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
     timeoutMs?: number,
   ): Promise<void> {
     const server = this.#server;
-    if (server.isClosed) {
+    if (server.isClosed || server.isStoreClosed) {
       if (server.peers.idsIn(this.name).length === 0) return;
       // A disconnect handler may outlive its server. An early rejection would end the process amid its shutdown.
       await sleep(CLOSED_TIMEOUT_MS);

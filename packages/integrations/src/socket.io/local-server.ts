@@ -29,6 +29,7 @@ export class LocalServer {
   /** Resolves when the server hears the others, and knows who they are. */
   readonly introduced: Promise<void>;
   isIntroduced = false;
+  isStoreClosed = false;
   readonly #namespaces = new Map<string, readonly LocalNamespace[]>();
   #lastTurn: Promise<void> = Promise.resolve();
   #isClosed = false;
@@ -87,6 +88,7 @@ export class LocalServer {
 
   async #introduce(): Promise<void> {
     const { signal } = this.#life;
+    void this.relay.onStoreClosing(() => this.#onStoreClosing(), signal);
     // The other servers respond to the first heartbeat, so it must follow the subscription.
     await this.relay.subscribe((message) => this.#receive(message), signal);
     while (!signal.aborted && !(await this.#announce(MessageType.INITIAL_HEARTBEAT, [MAIN]))) {
@@ -98,6 +100,12 @@ export class LocalServer {
       for (let trip = 0; trip < GREETING_ROUND_TRIPS; trip += 1) await this.#announce(MessageType.HEARTBEAT, [MAIN]);
     } else await sleep(GREETING_MS, undefined, { ref: false });
     this.isIntroduced = true;
+  }
+
+  /** A closed store returns no request. A lone server's disconnect handlers would fail, and end the process. */
+  #onStoreClosing(): void {
+    this.isStoreClosed = true;
+    if (this.peers.idsIn(MAIN).length === 0) this.requests.stopAwaiting(this.id);
   }
 
   /** Sends one heartbeat at a time. Those of an outage would otherwise return at once, and drop healthy peers. */

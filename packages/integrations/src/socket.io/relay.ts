@@ -1,6 +1,8 @@
 /** Carries the messages of all a server's namespaces over one channel, because a connection's watches are limited. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Channel, Store } from '@quorate/api';
+import { onAbort } from '@quorate/api/common';
 import type { PrefixedStore } from '../prefixed-store.js';
 import { decode, encode, type ServerMessage } from './messages.js';
 
@@ -60,6 +62,12 @@ export class ChannelRelay {
         await sleep(RETRY_MS, undefined, { ref: false });
       }
     }
+  }
+
+  /** Calls `listener` when the program closes the store, unless `signal` is aborted first. */
+  async onStoreClosing(listener: () => void, signal: AbortSignal): Promise<void> {
+    const store = await this.#source.store.catch(() => undefined);
+    onAbort(signal, onAbort(store?.closing, listener));
   }
 
   async hasTestStore(): Promise<boolean> {

@@ -120,6 +120,17 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
     await met(a);
   });
 
+  test('a lone server still lists its sockets while and after its store closes', async (t) => {
+    warningsOf(t);
+    const store = storeForUser(t, 'socket.io/').another();
+    const a = await site(t, store);
+
+    const during = a.io.fetchSockets();
+    await store.close();
+    assert.deepEqual(idsOf(await during), [a.socket.id]);
+    assert.deepEqual(idsOf(await a.io.fetchSockets()), [a.socket.id]);
+  });
+
   test('a closed server without peers lists nobody', async (t) => {
     const a = await site(t, storeForUser(t, 'socket.io/'));
     await a.io.close();
