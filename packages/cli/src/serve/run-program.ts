@@ -69,9 +69,12 @@ export async function runProgram(
 
 /** Node.js ignores a short write to a file, as on a nearly full disk. writeFileSync() writes the rest, or throws. */
 function standardOutput(): Writable {
+  if (process.stdout instanceof Socket) return process.stdout;
+
   // Under Bun, a pipe is no Socket. It does not block either, so writeFileSync() would throw when the reader is slow.
-  const stats = fstatSync(1);
-  if (process.stdout instanceof Socket || stats.isFIFO() || stats.isSocket()) return process.stdout;
+  // Node.js must not take this path, because its own stream discards what goes to a datagram socket.
+  const stats = 'bun' in process.versions ? fstatSync(1) : undefined;
+  if (stats?.isFIFO() || stats?.isSocket()) return process.stdout;
 
   return new Writable({
     write(bytes: Buffer, _encoding, done): void {

@@ -1,6 +1,8 @@
 /** Tests commands whose standard output is a file. A limit on the file's size stands in for a nearly full disk. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -32,4 +34,15 @@ test('a command fails if its output file can be only partially written', { skip:
 test('a command fails if its output is of a kind that Node.js would discard', { skip: WITHOUT_SHELL }, async () => {
   const run = promisify(execFile)('sh', ['-c', 'exec "$@" --version 1< /', 'sh', ...shortLived('quorate')]);
   await assert.rejects(run, { code: 1, stderr: /^cannot write to standard output/ });
+});
+
+test('a command can write to a datagram socket', { skip: WITHOUT_SHELL, timeout: 60_000 }, async (t) => {
+  const socket = createSocket('udp4').bind(0, '127.0.0.1');
+  t.after(() => socket.close());
+  await once(socket, 'listening');
+  const received = once(socket, 'message');
+
+  const script = `exec "$@" --version > /dev/udp/127.0.0.1/${socket.address().port}`;
+  await promisify(execFile)('bash', ['-c', script, 'bash', ...shortLived('quorate')]);
+  assert.match(String((await received)[0]), /\d+\.\d+\.\d+/);
 });

@@ -11,8 +11,8 @@ let listedFlags: readonly string[] | undefined;
  * list.
  */
 export function setFlag(flag: string, v8Version: string = process.versions.v8): void {
-  // Deno ignores flags at run time, so its list is not worth a child process.
-  if ('deno' in process.versions) return;
+  // Deno ignores flags at run time, and Bun throws.
+  if ('deno' in process.versions || 'bun' in process.versions) return;
   const [major = 0, minor = 0] = v8Version.split('.').map(Number);
   const isTested = major < NEWEST_TESTED.major || (major === NEWEST_TESTED.major && minor <= NEWEST_TESTED.minor);
   if (isTested || isFlagGiven(flag, (listedFlags ??= listFlags()))) setFlagsFromString(flag);

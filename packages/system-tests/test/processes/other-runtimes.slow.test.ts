@@ -70,3 +70,10 @@ it('a command on Bun waits for a slow reader of its output', { skip: skipWithout
   assert.equal(stderr, 'exported 1 key\n');
   assert.deepEqual(JSON.parse(stdout), { key: 'page', value });
 });
+
+it('a command on Bun saves a backup', { skip: skipWithout('bun') }, async (t) => {
+  const { address } = await runEtcd(t);
+  const script = `bun "$0" snapshot save - -e ${address} | wc -c`;
+  const { stdout, stderr } = await promisify(execFile)('sh', ['-c', script, SERVE[0] ?? '']);
+  assert.ok(Number(stdout) > 0, stderr);
+});
