@@ -78,8 +78,9 @@ export class MemberStore extends Store implements Member {
 
   /**
    * Saves a backup with every write acknowledged so far, as `quorate snapshot save` does. The file is verified, synced
-   * and readable only by its owner, and replaces an earlier file only when it is complete. Rejects with `disk` if the
-   * file cannot be written, and as a read does if the cluster has no quorum.
+   * and readable only by its owner, and replaces an earlier file only when it is complete. A backup of another cluster
+   * is renamed instead. Rejects with `disk` if the file cannot be written, and as a read does if the cluster has no
+   * quorum.
    */
   async saveSnapshot(file: string): Promise<SnapshotSummary> {
     const path = resolve(filePath('file', file));

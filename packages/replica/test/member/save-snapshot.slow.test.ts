@@ -9,7 +9,14 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { freePorts } from '@quorate/testkit';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { type ClusterOptions, inspectSnapshot, type MemberStore, open, openStandalone } from '../../src/index.js';
+import {
+  type ClusterOptions,
+  inspectSnapshot,
+  type MemberStore,
+  open,
+  openStandalone,
+  restore,
+} from '../../src/index.js';
 
 const MAY_MOUNT = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'none', '/mnt']).status === 0;
 
@@ -52,6 +59,24 @@ test('a snapshot replaces the earlier file with a complete backup that only its 
     if (process.platform !== 'win32') assert.equal(statSync(file).mode & 0o777, 0o600);
     assert.deepEqual(readdirSync(folder), ['saved.db']);
   }
+});
+
+test('a restored store keeps the backup that it came from, and replaces only its own', async (t) => {
+  const { folder, file, start } = setUp(t);
+  const original = await start('a');
+  await original.kv.put('order', 'paid');
+  await original.saveSnapshot(file);
+  const backup = readFileSync(file);
+
+  await restore({ source: backup, dir: path.join(folder, '..', 'b'), name: 'default' });
+  const restored = await start('b');
+  await restored.kv.delete('order');
+  await Promise.all([restored.saveSnapshot(file), restored.saveSnapshot(file)]);
+
+  const [own, kept = '', ...others] = readdirSync(folder).toSorted();
+  assert.deepEqual([own, others], ['saved.db', []]);
+  assert.deepEqual(readFileSync(path.join(folder, kept)), backup);
+  assert.equal((await inspectSnapshot(readFileSync(file))).keys, 0);
 });
 
 test('simultaneous saves to one file all succeed', async (t) => {

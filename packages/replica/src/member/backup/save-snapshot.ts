@@ -1,9 +1,11 @@
 /** Saves the state of a member in this process as a backup file. */
+import { createReadStream, realpathSync, renameSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
-import { nextIteration } from '@quorate/io/node';
+import { nextIteration, nodePlatform } from '@quorate/io/node';
+import { type SnapshotHeader, SnapshotUnframer } from '@quorate/wal';
 import { invalidArgument } from '../arguments/kinds.js';
 import { type MemberDoor, QuorateError, type StateSnapshot } from '../interface/api.js';
 import type { SnapshotSummary } from '../start/restore.js';
@@ -17,9 +19,17 @@ export async function saveSnapshot(door: MemberDoor, file: string): Promise<Snap
     throw invalidArgument(`cannot save the snapshot: the directory ${dirname(file)} does not exist`);
   }
 
+  // A restored store repeats the scheduled run that saved its backup, and would replace the file that it came from.
+  const earlier = await headerOf(file);
+  const keepForeignBackup = ({ clusterId }: SnapshotSummary): void => {
+    if (earlier === undefined || earlier.ids.clusterId === clusterId) return;
+    const real = realpathSync(file);
+    renameSync(real, `${real}.${earlier.ids.clusterId.toString(16)}-${earlier.metadata.index}`);
+  };
+
   const snapshot = door.snapshot();
   try {
-    return await writeSnapshotFile(withDigestTrailer(piecesOf(snapshot)), file);
+    return await writeSnapshotFile(withDigestTrailer(piecesOf(snapshot)), file, keepForeignBackup);
   } catch (error) {
     if (error instanceof QuorateError) throw error;
     const message = `cannot save the snapshot as ${file}: ${messageOf(error)}`;
@@ -27,6 +37,20 @@ export async function saveSnapshot(door: MemberDoor, file: string): Promise<Snap
   } finally {
     snapshot.release();
   }
+}
+
+/** Returns undefined if the file is missing, or is no backup of Quorate. */
+async function headerOf(file: string): Promise<SnapshotHeader | undefined> {
+  const unframer = new SnapshotUnframer(nodePlatform, file, () => {});
+  try {
+    for await (const piece of createReadStream(file)) {
+      unframer.push(piece as Buffer);
+      if (unframer.header !== undefined) break;
+    }
+  } catch {
+    // A backup that is damaged after its header still has one.
+  }
+  return unframer.header;
 }
 
 async function* piecesOf(snapshot: StateSnapshot): AsyncGenerator<Uint8Array> {
