@@ -335,7 +335,7 @@ metadata:
   # The next `helm upgrade` reads these, to refuse a change that would cost the majority.
   annotations:
     quorate/members: "3"
-    quorate/pod-checksum: "a51d360ff7850a9d4f6bebedd66dac0eb3006158ab810897fb5afb7d1ad5fa5c"
+    quorate/pod-checksum: "596c59652761fe3ad64683b3f6a8dbe0c455aedbe8294178a6aca170a6b60b31"
 spec:
   replicas: 3
   serviceName: quorate-headless
