@@ -3,7 +3,17 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -77,6 +87,16 @@ test('a restored store keeps the backup that it came from, and replaces only its
   assert.deepEqual([own, others], ['saved.db', []]);
   assert.deepEqual(readFileSync(path.join(folder, kept)), backup);
   assert.equal((await inspectSnapshot(readFileSync(file))).keys, 0);
+});
+
+test('a file that cannot be read is not replaced', { skip: process.platform === 'win32' }, async (t) => {
+  const { folder, file, start } = setUp(t);
+  const store = await start('a');
+  // A link to itself is unreadable even for root.
+  symlinkSync(file, file);
+
+  await assert.rejects(store.saveSnapshot(file), { code: 'disk', message: /ELOOP/ });
+  assert.deepEqual([readdirSync(folder), readlinkSync(file)], [['saved.db'], file]);
 });
 
 test('simultaneous saves to one file all succeed', async (t) => {

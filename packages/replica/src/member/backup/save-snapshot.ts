@@ -1,6 +1,6 @@
 /** Saves the state of a member in this process as a backup file. */
-import { createReadStream, realpathSync, renameSync } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { realpath, rename, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
@@ -19,17 +19,10 @@ export async function saveSnapshot(door: MemberDoor, file: string): Promise<Snap
     throw invalidArgument(`cannot save the snapshot: the directory ${dirname(file)} does not exist`);
   }
 
-  // A restored store repeats the scheduled run that saved its backup, and would replace the file that it came from.
-  const earlier = await headerOf(file);
-  const keepForeignBackup = ({ clusterId }: SnapshotSummary): void => {
-    if (earlier === undefined || earlier.ids.clusterId === clusterId) return;
-    const real = realpathSync(file);
-    renameSync(real, `${real}.${earlier.ids.clusterId.toString(16)}-${earlier.metadata.index}`);
-  };
-
   const snapshot = door.snapshot();
   try {
-    return await writeSnapshotFile(withDigestTrailer(piecesOf(snapshot)), file, keepForeignBackup);
+    const pieces = withDigestTrailer(piecesOf(snapshot));
+    return await writeSnapshotFile(pieces, file, ({ clusterId }) => keepForeignBackup(file, clusterId));
   } catch (error) {
     if (error instanceof QuorateError) throw error;
     const message = `cannot save the snapshot as ${file}: ${messageOf(error)}`;
@@ -39,7 +32,16 @@ export async function saveSnapshot(door: MemberDoor, file: string): Promise<Snap
   }
 }
 
-/** Returns undefined if the file is missing, or is no backup of Quorate. */
+/** A restored store repeats the scheduled run that saved its backup, and would replace the file that it came from. */
+async function keepForeignBackup(file: string, clusterId: SnapshotSummary['clusterId']): Promise<void> {
+  const earlier = await headerOf(file);
+  if (earlier === undefined || earlier.ids.clusterId === clusterId) return;
+
+  const real = await realpath(file);
+  await rename(real, `${real}.${earlier.ids.clusterId.toString(16)}-${earlier.metadata.index}`);
+}
+
+/** Returns undefined if the file is missing, or is no backup of Quorate. Rejects if the file cannot be read. */
 async function headerOf(file: string): Promise<SnapshotHeader | undefined> {
   const unframer = new SnapshotUnframer(nodePlatform, file, () => {});
   try {
@@ -47,8 +49,10 @@ async function headerOf(file: string): Promise<SnapshotHeader | undefined> {
       unframer.push(piece as Buffer);
       if (unframer.header !== undefined) break;
     }
-  } catch {
-    // A backup that is damaged after its header still has one.
+  } catch (error) {
+    // A backup that is damaged after its header still has one, so only the system's errors count.
+    const { syscall, code } = error as NodeJS.ErrnoException;
+    if (syscall !== undefined && code !== 'ENOENT') throw error;
   }
   return unframer.header;
 }

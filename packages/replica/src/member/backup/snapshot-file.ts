@@ -9,12 +9,12 @@ import { writeWithPeriodicSync } from './syncing-writer.js';
 
 /**
  * Writes a backup under a temporary name until it is complete, verified and durable, and deletes it on failure. `check`
- * throws if the complete backup must not be kept.
+ * runs just before the backup replaces the file, and throws if the backup must not be kept.
  */
 export async function writeSnapshotFile(
   pieces: AsyncIterable<Uint8Array>,
   given: string,
-  check?: (summary: SnapshotSummary) => void,
+  check?: (summary: SnapshotSummary) => void | Promise<void>,
 ): Promise<SnapshotSummary> {
   // Resolve symlinks, so that the backup replaces the linked file and not the link itself.
   const file = await realpath(given).catch(() => path.resolve(given));
@@ -24,7 +24,7 @@ export async function writeSnapshotFile(
 
   try {
     const summary = await writeAndInspect(pieces, temporary);
-    check?.(summary);
+    await check?.(summary);
     await rename(temporary, file);
     await syncDirectory(folder);
     return summary;
