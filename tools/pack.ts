@@ -40,6 +40,11 @@ function repository(): { readonly type: 'git'; readonly url: string } | undefine
   }
 }
 
+/** An example that has run leaves a data directory, whose socket Node.js 20 refuses to copy. */
+function isNotData(source: string): boolean {
+  return !path.basename(source).startsWith('data');
+}
+
 /** The manual also links to sources, which the package lacks. Those links become text that names the file. */
 function unlinkRepositoryFiles(root: string): void {
   const pages = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
@@ -60,7 +65,8 @@ try {
   for (const file of ['LICENSE', 'README.md', 'CHANGELOG.md', 'SECURITY.md']) {
     copyFileSync(path.join(ROOT, file), path.join(folder, file));
   }
-  for (const name of ['docs', 'examples']) cpSync(path.join(ROOT, name), path.join(folder, name), { recursive: true });
+  cpSync(path.join(ROOT, 'docs'), path.join(folder, 'docs'), { recursive: true });
+  cpSync(path.join(ROOT, 'examples'), path.join(folder, 'examples'), { recursive: true, filter: isNotData });
   unlinkRepositoryFiles(folder);
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
 
