@@ -22,9 +22,34 @@ import { runServer } from './serve.js';
 
 /** etcd's default client port. */
 const ETCD_PORT = 2379;
+const STARTS_MAX = 5;
 
 export async function dev(io: CliIo, port: string | undefined, load: () => Promise<ServeModules>): Promise<void> {
   const clientPort = port ?? `${(await isFree(ETCD_PORT)) ? ETCD_PORT : 0}`;
+
+  for (let starts = 1; ; starts += 1) {
+    const peerAddress = await withFreePort('localhost:0');
+    try {
+      return await runTemporaryServer(io, clientPort, peerAddress, load);
+    } catch (error) {
+      // The system can give the peer port to another listener before the member has loaded and binds it.
+      if (starts === STARTS_MAX || !isAddressInUse(error, peerAddress)) throw error;
+    }
+  }
+}
+
+function isAddressInUse(error: unknown, address: string): boolean {
+  if (!(error instanceof Error)) return false;
+  const { code, port } = error as NodeJS.ErrnoException & { readonly port?: number };
+  return (code === 'EADDRINUSE' && address.endsWith(`:${port}`)) || isAddressInUse(error.cause, address);
+}
+
+async function runTemporaryServer(
+  io: CliIo,
+  clientPort: string,
+  peerAddress: string,
+  load: () => Promise<ServeModules>,
+): Promise<void> {
   const canBeDefaultEndpoint = await isDefaultPortFree();
   const dir = mkdtempSync(path.join(tmpdir(), DEV_DIRECTORY_PREFIX));
   const lock = await acquireKernelLock(dir, DEV_LOCK);
@@ -34,7 +59,7 @@ export async function dev(io: CliIo, port: string | undefined, load: () => Promi
       flags: {
         serverAddress: `localhost:${clientPort}`,
         raftNodeId: 'dev',
-        raftAddress: await withFreePort('localhost:0'),
+        raftAddress: peerAddress,
         raftStoreDir: path.join(dir, 'data'),
         raftLeader: 'true',
         logLevel: 'warn',

@@ -8,6 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
 import { ROOT } from '../deploy/tools.js';
 import { packedArchive, run } from './application.js';
@@ -107,10 +108,12 @@ describe('the package under a scoped name', () => {
       it('the command that `quorate dev` suggests works outside the project', async (t) => {
         const server = spawn('node_modules/.bin/quorate', ['dev', '--port', '0'], { cwd: project });
         t.after(() => server.kill());
+        const errors = text(server.stderr);
         let suggested = '';
         for await (suggested of createInterface(server.stdout)) {
           if (suggested.includes(' get greeting')) break;
         }
+        if (suggested === '') assert.fail(`dev has exited: ${await errors}`);
         assert.match(suggested, /node_modules\/\.bin\/quorate'? get greeting/);
 
         await run('sh', ['-c', suggested.replace('get greeting', 'put greeting hello')], folder);
