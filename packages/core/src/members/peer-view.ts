@@ -36,6 +36,8 @@ export interface PeerView {
   readonly members: readonly KnownMember[];
   /** True if the member id in the query has been removed from the cluster. */
   readonly isRemoved: boolean;
+  /** True if the responding member cannot renew the lock of its data directory. Absent up to release 0.12.0. */
+  readonly mayHaveLostDirectory?: boolean;
 }
 
 /**

@@ -452,10 +452,7 @@ function makeNetwork(
     memberId,
     currentAddress: () => (directoryOfGivenId === undefined ? undefined : directory().get(memberId)?.peerAddress),
     alsoListen: options.alsoListen.map(parseAddress),
-    // If this member's network volume hangs, a replacement may take the volume over. A view would tell the replacement
-    // that its directory is a copy. Only that check asks about this member's own id.
-    view: (about) =>
-      about === memberId && ownership.mayBeLost ? new Uint8Array(0) : encodePeerView(driver().replica.peerView(about)),
+    view: (about) => encodePeerView({ ...driver().replica.peerView(about), mayHaveLostDirectory: ownership.mayBeLost }),
     replace: (request, respond) => handleReplacementRequest(driver().replica, clusterId, request, respond),
     clusterVersion: () => driver().replica.state.store.clusterVersion,
     ...peerChecks(driver),

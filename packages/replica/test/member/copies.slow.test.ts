@@ -78,8 +78,8 @@ test('a copy of a single-member cluster can start alongside its original', async
   assert.equal(String((await copy.kv.get('place'))?.value), 'original');
 });
 
-test('a member that may have lost its directory does not make its replacement count as a copy', async (t) => {
-  const { start, addresses } = await clonedCluster(t, 2, false);
+test('a member whose disk hangs bars its replacement, but only until that member has ended', async (t) => {
+  const { start, addresses, originals: members } = await clonedCluster(t, 2, false);
   // Only the originals' locks have been renewed too long ago.
   const originals = new Set<LockRenewer>();
   const confirm = t.mock.method(LockRenewer.prototype, 'confirm', function (this: LockRenewer) {
@@ -93,6 +93,10 @@ test('a member that may have lost its directory does not make its replacement co
 
   // Other checks, such as that before an automatic restore, must still find the cluster.
   assert.ok(decodePeerView(await queryPeer(nodePlatform, addresses[0] ?? '', 0, 30_000)).isMember);
-  const replacement = await start('copy', 0).finally(() => mayBeLost.mock.restore());
+  const early = start('copy', 0).finally(() => mayBeLost.mock.restore());
+  await assert.rejects(early, new RegExp(`member m0 is still running at ${addresses[0]}, where its disk hangs`));
+
+  await members[0]?.close({ timeoutMs: 500 });
+  const replacement = await start('copy', 0);
   assert.equal(replacement.cluster.status().name, 'm0');
 });

@@ -21,6 +21,9 @@ const COPY_ADVICE =
   "For staging, restore a backup instead, and start it without the original's backup URL and join addresses " +
   '("Make a copy for staging" in docs/operating/restoring.md). ' +
   'To move the member, delete this copy, stop the original, and then copy its directory';
+const TAKEOVER_ADVICE =
+  "If this data directory is on that member's own volume, end that process, and start this one again. " +
+  'If it is a copy, delete it, because it may lack acknowledged writes';
 
 interface StartingMember {
   readonly dir: string;
@@ -46,10 +49,16 @@ export async function refuseCopy({ identity, recovered }: BootResult, member: St
   if (!existsSync(file)) {
     if (transport.schemes !== undefined) transport.schemes.currentMembers = () => directory.list();
     const timeoutMs = peerAddress === listed ? TIMEOUT_MS.unmoved : TIMEOUT_MS.moved;
-    const view = await queryPeer(nodePlatform, listed, identity.memberId, timeoutMs, undefined, transport, CONNECT_MS)
+    const view = await queryPeer(nodePlatform, listed, 0, timeoutMs, undefined, transport, CONNECT_MS)
       .then(decodePeerView)
       .catch(() => undefined);
     if (view?.isMember !== true || view.clusterId !== identity.clusterId || view.memberId !== identity.memberId) return;
+
+    // This process may have taken over the original's network volume, and a marker would bar the only directory.
+    if (view.mayHaveLostDirectory === true) {
+      const finding = `member ${identity.name} is still running at ${listed}, where its disk hangs`;
+      throw new QuorateError('data-folder', 'rejected', `${finding}. ${TAKEOVER_ADVICE}`);
+    }
     if (peerAddress === listed) throw refusal(listed);
     writeFileSync(file, listed);
   }
