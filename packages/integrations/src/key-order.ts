@@ -18,7 +18,8 @@ export class KeyOrder {
   readonly #pending = new Map<string, Promise<void> | WaitingCalls>();
   /** The ends of those writes in #pending that change only the expiry. */
   readonly #renewals = new WeakSet<Promise<void>>();
-  readonly #unsentReads = new Map<string, Promise<Bytes | undefined>>();
+  /** For each key: the reads that have overtaken a renewal. */
+  readonly #reads = new Map<string, WaitingCalls>();
   readonly #clears = new Map<string, Clears>();
   /** Number of writes in flight that did not have to wait. WaitingCalls makes close() wait for the others. */
   #directWrites = 0;
@@ -108,15 +109,12 @@ export class KeyOrder {
     return calls;
   }
 
-  /** Sends one request for the reads that are called together, as they are when a merged renewal ends. */
+  /** Keeps one read in flight. The reads that arrive meanwhile share the next request. */
   #readTogether(key: string, read: KeyRead): Promise<Bytes | undefined> {
-    const send = (): Promise<Bytes | undefined> => {
-      this.#unsentReads.delete(key);
-      return read();
-    };
-    const value = this.#unsentReads.get(key) ?? Promise.resolve().then(send);
-    this.#unsentReads.set(key, value);
-    return value;
+    const forget = (): void => void this.#reads.delete(key);
+    const reads = this.#reads.get(key) ?? new WaitingCalls(Promise.resolve(), this.#store(), forget);
+    this.#reads.set(key, reads);
+    return reads.add(undefined, read);
   }
 
   #onlyRenews(pending: Promise<void> | WaitingCalls): boolean {

@@ -263,6 +263,23 @@ test('reads that are called together during a renewal share a request', async (t
   assert.equal(mock.callCount(), 2, "the renewal's read, and one for all callers");
 });
 
+test('reads that arrive during a renewal and another read share the next request', async (t) => {
+  const store = testStore({ delayMs: 20 });
+  const sessions = new SessionStore(store);
+  await promisify(sessions.set.bind(sessions))('a', sessionOf(1));
+  const { mock } = t.mock.method(store.kv, 'get');
+
+  sessions.touch('a', sessionOf(0), assert.ifError);
+  const reads: Promise<unknown>[] = [];
+  for (const _ of SEEDS) {
+    reads.push(promisify(sessions.get.bind(sessions))('a'));
+    for (let turn = 0; turn < 3; turn += 1) await Promise.resolve();
+  }
+
+  for (const found of await Promise.all(reads)) assert.deepEqual(found, sessionOf(1));
+  assert.equal(mock.callCount(), 3, "the renewal's read, the first caller's, and one for all others");
+});
+
 test('the reads of a hot session share requests, even if they arrive apart', async (t) => {
   const store = testStore({ delayMs: 20 });
   const sessions = new SessionStore(store);
