@@ -6,7 +6,7 @@ import { EventEmitter } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Adapter, type BroadcastOptions, MessageType } from 'socket.io-adapter';
 import type { LocalNamespace, LocalServer } from './local-server.js';
-import type { MessageData, ServerMessage } from './messages.js';
+import { MAIN, type MessageData, type ServerMessage } from './messages.js';
 import { collectInto, detailsOf, type LocalSocket, responsesOf } from './socket-lists.js';
 
 /** Default time for a request. It outlasts the time in which the peers drop a server that has crashed. */
@@ -30,6 +30,17 @@ export class ChannelAdapter extends Adapter implements LocalNamespace {
 
   override close(): Promise<void> {
     return this.#server.remove(this);
+  }
+
+  /**
+   * Reopens the adapter for a connected socket. Socket.IO closes a dynamic namespace when its last client leaves, but
+   * still admits a client that was in a middleware just then.
+   */
+  override addAll(id: string, rooms: Set<string>): Promise<void> | void {
+    const server = this.#server;
+    const isClosed = !server.namespacesOf(this.name).includes(this);
+    if (isClosed && this.nsp.sockets.has(id) && server.namespacesOf(MAIN).length > 0) server.add(this);
+    return super.addAll(id, rooms);
   }
 
   override async serverCount(): Promise<number> {

@@ -85,6 +85,21 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
     assert.deepEqual(idsOf(await closed.fetchSockets()), [second.socket.id]);
   });
 
+  test('a client that is admitted just after its namespace has closed hears the other servers', async (t) => {
+    const { a, b } = await twoSites(t);
+    const first = await b.visit('/team-1');
+    const namespace = b.io.of('/team-1');
+    namespace.use((_socket, admit) => {
+      namespace.sockets.get(first.socket.id ?? '')?.disconnect();
+      admit();
+    });
+
+    const second = await b.visit('/team-1');
+    assert.deepEqual(idsOf(await a.io.of('/team-1').fetchSockets()), [second.socket.id]);
+    a.io.of('/team-1').emit('said', 'hello');
+    await hears(second, ['hello']);
+  });
+
   test('the first call of a new server or a new namespace finds all sockets', async (t) => {
     const store = storeForUser(t, 'socket.io/');
     const a = await site(t, store.another());
