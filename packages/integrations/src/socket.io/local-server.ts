@@ -55,7 +55,10 @@ export class LocalServer {
     if (this.peers.hasOlder) void this.#announce(MessageType.INITIAL_HEARTBEAT, [name]);
   }
 
-  /** After the last namespace, waits for messages and responses, because the program may close the store next. */
+  /**
+   * After the main or the last namespace, waits for messages and responses, because the program may close the store
+   * next. The last alone is not enough: Socket.IO does not await a dynamic namespace that closes with its last client.
+   */
   async remove(namespace: LocalNamespace): Promise<void> {
     const { name } = namespace;
     if (!this.namespacesOf(name).includes(namespace)) return;
@@ -65,12 +68,16 @@ export class LocalServer {
     if (name === MAIN || this.peers.hasOlder) this.send(name, MessageType.ADAPTER_CLOSE).catch(() => {});
     this.#namespaces.delete(name);
     if (this.#namespaces.size === 0) await this.#close();
+    else if (name === MAIN) await this.#flush();
+  }
+
+  async #flush(): Promise<void> {
+    const finished = this.relay.flushed.then(() => this.requests.finished()).then(() => this.relay.flushed);
+    await Promise.race([finished, sleep(FLUSH_MS_MAX, undefined, { ref: false })]);
   }
 
   async #close(): Promise<void> {
-    const finished = this.relay.flushed.then(() => this.requests.finished()).then(() => this.relay.flushed);
-    await Promise.race([finished, sleep(FLUSH_MS_MAX, undefined, { ref: false })]);
-
+    await this.#flush();
     this.#isClosed = true;
     void this.requests.finished().then(() => this.#life.abort());
   }

@@ -120,6 +120,24 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
     assert.deepEqual(idsOf(await a.io.fetchSockets()), [a.socket.id]);
   });
 
+  test('close() waits for the disconnect handlers of a dynamic namespace', async (t) => {
+    const { a, b } = await twoSites(t);
+    let remaining: readonly unknown[] | undefined;
+    b.teams.on('connection', (socket) =>
+      socket.on('disconnect', () => void socket.nsp.fetchSockets().then((found) => (remaining = idsOf(found)))),
+    );
+    const stays = await a.visit('/team-1');
+    await b.visit('/team-1');
+    // The response takes longer than the server needs to close its connections.
+    const { adapter } = a.io.of('/team-1');
+    const receive = Reflect.get(adapter, 'receive').bind(adapter);
+    Reflect.set(adapter, 'receive', (message: unknown) => setTimeout(receive, 200, message));
+    await b.io.fetchSockets();
+
+    await b.io.close();
+    assert.deepEqual(remaining, [stays.socket.id]);
+  });
+
   test('a closing server outlasts a crashed peer, and a closed one says that it is closed', async (t) => {
     const store = storeForUser(t, 'socket.io/');
     const doomed = store.another();
