@@ -1,6 +1,6 @@
 /**
- * Keeps the order of an adapter's calls for each key, with one write in flight. The adapted libraries were written for
- * one Redis connection, which keeps that order, while a store's retries do not.
+ * Sends an adapter's calls after the earlier writes of their key, with one write in flight. The adapted libraries were
+ * written for one Redis connection, which keeps that order, while a store's retries do not.
  */
 import { type Bytes, bounded, type Store } from '@quorate/api';
 import { delayClose, EXTENT, type KeyRead, type KeyWrite, WaitingCalls } from './waiting-calls.js';
