@@ -131,7 +131,7 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
     // The response takes longer than the server needs to close its connections.
     const { adapter } = a.io.of('/team-1');
     const receive = Reflect.get(adapter, 'receive').bind(adapter);
-    Reflect.set(adapter, 'receive', (message: unknown) => setTimeout(receive, 200, message));
+    Reflect.set(adapter, 'receive', (message: unknown) => setTimeout(() => receive(message), 200));
     await b.io.fetchSockets();
 
     await b.io.close();
