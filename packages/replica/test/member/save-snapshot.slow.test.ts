@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
+  cpSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -87,6 +88,29 @@ test('a restored store keeps the backup that it came from, and replaces only its
   assert.deepEqual([own, others], ['saved.db', []]);
   assert.deepEqual(readFileSync(path.join(folder, kept)), backup);
   assert.equal((await inspectSnapshot(readFileSync(file))).keys, 0);
+});
+
+test("two stores that save to one file at once keep another cluster's backup", async (t) => {
+  const { folder, file, start } = setUp(t);
+  await (await start('a')).saveSnapshot(file);
+  const backup = readFileSync(file);
+
+  // The two stores have one cluster id, as the members of a cluster do.
+  await restore({ source: backup, dir: path.join(folder, '..', 'b'), name: 'default' });
+  cpSync(path.join(folder, '..', 'b'), path.join(folder, '..', 'c'), { recursive: true });
+  const stores = [await start('b'), await start('c')];
+
+  for (let round = 0; round < 30; round += 1) {
+    for (const name of readdirSync(folder)) rmSync(path.join(folder, name));
+    writeFileSync(file, backup);
+    await Promise.all(stores.map((store) => store.saveSnapshot(file)));
+
+    const kept = readdirSync(folder).filter((name) => name !== 'saved.db');
+    assert.deepEqual(
+      kept.map((name) => readFileSync(path.join(folder, name))),
+      [backup],
+    );
+  }
 });
 
 test('a file that cannot be read is not replaced', { skip: process.platform === 'win32' }, async (t) => {

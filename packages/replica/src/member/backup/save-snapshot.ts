@@ -1,6 +1,6 @@
 /** Saves the state of a member in this process as a backup file. */
 import { createReadStream } from 'node:fs';
-import { realpath, rename, stat } from 'node:fs/promises';
+import { link, realpath, rename, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
@@ -37,8 +37,12 @@ async function keepForeignBackup(file: string, clusterId: SnapshotSummary['clust
   const earlier = await headerOf(file);
   if (earlier === undefined || earlier.ids.clusterId === clusterId) return;
 
+  // A link replaces nothing, even if another member has just saved to this file. Some file systems have no links.
   const real = await realpath(file);
-  await rename(real, `${real}.${earlier.ids.clusterId.toString(16)}-${earlier.metadata.index}`);
+  const kept = `${real}.${earlier.ids.clusterId.toString(16)}-${earlier.metadata.index}`;
+  await link(real, kept).catch(async (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EEXIST') await rename(real, kept);
+  });
 }
 
 /** Returns undefined if the file is missing, or is no backup of Quorate. Rejects if the file cannot be read. */
