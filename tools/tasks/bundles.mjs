@@ -5,11 +5,20 @@ import { filesIn, node, STATE, stampOf, step, textOf } from './step.mjs';
 
 const PROGRAMS = 'packages/server/dist/programs';
 const TOOLS = ['bundle', 'chunks', 'files', 'libraries', 'page', 'plain-members'].map((name) => `tools/${name}.ts`);
+const MAIN_FILES = { programs: 'quorate.js', libraries: 'index.js' };
 const LABELS = { page: 'the web page', programs: 'the programs', libraries: 'the libraries' };
 
 /** @param {string} name A kind of bundle, or `started`. */
 function filesOf(name) {
   return textOf(`${STATE}/${name}.files`).split('\n').filter(Boolean);
+}
+
+/**
+ * @param {keyof typeof MAIN_FILES} kind
+ * @param {string} list
+ */
+function pathsOf(kind, list = kind) {
+  return [MAIN_FILES[kind], ...filesOf(list)].map((name) => `${PROGRAMS}/${name}`);
 }
 
 /**
@@ -21,14 +30,14 @@ export async function bundle(...wanted) {
   const packages = readdirSync('packages').filter((name) => name !== 'testkit' && !name.startsWith('.'));
   const sources = packages.flatMap((name) => [`packages/${name}/package.json`, ...filesIn(`packages/${name}/src`)]);
   const stamps = {
-    page: stampOf('page', [...TOOLS, ...filesIn('packages/ui/src')], 'packages/ui/dist/files.js'),
-    programs: stampOf('programs', [...TOOLS, ...sources], `${PROGRAMS}/quorate.js`),
-    libraries: stampOf('libraries', [...TOOLS, ...sources], `${PROGRAMS}/index.js`),
+    page: stampOf('page', [...TOOLS, ...filesIn('packages/ui/src')], () => ['packages/ui/dist/files.js']),
+    programs: stampOf('programs', [...TOOLS, ...sources], () => pathsOf('programs')),
+    libraries: stampOf('libraries', [...TOOLS, ...sources], () => pathsOf('libraries')),
   };
 
   for (const kind of /** @type {const} */ (['programs', 'libraries'])) {
     if (wanted.includes(kind)) continue;
-    const entries = [stamps[kind].output, ...filesOf(`${kind}-entries`).map((name) => `${PROGRAMS}/${name}`)];
+    const entries = pathsOf(kind, `${kind}-entries`);
     await step(
       `removing ${LABELS[kind]}, which are stale`,
       () => stamps[kind].isStale() && entries.some(existsSync),

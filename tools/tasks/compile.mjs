@@ -1,9 +1,10 @@
 /** Generates and compiles the sources. Only checkTypes() looks at their types. */
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { filesIn, node, STATE, stampOf, step, textOf, versionOf } from './step.mjs';
+import { filesIn, jsonOf, node, STATE, stampOf, step, versionOf } from './step.mjs';
 
 export const TSC = 'node_modules/typescript/bin/tsc';
+const GENERATED = ['common/tables', 'messages/messages', 'messages/services'];
 const COMPILED = `${STATE}/compiled.json`;
 
 /** @param {string} source */
@@ -22,7 +23,12 @@ function sourcesIn(folders) {
  */
 export async function runnable(source) {
   const file = outputOf(source).replace(/js$/, 'mjs');
-  const { build } = await import('rolldown');
+  const { build } = await import('rolldown').catch((/** @type {Error} */ error) => {
+    console.error(
+      `failed\nThe bundler does not load (${error.message.split(/\.\s/)[0]}). Delete node_modules, and repeat.`,
+    );
+    process.exit(1);
+  });
   const options = { platform: /** @type {const} */ ('node'), external: /^[^./][^:]*$/, tsconfig: 'tsconfig.base.json' };
   try {
     await build({ input: `./${source}`, ...options, output: { file, codeSplitting: false } });
@@ -35,7 +41,7 @@ export async function runnable(source) {
 
 export async function generate() {
   const inputs = ['packages/proto/api', 'packages/proto/generator'].flatMap(filesIn);
-  const stamp = stampOf('messages', inputs, 'packages/proto/src/messages/messages.generated.ts');
+  const stamp = stampOf('messages', inputs, () => GENERATED.map((name) => `packages/proto/src/${name}.generated.ts`));
   await step("generating etcd's messages", stamp.isStale, async () => {
     stamp.remove();
     node(await runnable('packages/proto/generator/main.ts'));
@@ -45,7 +51,7 @@ export async function generate() {
 
 /** @returns {Record<string, string>} The version of each source that was last compiled. */
 function readCompiled() {
-  return JSON.parse(textOf(COMPILED) || '{}');
+  return jsonOf(COMPILED);
 }
 
 /** Removes the output of deleted sources that this build has no record of, as after a bare `tsc -b`. */
@@ -56,12 +62,20 @@ function removeOrphans() {
   }
 }
 
+/** `tsc -b` would take our output for its own, so a checkout of the commit that it last built would run this code. */
+function removeBuildInfo() {
+  for (const folder of ['tools', 'bench', ...readdirSync('packages').map((name) => `packages/${name}`)]) {
+    const names = existsSync(`${folder}/dist`) ? readdirSync(`${folder}/dist`) : [];
+    for (const name of names) if (name.endsWith('.tsbuildinfo')) rmSync(`${folder}/dist/${name}`);
+  }
+}
+
 /**
  * Compiles each changed file on its own, to the same JavaScript that `tsc -b` writes.
  * @param {string[]} folders
  */
 export async function compile(...folders) {
-  const { hash } = stampOf('compiled', [], '');
+  const { hash } = stampOf('compiled', [], () => []);
   const versions = new Map(sourcesIn(folders).map((source) => [source, `${hash.slice(0, 8)} ${versionOf(source)}`]));
   const isChanged = (/** @type {string} */ source, /** @type {string | undefined} */ version) =>
     versions.get(source) !== version || !existsSync(outputOf(source));
@@ -77,6 +91,7 @@ export async function compile(...folders) {
       if (!existsSync(COMPILED)) removeOrphans();
       const compiled = readCompiled();
       const { changed, removed } = findChanges(compiled);
+      if (!Object.values(compiled).some((version) => version.startsWith(hash.slice(0, 8)))) removeBuildInfo();
       // An import of a deleted file must fail.
       for (const source of removed) {
         for (const ending of ['', '.map']) rmSync(outputOf(source) + ending, { force: true });

@@ -1,14 +1,16 @@
 /** Installs the dependencies that a command needs, in the versions of the lockfile. */
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { hashOf, run, STATE, step, textOf } from './step.mjs';
+import { npm } from './npm.mjs';
+import { hashOf, jsonOf, STATE, step, textOf } from './step.mjs';
 
 /** npm lists the installed packages in this file, once an install is complete. */
 const INSTALLED = 'node_modules/.package-lock.json';
 /** That list from before an install that has not finished. */
 const EARLIER = 'node_modules/.earlier-package-lock.json';
-const RECORD = `${STATE}/installed`;
-/** At a higher log level, npm warns that a library of the tests asks for Node.js 22, although it works on 20. */
-const FLAGS = '--include=dev --ignore-scripts --no-fund --no-audit --loglevel=error';
+/** The installed groups. The record lies in node_modules, so that deleting that folder always repairs a clone. */
+const RECORD = 'node_modules/.installed-groups';
+/** Release 0.13.0 writes this record after failed installs too, so the packages beside it may be half deleted. */
+const UNCHECKED_RECORD = `${STATE}/installed`;
 
 /** The workspaces in tools/installs, each of which lists the dependencies for one purpose. */
 const GROUPS = {
@@ -20,10 +22,29 @@ const GROUPS = {
 
 /**
  * @param {string} lockfile
- * @returns {Record<string, { version?: string, optional?: boolean }>}
+ * @returns {Record<string, { version?: string, optional?: boolean, os?: string[], cpu?: string[],
+ *   optionalDependencies?: object }>}
  */
 function packagesIn(lockfile) {
-  return JSON.parse(textOf(lockfile) || '{}').packages ?? {};
+  return jsonOf(lockfile).packages ?? {};
+}
+
+/**
+ * Whether the packages that npm lists are really there, each with its native part for this machine. Such a part is an
+ * optional dependency, which npm leaves out in silence if its download fails or it needs a newer Node.js.
+ * @param {string} folder
+ */
+function isIntact(folder) {
+  const [locked, installed] = [packagesIn(`${folder}/package-lock.json`), packagesIn(`${folder}/${INSTALLED}`)];
+  const exists = (/** @type {string} */ name) => existsSync(`${folder}/${name}/package.json`);
+  const isForThisMachine = (/** @type {string} */ name) =>
+    locked[name]?.os?.includes(process.platform) && locked[name].cpu?.includes(process.arch);
+
+  const areThere = Object.entries(installed).map(([name, { optionalDependencies = {} }]) => {
+    const parts = Object.keys(optionalDependencies).map((part) => `node_modules/${part}`);
+    return exists(name) && (!parts.some(isForThisMachine) || parts.filter(isForThisMachine).some(exists));
+  });
+  return areThere.length > 0 && areThere.every(Boolean);
 }
 
 /**
@@ -35,15 +56,6 @@ function isComplete(folder) {
   return Object.entries(packagesIn(`${folder}/package-lock.json`)).every(([name, { version, optional }]) =>
     name in installed ? installed[name]?.version === version : name === '' || optional,
   );
-}
-
-/**
- * @param {string} folder
- * @param {string} words
- */
-function npm(folder, words) {
-  // npm is a batch file on Windows, which only a shell can start.
-  run(`npm ${words} ${FLAGS}`, [], { cwd: folder, shell: true });
 }
 
 /** Changes with the lockfile, and with any run of npm that changes node_modules. */
@@ -67,21 +79,31 @@ function removeUnfinished() {
 
 /** @param {keyof typeof GROUPS} group */
 export async function install(group) {
-  const isNeeded = () => !installedGroups().includes(group) && !isComplete('.');
+  const isSound = () => isIntact('.') && !existsSync(UNCHECKED_RECORD);
+  const isNeeded = () => !isSound() || !(installedGroups().includes(group) || isComplete('.'));
 
-  await step(`installing ${GROUPS[group]}`, isNeeded, () => {
+  await step(`installing ${GROUPS[group]}`, isNeeded, async () => {
     // Every other group includes the bundler's.
     const groups = new Set([...installedGroups(), group, 'bundler']);
-    if (existsSync(INSTALLED)) renameSync(INSTALLED, EARLIER);
-    else if (existsSync(EARLIER)) removeUnfinished();
+    if (isSound()) renameSync(INSTALLED, EARLIER);
+    else if (!existsSync(INSTALLED) && existsSync(EARLIER) && !existsSync(UNCHECKED_RECORD)) removeUnfinished();
+    else for (const file of [INSTALLED, EARLIER, UNCHECKED_RECORD]) rmSync(file, { force: true });
 
     // `npm ci` would delete node_modules under a running cluster.
-    const command = existsSync(EARLIER) ? 'install --no-save' : 'ci';
-    const workspaces = group === 'slow-tests' ? [] : [...groups].map((name) => `--workspace tools/installs/${name}`);
-    npm('.', [command, ...workspaces].join(' '));
+    const command = existsSync(EARLIER) ? ['install', '--no-save'] : ['ci'];
+    const workspaces = group === 'slow-tests' ? [] : [...groups].map((name) => `--workspace=tools/installs/${name}`);
+    await npm('.', [...command, ...workspaces], () => isIntact('.'));
     rmSync(EARLIER, { force: true });
     writeFileSync(RECORD, [stateOf(), ...groups].join('\n'));
   });
+}
+
+/** Ends this process unless all that `npm run package` needs is installed, by whichever package manager. */
+export function requirePackageTools() {
+  const { devDependencies } = jsonOf('tools/installs/declarations/package.json');
+  if (Object.keys(devDependencies).every((name) => existsSync(`node_modules/${name}`))) return;
+  console.error(`This clone of Quorate is not built yet. Run \`npm run package\` in ${process.cwd()} first.`);
+  process.exit(1);
 }
 
 /**
@@ -90,9 +112,10 @@ export async function install(group) {
  * @param {string} what
  */
 export async function installApart(folder, what) {
+  const isInstalled = () => isIntact(folder) && isComplete(folder);
   await step(
     `installing ${what}`,
-    () => !isComplete(folder),
-    () => npm(folder, 'ci'),
+    () => !isInstalled(),
+    () => npm(folder, ['ci'], isInstalled),
   );
 }

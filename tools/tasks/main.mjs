@@ -5,7 +5,7 @@
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { bundle, keepForMembers } from './bundles.mjs';
 import { checkTypes, compile, generate, runnable, TSC } from './compile.mjs';
-import { install, installApart } from './install.mjs';
+import { install, installApart, requirePackageTools } from './install.mjs';
 import { node, step, timed } from './step.mjs';
 
 const SITE = 'tools/site';
@@ -102,13 +102,20 @@ const TASKS = {
     await timed('packing', () => void (archive = node('tools/dist/pack.js')));
     process.stdout.write(archive);
   },
-  // npm runs this task after it has installed the dependencies, as in an install from a git URL.
-  prepare: assemble,
+  // npm runs this task after it has installed the dependencies, as in an install from a git URL. For `npm link` and
+  // `npm install ../clone`, it installs none.
+  async prepare() {
+    requirePackageTools();
+    await assemble();
+  },
 };
 
+// The bundler needs these versions. The package that it builds also runs on 22.2.
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-if (!(major > 22 || (major === 22 && minor >= 2) || (major === 20 && minor >= 19))) {
-  console.error(`Quorate requires Node.js 20.x (20.19 or later), or 22.2 or later; this is ${process.version}`);
+if (!(major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19))) {
+  console.error(
+    `Building Quorate requires Node.js 20.x (20.19 or later), or 22.12 or later; this is ${process.version}`,
+  );
   process.exit(1);
 }
 

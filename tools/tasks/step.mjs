@@ -51,7 +51,7 @@ async function lock() {
     if (other === undefined) return () => void (unlock(), process.off('exit', unlock));
 
     unlock();
-    if (tries === 10) console.error(`waiting for the build of process ${other}, which holds ${STATE}/lock-${other}`);
+    if (tries === 10) console.error(`waiting for process ${other}; if that is no build, delete ${STATE}/lock-${other}`);
     await sleep(50 + 100 * Math.random());
   }
 }
@@ -67,22 +67,15 @@ function isRunning(id) {
 }
 
 /**
- * Runs a program. If it fails, prints its output and ends this process.
- * @param {string} program
+ * Runs a program of Node.js. If it fails, prints its output and ends this process.
  * @param {string[]} args
- * @param {import('node:child_process').SpawnSyncOptions} [options]
  */
-export function run(program, args, options) {
-  const { error, status, stdout, stderr } = spawnSync(program, args, { maxBuffer: 2 ** 28, ...options });
+export function node(...args) {
+  const { error, status, stdout, stderr } = spawnSync(process.execPath, args, { maxBuffer: 2 ** 28 });
   if (error !== undefined) throw error;
   if (status === 0) return String(stdout);
   process.stderr.write(`failed\n${String(stdout)}${String(stderr)}`);
   return process.exit(status ?? 1);
-}
-
-/** @param {string[]} args */
-export function node(...args) {
-  return run(process.execPath, args);
 }
 
 /**
@@ -118,19 +111,30 @@ export function textOf(file) {
 }
 
 /**
+ * A file that is missing, or that a full disk has cut short, counts as empty.
+ * @param {string} file
+ */
+export function jsonOf(file) {
+  try {
+    return JSON.parse(textOf(file));
+  } catch {
+    return {};
+  }
+}
+
+/**
  * The record of a step whose output depends on `inputs`, on the build's own settings, and on the locked dependencies.
  * @param {string} name
  * @param {string[]} inputs
- * @param {string} output One of the files that the step writes.
+ * @param {() => string[]} outputs The files that the step writes.
  */
-export function stampOf(name, inputs, output) {
+export function stampOf(name, inputs, outputs) {
   const file = `${STATE}/${name}.stamp`;
   const versions = [...inputs, 'tsconfig.base.json', ...filesIn('tools/tasks')].map((one) => one + versionOf(one));
   const hash = hashOf([textOf('package-lock.json'), ...versions]);
   return {
     hash,
-    output,
-    isStale: () => textOf(file) !== hash || !existsSync(output),
+    isStale: () => textOf(file) !== hash || !outputs().every(existsSync),
     remove: () => rmSync(file, { force: true }),
     write: () => writeFileSync(file, hash),
   };

@@ -8,6 +8,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   utimesSync,
@@ -16,6 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
+import { promisify } from 'node:util';
 import { freePorts, installerEnvironment, waitUntil } from '@quorate/testkit';
 import { ROOT } from '../files.js';
 
@@ -166,4 +168,101 @@ test('a fresh clone repairs an interrupted install, and follows a changed lockfi
   assert.match(await task('generate'), /^installing/);
   assert.equal(readFileSync(at('package-lock.json'), 'utf8'), lockfile);
   assert.equal(await task('generate'), '');
+});
+
+/** Runs a task with one changed variable. */
+function taskWith(name: string, value: string): { code: number | null; text: string } {
+  const args = ['tools/tasks/main.mjs', 'generate'];
+  const retries = { npm_config_fetch_retries: '0', npm_config_cache: at('empty-cache') };
+  const { status, stderr } = spawnSync(process.execPath, args, { cwd, env: { ...env, ...retries, [name]: value } });
+  return { code: status, text: String(stderr) };
+}
+
+/** Returns a PATH whose npm is this shell script. */
+function pathWithNpm(script: string): string {
+  const folder = mkdtempSync(at('npm-'));
+  writeFileSync(path.join(folder, 'npm'), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  return `${folder}${path.delimiter}${process.env['PATH']}`;
+}
+
+test('a failed install names its cause, and is repeated by the next command', { skip }, async () => {
+  const [closed] = await freePorts(1);
+  const failures = [
+    ['npm_config_registry', `http://127.0.0.1:${closed}/`, /because npm cannot download from the registry/],
+    ['PATH', at('nowhere'), /because npm is not on the PATH/],
+    ['PATH', pathWithNpm('echo npm error code ENOSPC >&2; exit 1'), /because the disk is full/],
+    // npm 10 exits with 0 if it cannot reach the registry.
+    ['PATH', pathWithNpm('mkdir -p node_modules/rolldown'), /The install has failed, probably because/],
+  ] as const;
+
+  rmSync(at('node_modules'), { recursive: true });
+  for (const [name, value, expected] of failures) {
+    const { code, text } = taskWith(name, value);
+    assert.equal(code, 1, text);
+    assert.match(text, expected);
+  }
+  assert.match(await task('generate'), /^installing/);
+  assert.equal(await task('generate'), '');
+});
+
+test('the lock of an interrupted install lasts until its npm has ended', { skip }, async () => {
+  const undo = edit('package-lock.json', (text) => `${text}\n`);
+  const PATH = pathWithNpm("trap 'sleep 0.3; : > ended; exit 1' INT; : > started; while :; do sleep 0.05; done");
+  const child = spawn(process.execPath, ['tools/tasks/main.mjs', 'generate'], { cwd, env: { ...env, PATH } });
+  await waitUntil(() => existsSync(at('started')));
+  child.kill('SIGINT');
+  await once(child, 'exit');
+  assert.ok(existsSync(at('ended')));
+
+  undo();
+  assert.match(await task('generate'), /^installing/);
+});
+
+test("a clone repairs what its records list but its disk lacks, whatever the user's .npmrc says", {
+  skip,
+}, async () => {
+  writeFileSync(at('.npmrc'), 'allow-scripts=esbuild\nengine-strict=true\nomit=optional\npackage-lock=false\n');
+  const nativePart = readdirSync(at('node_modules/@rolldown')).find((name) => name.startsWith('binding-'));
+  rmSync(at(`node_modules/@rolldown/${nativePart}`), { recursive: true });
+  const { stderr } = await promisify(execFile)('npm', ['run', 'generate'], { cwd, env });
+  assert.match(stderr, /^installing/m);
+  assert.ok(existsSync(at(`node_modules/@rolldown/${nativePart}`)));
+  rmSync(at('.npmrc'));
+
+  // Release 0.13.0 records an install whose packages an interrupted npm then deletes.
+  writeFileSync(at('.build/installed'), '');
+  rmSync(at('node_modules/commander/index.js'));
+  await task('build-programs');
+  assert.ok(existsSync(at('node_modules/commander/index.js')));
+
+  const chunk = readFileSync(at('.build/programs.files'), 'utf8')
+    .split('\n')
+    .find((name) => !name.startsWith('quorate'));
+  for (const file of ['packages/proto/src/common/tables.generated.ts', `${path.dirname(PROGRAM)}/${chunk}`]) {
+    rmSync(at(file));
+    await task('build-programs');
+    assert.ok(existsSync(at(file)), file);
+  }
+});
+
+test('a clone without the compiler tells `npm link` to build the package first', { skip }, async () => {
+  const { code, text } = await node('tools/tasks/main.mjs', 'prepare');
+  assert.equal(code, 1);
+  assert.match(text, /^This clone of Quorate is not built yet\. Run `npm run package` in .* first\.\n$/);
+});
+
+test('a build on a Node.js that the bundler does not support names the version that it needs', { skip }, async () => {
+  const preload = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'22.11.0'})";
+  const { code, text } = await node('--import', preload, 'tools/tasks/main.mjs', 'generate');
+  assert.equal(code, 1);
+  assert.match(text, /22\.12 or later/);
+});
+
+test("a compile after a checkout removes the type checker's records, which describe other output", {
+  skip,
+}, async () => {
+  writeFileSync(at('packages/wal/dist/src.tsbuildinfo'), '{}');
+  utimesSync(at('tools/tasks/compile.mjs'), 1, 1);
+  await task('test', 'wal/test/identity');
+  assert.equal(existsSync(at('packages/wal/dist/src.tsbuildinfo')), false);
 });

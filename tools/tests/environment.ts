@@ -40,6 +40,8 @@ export async function prepareEnvironments(scratch: string, hasBundles: boolean):
   // Each process would spend 50 ms parsing NODE_EXTRA_CA_CERTS. Only npm needs the certificates: see
   // installerEnvironment().
   const { NODE_EXTRA_CA_CERTS: certificates, NODE_TEST_CONTEXT: _context, ...inherited } = process.env;
+  // Express and our own web page behave differently in production. A test that needs the variable sets it.
+  delete inherited['NODE_ENV'];
 
   // The nightly run tests the programs as they are shipped. So does Windows, because the bundler cannot be loaded under
   // Wine.

@@ -38,13 +38,14 @@ function mentions(file: string, pattern: RegExp): boolean {
 
 /** Stale bundles that no file needs are removed, so a test that usesBundle() overlooks cannot pass on old code. */
 export function prepareFor(files: readonly string[]): void {
+  // Under Wine, `make build` has come first, and has installed the compiler and the bundler of Linux.
+  const isUnderWine = process.env['UNDER_WINE'] !== undefined;
   const args = [
     path.join(ROOT, 'tools', 'tasks', 'main.mjs'),
     'prepare-tests',
-    ...(files.every(isQuick) ? [] : ['slow-tests']),
+    ...(!isUnderWine && !files.every(isQuick) ? ['slow-tests'] : []),
     ...(files.some(usesBundle) ? ['bundles'] : []),
-    // The compiler does not run under Wine, where `make build` has come first.
-    ...(process.env['UNDER_WINE'] === undefined && files.some(usesDeclarations) ? ['declarations'] : []),
+    ...(!isUnderWine && files.some(usesDeclarations) ? ['declarations'] : []),
   ];
   const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
