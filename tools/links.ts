@@ -47,7 +47,8 @@ export function withoutDeadLinks(root: string, page: string, text: string): stri
     if (label === undefined || file === '') return whole;
     const target = path.join(path.dirname(page), file).replaceAll(path.sep, '/');
     if (existsSync(path.join(root, target))) return whole;
-    return target.endsWith(label.replaceAll('`', '')) ? `\`${target}\`` : `${label} (\`${target}\` in the repository)`;
+    const place = `\`${target}\` in the repository`;
+    return target.endsWith(label.replaceAll('`', '')) ? place : `${label} (${place})`;
   });
 }
 

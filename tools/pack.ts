@@ -22,7 +22,7 @@ import { withoutDeadLinks } from './links.js';
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const OUTPUT = path.resolve(process.argv[2] ?? ROOT);
 /** Fields of package.json that are needed only for development in this repository. */
-const OWN_FIELDS: readonly string[] = ['scripts', 'workspaces', 'devDependencies', 'private'];
+const OWN_FIELDS: readonly string[] = ['scripts', 'workspaces', 'devDependencies', 'devEngines', 'private'];
 
 /** Public address of the repository, from the remote `origin`; undefined if there is none. */
 function repository(): { readonly type: 'git'; readonly url: string } | undefined {
@@ -43,6 +43,11 @@ function repository(): { readonly type: 'git'; readonly url: string } | undefine
 /** An example that has run leaves a data directory, whose socket Node.js 20 refuses to copy. */
 function isNotData(source: string): boolean {
   return !path.basename(source).startsWith('data');
+}
+
+/** The Dockerfile builds from the sources, and Compose's `.env` holds passwords. */
+function isShipped(source: string): boolean {
+  return !/^Dockerfile|^\.env/.test(path.basename(source));
 }
 
 /** The manual also links to sources, which the package lacks. Those links become text that names the file. */
@@ -67,6 +72,7 @@ try {
   }
   cpSync(path.join(ROOT, 'docs'), path.join(folder, 'docs'), { recursive: true });
   cpSync(path.join(ROOT, 'examples'), path.join(folder, 'examples'), { recursive: true, filter: isNotData });
+  cpSync(path.join(ROOT, 'deploy'), path.join(folder, 'deploy'), { recursive: true, filter: isShipped });
   unlinkRepositoryFiles(folder);
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
 

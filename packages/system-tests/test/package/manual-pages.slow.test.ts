@@ -1,4 +1,4 @@
-/** Messages and alerts send an operator to pages of the manual, so the package must contain those pages. */
+/** Messages and alerts send an operator to the manual, and the manual to files. The package must contain both. */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -14,6 +14,22 @@ const { anchorsOf, checkLinks } = (await import(
 };
 
 const CITATION = /\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g;
+/** A path from the repository's root. `deploy/systemd/{quorate,live}.env` stands for two files. */
+const REPOSITORY_PATH = /(?<![\w/.-])(?:(?:bench|deploy|examples|packages|tools)\/[\w/.{},-]*[\w}]|perf\.js|\.env\d)/g;
+const NEEDS_CLONE = /\b(?:a|the) clone\b/;
+
+function expand(name: string): string[] {
+  const [braces, choices] = /\{(.*?)\}/.exec(name) ?? [];
+  return braces === undefined ? [name] : (choices ?? '').split(',').flatMap((one) => expand(name.replace(braces, one)));
+}
+
+/** Returns the files that a page names, unless their section, or the page's opening, says that they need a clone. */
+function filesNamedIn(page: string): string[] {
+  const sections = page.replaceAll(/`[^`]+` in the repository/g, '').split(/^##+ /m);
+  if (NEEDS_CLONE.test(sections[0] ?? '')) return [];
+  const others = sections.filter((section) => !NEEDS_CLONE.test(section));
+  return others.flatMap((section) => section.match(REPOSITORY_PATH) ?? []).flatMap(expand);
+}
 
 function citationsIn(folder: string): string[] {
   const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
@@ -38,6 +54,28 @@ test('no link in the archive is broken', () => {
 
   assert.ok(read('docs/guide/locks.md').includes('](../../examples/recipes/fencing.mjs)'));
   assert.ok(read('README.md').includes('contributing (`CONTRIBUTING.md` in the repository)'));
+});
+
+test('each file that a page names is in the archive, or is said to need a clone', () => {
+  const pages = readdirSync(unpacked, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
+  // The contents of the internals say it once for all their pages.
+  const internals = path.join('docs', 'internals');
+  assert.match(readFileSync(path.join(unpacked, internals, 'README.md'), 'utf8'), NEEDS_CLONE);
+
+  const named = pages
+    .filter((page) => !page.startsWith(internals))
+    .flatMap((page) => filesNamedIn(readFileSync(path.join(unpacked, page), 'utf8')).map((file) => ({ page, file })));
+  assert.ok(named.some(({ file }) => file === 'deploy/systemd/live.env'));
+  assert.deepEqual(
+    named.filter(({ file }) => !existsSync(path.join(unpacked, file))),
+    [],
+  );
+});
+
+test('the archive has all of deploy/ but the Dockerfile, which builds from the sources', () => {
+  const files = readdirSync(path.join(ROOT, 'deploy'), { recursive: true, encoding: 'utf8' });
+  const missing = files.filter((file) => !existsSync(path.join(unpacked, 'deploy', file)) && !file.endsWith('/.env'));
+  assert.deepEqual(missing.toSorted(), ['Dockerfile', 'Dockerfile.dockerignore']);
 });
 
 test('the archive contains each page and heading that a message, an alert or a deployment file names', () => {
