@@ -45,11 +45,6 @@ function isNotData(source: string): boolean {
   return !path.basename(source).startsWith('data');
 }
 
-/** The Dockerfile builds from the sources, and Compose's `.env` holds passwords. */
-function isShipped(source: string): boolean {
-  return !/^Dockerfile|^\.env/.test(path.basename(source));
-}
-
 /** The manual also links to sources, which the package lacks. Those links become text that names the file. */
 function unlinkRepositoryFiles(root: string): void {
   const pages = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
@@ -72,7 +67,9 @@ try {
   }
   cpSync(path.join(ROOT, 'docs'), path.join(folder, 'docs'), { recursive: true });
   cpSync(path.join(ROOT, 'examples'), path.join(folder, 'examples'), { recursive: true, filter: isNotData });
-  cpSync(path.join(ROOT, 'deploy'), path.join(folder, 'deploy'), { recursive: true, filter: isShipped });
+  // The Dockerfile builds from the sources. package.json names the other files, so that a user's own stay out.
+  const filter = (file: string): boolean => !path.basename(file).startsWith('Dockerfile');
+  cpSync(path.join(ROOT, 'deploy'), path.join(folder, 'deploy'), { recursive: true, filter });
   unlinkRepositoryFiles(folder);
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
 

@@ -23,9 +23,10 @@ function sourcesIn(folders) {
  */
 export async function runnable(source) {
   const file = outputOf(source).replace(/js$/, 'mjs');
-  const { build } = await import('rolldown').catch((/** @type {Error} */ error) => {
+  const { build } = await import('rolldown').catch(() => {
+    for (const name of ['rolldown', '@rolldown']) rmSync(`node_modules/${name}`, { recursive: true, force: true });
     console.error(
-      `failed\nThe bundler does not load (${error.message.split(/\.\s/)[0]}). Delete node_modules, and repeat.`,
+      'failed\nThe bundler does not load, probably because it is damaged. Repeat the command to reinstall it.',
     );
     process.exit(1);
   });

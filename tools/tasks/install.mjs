@@ -1,7 +1,7 @@
 /** Installs the dependencies that a command needs, in the versions of the lockfile. */
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { npm } from './npm.mjs';
-import { hashOf, jsonOf, STATE, step, textOf } from './step.mjs';
+import { hashOf, jsonOf, step, textOf } from './step.mjs';
 
 /** npm lists the installed packages in this file, once an install is complete. */
 const INSTALLED = 'node_modules/.package-lock.json';
@@ -9,8 +9,6 @@ const INSTALLED = 'node_modules/.package-lock.json';
 const EARLIER = 'node_modules/.earlier-package-lock.json';
 /** The installed groups. The record lies in node_modules, so that deleting that folder always repairs a clone. */
 const RECORD = 'node_modules/.installed-groups';
-/** Release 0.13.0 writes this record after failed installs too, so the packages beside it may be half deleted. */
-const UNCHECKED_RECORD = `${STATE}/installed`;
 
 /** The workspaces in tools/installs, each of which lists the dependencies for one purpose. */
 const GROUPS = {
@@ -30,21 +28,26 @@ function packagesIn(lockfile) {
 }
 
 /**
- * Whether the packages that npm lists are really there, each with its native part for this machine. Such a part is an
- * optional dependency, which npm leaves out in silence if its download fails or it needs a newer Node.js.
+ * Returns the packages that npm lists, but that are missing or lack their native part for this machine. Such a part is
+ * an optional dependency, which npm leaves out in silence if its download fails or it needs a newer Node.js.
  * @param {string} folder
  */
-function isIntact(folder) {
+function damagedIn(folder) {
   const [locked, installed] = [packagesIn(`${folder}/package-lock.json`), packagesIn(`${folder}/${INSTALLED}`)];
   const exists = (/** @type {string} */ name) => existsSync(`${folder}/${name}/package.json`);
   const isForThisMachine = (/** @type {string} */ name) =>
     locked[name]?.os?.includes(process.platform) && locked[name].cpu?.includes(process.arch);
 
-  const areThere = Object.entries(installed).map(([name, { optionalDependencies = {} }]) => {
-    const parts = Object.keys(optionalDependencies).map((part) => `node_modules/${part}`);
-    return exists(name) && (!parts.some(isForThisMachine) || parts.filter(isForThisMachine).some(exists));
+  return Object.keys(installed).filter((name) => {
+    const optional = Object.keys(installed[name]?.optionalDependencies ?? {}).map((part) => `node_modules/${part}`);
+    const parts = optional.filter(isForThisMachine);
+    return name.includes('node_modules/') && (!exists(name) || (parts.length > 0 && !parts.some(exists)));
   });
-  return areThere.length > 0 && areThere.every(Boolean);
+}
+
+/** @param {string} folder */
+function isIntact(folder) {
+  return Object.keys(packagesIn(`${folder}/${INSTALLED}`)).length > 0 && damagedIn(folder).length === 0;
 }
 
 /**
@@ -79,15 +82,14 @@ function removeUnfinished() {
 
 /** @param {keyof typeof GROUPS} group */
 export async function install(group) {
-  const isSound = () => isIntact('.') && !existsSync(UNCHECKED_RECORD);
-  const isNeeded = () => !isSound() || !(installedGroups().includes(group) || isComplete('.'));
+  const isNeeded = () => !isIntact('.') || !(installedGroups().includes(group) || isComplete('.'));
 
   await step(`installing ${GROUPS[group]}`, isNeeded, async () => {
     // Every other group includes the bundler's.
     const groups = new Set([...installedGroups(), group, 'bundler']);
-    if (isSound()) renameSync(INSTALLED, EARLIER);
-    else if (!existsSync(INSTALLED) && existsSync(EARLIER) && !existsSync(UNCHECKED_RECORD)) removeUnfinished();
-    else for (const file of [INSTALLED, EARLIER, UNCHECKED_RECORD]) rmSync(file, { force: true });
+    for (const folder of damagedIn('.')) rmSync(folder, { recursive: true, force: true });
+    if (existsSync(INSTALLED)) renameSync(INSTALLED, EARLIER);
+    else if (existsSync(EARLIER)) removeUnfinished();
 
     // `npm ci` would delete node_modules under a running cluster.
     const command = existsSync(EARLIER) ? ['install', '--no-save'] : ['ci'];

@@ -119,6 +119,12 @@ if (!(major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 1
   process.exit(1);
 }
 
+// Yarn's Plug'n'Play hides node_modules, where the tasks install their tools.
+if (process.versions['pnp'] !== undefined) {
+  console.error('A clone of Quorate is built with npm: repeat the command with `npm run` instead of `yarn`.');
+  process.exit(1);
+}
+
 const [name = ''] = process.argv.splice(2, 1);
 if (!Object.hasOwn(TASKS, name)) {
   console.error(`name one of these tasks: ${Object.keys(TASKS).join(', ')}`);

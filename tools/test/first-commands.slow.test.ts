@@ -191,6 +191,7 @@ test('a failed install names its cause, and is repeated by the next command', { 
     ['npm_config_registry', `http://127.0.0.1:${closed}/`, /because npm cannot download from the registry/],
     ['PATH', at('nowhere'), /because npm is not on the PATH/],
     ['PATH', pathWithNpm('echo npm error code ENOSPC >&2; exit 1'), /because the disk is full/],
+    ['PATH', pathWithNpm('kill -9 $$'), /because npm was killed/],
     // npm 10 exits with 0 if it cannot reach the registry.
     ['PATH', pathWithNpm('mkdir -p node_modules/rolldown'), /The install has failed, probably because/],
   ] as const;
@@ -229,11 +230,15 @@ test("a clone repairs what its records list but its disk lacks, whatever the use
   assert.ok(existsSync(at(`node_modules/@rolldown/${nativePart}`)));
   rmSync(at('.npmrc'));
 
-  // Release 0.13.0 records an install whose packages an interrupted npm then deletes.
-  writeFileSync(at('.build/installed'), '');
-  rmSync(at('node_modules/commander/index.js'));
+  // The other packages stay, because a running member may load them.
+  writeFileSync(at('node_modules/pino/in-use'), '');
+  rmSync(at('node_modules/commander/package.json'));
   await task('build-programs');
-  assert.ok(existsSync(at('node_modules/commander/index.js')));
+  assert.ok(existsSync(at('node_modules/commander/package.json')) && existsSync(at('node_modules/pino/in-use')));
+
+  writeFileSync(at('node_modules/rolldown/dist/index.mjs'), 'cut sho');
+  assert.match((await node('tools/tasks/main.mjs', 'start')).text, /The bundler does not load/);
+  assert.match(await task('generate'), /^installing/);
 
   const chunk = readFileSync(at('.build/programs.files'), 'utf8')
     .split('\n')

@@ -37,16 +37,17 @@ export function prepareFiles(folder: string): void {
   const archive = `quorate-${QUORATE_VERSION}.tgz`;
   const run = (line: string): string => execFileSync('sh', ['-c', line], { cwd: folder, encoding: 'utf8' });
   cpSync(SCRIPTS, folder, { recursive: true });
-  cpSync(DEPLOY, path.join(folder, 'deploy'), { recursive: true });
   cpSync(path.join(ROOT, 'archives', archive), path.join(folder, archive));
   cpSync(path.join(ROOT, 'docs', 'operating', 'users.md'), path.join(folder, 'users.md'));
   unpack('programs', '0.7.0', path.join(folder, 'old'));
   cpSync(path.join(SCRIPTS, '..', 'fixtures', 'unit-0.7.0.service'), path.join(folder, 'old', 'quorate.service'));
 
   // npm would take many minutes in the guest, so the host runs the manual's command, with another prefix.
-  const [before, after] = new Page('deploying').commands('systemd', 1).split('--prefix /usr/local');
-  if (after === undefined) throw new Error('The manual no longer installs into /usr/local.');
-  run(`${before}--prefix installed${after}`);
+  // That step also copies deploy/ out of the package.
+  const install = new Page('deploying').commands('systemd', 1);
+  if (!install.includes('--prefix /usr/local')) throw new Error('The manual no longer installs into /usr/local.');
+  run(install.replaceAll('/usr/local', 'installed'));
+  cpSync(path.join(DEPLOY, 'Dockerfile'), path.join(folder, 'deploy', 'Dockerfile'));
   // The host also does the work of the Dockerfile's build stage.
   const installer = path.join(ROOT, 'tools', 'dist', 'install-locked.js');
   execFileSync(process.execPath, [installer, archive, 'build-stage'], { cwd: folder });
