@@ -19,14 +19,12 @@ export interface ButtonProps {
   readonly writes?: boolean | undefined;
   /** A string disables the button, and gives the reason. */
   readonly disabled?: boolean | string | undefined;
-  /** The state of a button that switches something on and off. */
-  readonly pressed?: boolean | undefined;
   readonly submit?: boolean | undefined;
   readonly onClick?: (() => unknown) | undefined;
 }
 
 export function Button(props: ButtonProps): VNode {
-  const { children, kind, icon, label, small, writes, disabled, pressed, submit, onClick } = props;
+  const { children, kind, icon, label, small, writes, disabled, submit, onClick } = props;
   const [isBusy, setBusy] = useState(false);
   const refusal =
     writes && session.value?.isReadOnly ? (session.value.readOnlyReason ?? 'This page is read-only.') : disabled;
@@ -53,7 +51,6 @@ export function Button(props: ButtonProps): VNode {
       class={['button', kind, small && 'small', children === undefined && 'square'].filter(Boolean).join(' ')}
       aria-label={label}
       aria-disabled={Boolean(refusal) || isBusy || undefined}
-      aria-pressed={pressed}
       title={reason ?? label}
       onClick={click}
     >

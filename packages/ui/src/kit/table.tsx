@@ -3,7 +3,6 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatNumber } from '../common/format.js';
 import { Button } from './button.js';
-import { Icon } from './icon.js';
 
 export interface Column<Row> {
   readonly title: string;
@@ -14,14 +13,6 @@ export interface Column<Row> {
   readonly kind?: 'number' | 'actions';
   /** The table width below which this column is hidden: 900 pixels for `wide`, and 600 for `medium`. */
   readonly needs?: 'medium' | 'wide';
-  /** The column's name in `sort`, if the table can be sorted by it. */
-  readonly sortName?: string;
-}
-
-export interface TableSort {
-  readonly by: string | undefined;
-  readonly isDescending: boolean;
-  readonly onChange: (by: string, isDescending: boolean) => void;
 }
 
 export interface TableSelection {
@@ -40,7 +31,6 @@ export interface TableProps<Row> {
   readonly onOpen?: ((row: Row) => void) | undefined;
   /** The key of the row that the panel shows. */
   readonly openKey?: string | undefined;
-  readonly sort?: TableSort | undefined;
   readonly selection?: TableSelection | undefined;
   readonly canSelect?: ((row: Row) => boolean) | undefined;
   /** Content that replaces the table while there is no row. */
@@ -60,30 +50,6 @@ const NAVIGATION_KEYS: Readonly<Record<string, (row: Element) => Element | null 
 
 function classOf<Row>({ kind, needs }: Column<Row>): string | undefined {
   return [kind, needs && `needs-${needs}`].filter(Boolean).join(' ') || undefined;
-}
-
-function Heading<Row>({ column, sort }: { readonly column: Column<Row>; readonly sort: TableSort | undefined }): VNode {
-  const { title, width, kind, sortName } = column;
-  const isSorted = sortName !== undefined && sort?.by === sortName;
-  const order = sort?.isDescending ? 'descending' : 'ascending';
-
-  return (
-    <th
-      scope="col"
-      class={classOf(column)}
-      style={{ width: width && `${width}px` }}
-      aria-sort={isSorted ? order : undefined}
-    >
-      {sort && sortName !== undefined ? (
-        <button type="button" onClick={() => sort.onChange(sortName, isSorted && !sort.isDescending)}>
-          {title}
-          {isSorted && <Icon name={sort.isDescending ? 'down' : 'up'} />}
-        </button>
-      ) : (
-        <span class={kind === 'actions' ? 'unseen' : undefined}>{title}</span>
-      )}
-    </th>
-  );
 }
 
 function toggle(selection: TableSelection, keys: readonly string[]): void {
@@ -151,7 +117,7 @@ function TableRow<Row>(props: {
 }
 
 export function Table<Row>(table: TableProps<Row>): VNode {
-  const { label, columns, rows, rowKey, sort, selection, canSelect, empty, footer } = table;
+  const { label, columns, rows, rowKey, selection, canSelect, empty, footer } = table;
   const [focused, setFocused] = useState<string | undefined>(undefined);
   if (rows.length === 0 && empty) return <div class="table">{empty}</div>;
 
@@ -177,7 +143,14 @@ export function Table<Row>(table: TableProps<Row>): VNode {
               </th>
             )}
             {columns.map((column) => (
-              <Heading key={column.title} column={column} sort={sort} />
+              <th
+                key={column.title}
+                scope="col"
+                class={classOf(column)}
+                style={{ width: column.width && `${column.width}px` }}
+              >
+                <span class={column.kind === 'actions' ? 'unseen' : undefined}>{column.title}</span>
+              </th>
             ))}
           </tr>
         </thead>
