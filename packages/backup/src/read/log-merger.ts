@@ -55,11 +55,6 @@ export class LogMerger {
     this.#moment = start;
   }
 
-  /** The last index of the files so far. */
-  get lastMergedIndex(): number {
-    return this.#lastMergedIndex;
-  }
-
   /**
    * Takes the next planned file, and returns its new entries. Throws a `fork` error with its last good moment if the
    * file does not fit.
