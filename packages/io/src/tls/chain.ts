@@ -37,9 +37,10 @@ export function peerCertificatesOf(
   const [leaf] = all;
   if (leaf === undefined) return undefined;
 
-  if (!all.some((one) => authorities.includes(one))) {
-    // Node.js stops linking early if the certificates came out of order. getPeerX509Certificate() lists them all, but
-    // must be the last call: on Node.js 20 and 22 it removes them from the connection.
+  if (!all.some((one) => authorities.includes(one)) || !all.every(isValidNow)) {
+    // Node.js stops linking early if the certificates came out of order. It also links an expired CA that precedes its
+    // renewal, and omits the renewal. getPeerX509Certificate() lists them all, but must be the last call: on Node.js 20
+    // and 22 it removes them from the connection.
     let sent = socket.getPeerX509Certificate()?.issuerCertificate;
     for (; sent !== undefined && all.length < CERTIFICATES_MAX; sent = sent.issuerCertificate) all.push(sent);
   }

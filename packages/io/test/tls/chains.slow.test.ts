@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { type AddressInfo, createConnection, createServer, type Server } from 'node:net';
 import path from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { describe, type TestContext, test } from 'node:test';
 import {
   type ConnectionOptions,
   connect,
@@ -153,6 +153,122 @@ function openssl(ca: TestCa, name: string, words: readonly string[], extensions:
   execFileSync('openssl', ['req', '-x509', ...words, ...signer, ...added, ...output], { stdio: 'pipe' });
   return { certFile, keyFile, cert: readFileSync(certFile, 'utf8'), key: readFileSync(keyFile, 'utf8') };
 }
+
+/** Certifies the name and the key of `ca` once more, for the days `from` to `to`, counted from now. */
+function reissue(
+  ca: TestCa,
+  by: TestCa,
+  from: number,
+  to: number,
+  isCa = true,
+): Pick<IssuedFiles, 'cert' | 'certFile'> {
+  const run = (...words: string[]): string =>
+    execFileSync('openssl', words, { cwd: by.dir, encoding: 'utf8', stdio: 'pipe' });
+  const dateOf = (days: number): string =>
+    new Date(Date.now() + days * 86_400_000).toISOString().replaceAll(/^\d\d|[-:T]|\.\d+/g, '');
+  const own = 'database=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\npolicy=any\nx509_extensions=added';
+  by.write(
+    'config',
+    `[ca]\ndefault_ca=own\n[own]\n${own}\n[any]\ncommonName=supplied\n[added]\nbasicConstraints=CA:${isCa}\n`,
+  );
+  by.write('index', '');
+  by.write('request', run('x509', '-x509toreq', '-in', ca.caFile, '-signkey', ca.write('ca.key', ca.pair.key)));
+
+  const signer = ['-cert', by.caFile, '-keyfile', by.write('ca.key', by.pair.key)];
+  const dates = ['-startdate', dateOf(from), '-enddate', dateOf(to)];
+  const cert = run('ca', '-batch', '-notext', '-config', 'config', '-in', 'request', ...signer, ...dates);
+  return { cert, certFile: by.write(`${new X509Certificate(cert).serialNumber}.crt`, cert) };
+}
+
+/** Returns a member's verdict on a server that it dials: `accepted`, or the reason for a refusal. */
+async function dial(t: TestContext, own: Partial<TlsOptions>, server: KeyPair): Promise<string> {
+  const transport = new TlsTransport(await load(t, own), { refused: () => {}, failed: () => {} });
+  t.after(() => transport.close());
+  const at = await listening(
+    t,
+    createSecureServer(server, (socket) => socket.on('error', () => {}).end('hello')),
+  );
+  const socket = transport.dial(`127.0.0.1:${at}`);
+  return await once(socket, 'data')
+    .then(
+      () => 'accepted',
+      (error: Error) => error.message,
+    )
+    .finally(() => socket.destroy());
+}
+
+describe('a chain with an expired intermediate CA', () => {
+  type Sent = Pick<KeyPair, 'cert'>;
+  const chainOf = ({ cert, key }: KeyPair, ...sent: Sent[]): KeyPair => ({
+    key,
+    cert: cert + sent.map((one) => one.cert).join(''),
+  });
+
+  function setUp(t: TestContext) {
+    const root = new TestCa(t, 'root');
+    const issuing = new TestCa(t, 'issuing', root);
+    const [expired, renewed] = [reissue(issuing, root, -30, -1), reissue(issuing, root, -2, 20)];
+
+    /** Checks the verdicts of a port and of a member that dials, with the intermediates in both orders. */
+    async function expect(leaf: KeyPair, sent: Sent[], verdict: RegExp, crlFile?: string): Promise<void> {
+      const own = { caFile: root.caFile, ...(crlFile && { crlFile }) };
+      for (const order of [sent, sent.toReversed()]) {
+        assert.match(await (await port(t, own))(chainOf(leaf, ...order)), verdict);
+        assert.match(await dial(t, own, chainOf(leaf, ...order)), verdict);
+      }
+    }
+    return { root, issuing, expired, renewed, leaf: issuing.issue('n2', 'server'), expect };
+  }
+
+  test('is accepted with the renewal of that CA', async (t) => {
+    const { root, issuing, expired, renewed, leaf, expect } = setUp(t);
+    await expect(leaf, [expired, renewed], /^(?:user n2|accepted)$/);
+    await expect(leaf, [reissue(issuing, root, 5, 20), expired, renewed, root.pair], /^(?:user n2|accepted)$/);
+
+    const lower = new TestCa(t, 'lower', issuing);
+    await expect(lower.issue('n3', 'server'), [lower.pair, expired, renewed], /^(?:user n3|accepted)$/);
+  });
+
+  test('is refused without a renewal that is valid now', async (t) => {
+    const { root, issuing, expired, leaf, expect } = setUp(t);
+    await expect(leaf, [expired], /has expired/);
+    await expect(leaf, [expired, reissue(issuing, root, 5, 20)], /has expired|has not started|not yet valid/);
+  });
+
+  test('is refused if the leaf has expired too, even if the CA file lists that leaf', async (t) => {
+    const { root, issuing, expired, renewed, expect } = setUp(t);
+    const leaf = issuing.issue('n2', 'server', undefined, -0.01);
+    await expect(leaf, [expired, renewed], /has expired/);
+
+    const visit = await port(t, { caFile: root.write('both', root.pair.cert + leaf.cert) });
+    assert.equal(await visit(chainOf(leaf, expired, renewed)), 'its certificate chain is invalid');
+  });
+
+  test('is refused if the renewal or the leaf is revoked', async (t) => {
+    const { root, issuing, expired, renewed, leaf, expect } = setUp(t);
+    await expect(leaf, [expired, renewed], /is revoked/, root.write('of-root', root.revoke(renewed)));
+    await expect(leaf, [expired, renewed], /is revoked/, root.write('of-issuing', issuing.revoke(leaf)));
+  });
+
+  test("is refused if the renewal or the leaf is a stranger's, or the renewal is no CA", async (t) => {
+    const { root, issuing, expired, renewed, leaf, expect } = setUp(t);
+    const refused = /has expired|not valid|unable to|self.signed|invalid|unsu/;
+    // The stranger's CAs have the names of the real ones.
+    const otherRoot = new TestCa(t, 'root');
+    const otherIssuing = new TestCa(t, 'issuing', otherRoot);
+    await expect(leaf, [expired, reissue(issuing, otherRoot, -2, 20), otherRoot.pair], refused);
+    await expect(otherIssuing.issue('n2', 'server'), [expired, renewed, otherIssuing.pair, otherRoot.pair], refused);
+    await expect(leaf, [expired, reissue(issuing, root, -2, 20, false)], refused);
+  });
+
+  test("does not make a member of a user whose only path to the members' CA has expired", async (t) => {
+    const { root, issuing, expired, renewed, leaf } = setUp(t);
+    const clients = new TestCa(t, 'clients');
+    const visit = await port(t, { caFile: clients.caFile }, { caFile: root.caFile });
+    assert.equal(await visit(chainOf(leaf, expired, reissue(issuing, clients, -2, 20))), 'user n2');
+    assert.equal(await visit(chainOf(leaf, expired, renewed)), 'member');
+  });
+});
 
 function numbered(ca: TestCa, name: string): IssuedFiles {
   return openssl(ca, name, ['-newkey', 'ed25519', '-subj', `/CN=${name}`, '-set_serial', '0x1000']);
