@@ -10,6 +10,7 @@ import { hostname } from 'node:os';
 import path from 'node:path';
 import { type CertificateRequest, type KeyPair, makeCertificate, serialOf } from '@quorate/io/tls';
 import { stripQuotesAndComment, TLS_DIR_FILES } from '@quorate/server/config';
+import { asciiHost } from '@quorate/transport/tcp';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type AuthorityFiles, CLIENT_CA, ignoresCase, MEMBER_CA, ROOT_USER, readCa, replaceFile } from './folder.js';
 import { checkedHost } from './hosts.js';
@@ -80,7 +81,7 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
  * include both the requested ones and those kept from earlier certificates.
  */
 function summaryOf(written: readonly WrittenCertificate[], given: readonly string[]): object {
-  const kept = written.flatMap(({ name, hosts }) => hosts.filter((host) => host !== name));
+  const kept = written.flatMap(({ name, hosts }) => hosts.filter((host) => host !== asciiHost(name)));
   const days = Math.min(...written.map((one) => one.days));
   return { hosts: [...new Set([...given, ...kept])], days, certificates: written };
 }
@@ -194,7 +195,8 @@ async function issueAll(
 
   const written: WrittenCertificate[] = [];
   for (const name of members) {
-    const hosts = [...new Set([name, ...options.hosts, ...(issued.get(name)?.hosts ?? [])])];
+    // Go cannot parse a certificate with a DNS name outside ASCII. A name that has no ASCII form becomes empty.
+    const hosts = [...new Set([asciiHost(name), ...options.hosts, ...(issued.get(name)?.hosts ?? [])])].filter(Boolean);
     const request: CertificateRequest = { commonName: name, use: 'server', hosts, days: daysOf(name) };
     const days = await issue(request, ca, certificate(name), key(name));
     await issue(request, memberCa, memberCertificate(name), memberKey(name));

@@ -55,10 +55,11 @@ export async function readIssuedCertificates(
     if (certificate === undefined) continue;
 
     const { ca, issuer, keyUsage, raw, subject, subjectAltName, validFrom, validTo } = certificate;
+    // Node.js quotes an entry that is no host name, such as one with bytes outside ASCII. A renewal drops that entry.
     const hosts =
       subjectAltName
         ?.split(', ')
-        .filter((one) => /^(?:DNS|IP Address):/u.test(one))
+        .filter((one) => /^(?:DNS|IP Address):[^"]/u.test(one))
         .map((one) => normalizeHost(one.slice(one.indexOf(':') + 1))) ?? [];
     const isOwn = subject.replaceAll('\\', '') === `CN=${name}` || name === TLS_DIR_FILES.client;
     const isMember = files.includes(TLS_DIR_FILES.memberCertificate(name));

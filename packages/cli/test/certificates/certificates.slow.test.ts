@@ -302,6 +302,24 @@ test('--host accepts wildcards, bracketed IPv6 addresses and internationalized n
   }
 });
 
+test("a member's name becomes a DNS name in ASCII, and a renewal repairs one with other bytes", async (t) => {
+  const dir = folder(t);
+  const hostsOf = (name: string): string[] | undefined => certificateIn(dir, name).subjectAltName?.split(', ');
+  const made = await quorate(['certificates', 'zürich-1', 'ü%', 'plain', '--dir', dir]);
+  assert.deepEqual([made.code, made.err], [0, '']);
+  const common = hostsOf('plain')?.slice(1) ?? [];
+  const expected = ['DNS:xn--zrich-1-n2a', ...common];
+  assert.deepEqual([hostsOf('zürich-1'), hostsOf('zürich-1.member'), hostsOf('ü%')], [expected, expected, common]);
+
+  const read = (name: string): string => readFileSync(path.join(dir, name), 'utf8');
+  const request = { commonName: 'zürich-1', use: 'server', hosts: ['zürich-1', 'kv.test'], days: 30 } as const;
+  const { cert } = makeCertificate(request, { cert: read('ca.crt'), key: read('ca.key') });
+  writeFileSync(path.join(dir, 'zürich-1.crt'), cert);
+  await quorate(['certificates', '--dir', dir]);
+  assert.deepEqual(hostsOf('zürich-1'), [...expected, 'DNS:kv.test']);
+  assert.equal(certificateIn(dir, 'zürich-1').subject, 'CN=zürich-1');
+});
+
 test('a new certificate never expires later than its CA', async (t) => {
   const dir = folder(t);
   mkdirSync(dir);
