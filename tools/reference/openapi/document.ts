@@ -29,7 +29,8 @@ export function openApiDocument(): string {
       // Releases only add to the API, so this version does not follow the package's.
       version: '1',
       description:
-        'The HTTP API of a member. Below /v3/, bytes are base64, 64-bit integers are strings, ' +
+        'The HTTP API of a member. Each GET route also takes HEAD. ' +
+        'Below /v3/, bytes are base64, 64-bit integers are strings, ' +
         'and a response omits fields that are zero, false or empty.',
       license: { name: 'Apache-2.0' },
     },

@@ -25,7 +25,12 @@ export const CONSISTENCY: Part = parameter(
 
 const PARAMETERS = [
   parameter('path', 'key', STRING, 'The key, in which a slash is written as %2F.'),
-  parameter('header', 'If-Match', STRING, 'The ETags of which the key must have one, or * for any.'),
+  parameter(
+    'header',
+    'If-Match',
+    STRING,
+    'The ETags of which the key must have one, or * for any. A weak ETag matches too.',
+  ),
   parameter('header', 'If-None-Match', STRING, 'The ETags that the key must not have, or * for any.'),
 ];
 const CREATED = text('The key was created.');

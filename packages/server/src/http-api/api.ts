@@ -218,8 +218,8 @@ export class HttpApi implements RequestHandler {
     const found = findPath(path);
     if (found === undefined) return unknownPath(path);
     const { pattern, methods, segment } = found;
-    // /metrics accepts any method, as etcd's does.
-    const method = pattern === '/metrics' ? 'GET' : request.method;
+    // /metrics accepts any method, as etcd's does. node:http omits the body of a response to HEAD.
+    const method = pattern === '/metrics' || request.method === 'HEAD' ? 'GET' : request.method;
     if (!methods.includes(method)) return wrongMethod(pattern, methods.join(', '));
 
     return this.#dispatch(`${method} ${pattern}` as HttpRoute, request, segment, query, handlers);
@@ -333,21 +333,23 @@ function routeSingleKey(
   const conditions = Preconditions.of(request.headers);
   switch (request.method) {
     case 'GET':
+    case 'HEAD':
       return keys === undefined ? responses.STARTING : keys.get(segment, query, conditions);
     case 'PUT':
       return keys === undefined ? responses.STARTING : keys.put(segment, request.body, conditions);
     case 'DELETE':
       return keys === undefined ? responses.STARTING : keys.delete(segment, conditions);
     default:
-      return responses.methodNotAllowed('GET, PUT, DELETE');
+      return responses.methodNotAllowed('GET, HEAD, PUT, DELETE');
   }
 }
 
 /** Each group of routes has its own format for errors. The probes and /version use etcd's. */
-function wrongMethod(path: string, allow: string): HttpResponse {
+function wrongMethod(path: string, methods: string): HttpResponse {
+  const allow = methods.replace('GET', 'GET, HEAD');
   if (path.startsWith('/cluster/')) {
     return {
-      ...responses.jsonError(405, 'method-not-allowed', `method not allowed: use ${allow}`),
+      ...responses.jsonError(405, 'method-not-allowed', `method not allowed: use ${methods}`),
       headers: { allow },
     };
   }

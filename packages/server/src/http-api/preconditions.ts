@@ -44,14 +44,18 @@ export class Preconditions {
     return this.#ifMatch !== undefined && !matches(this.#ifMatch, modRevision);
   }
 
-  /** This comparison is the weak one, so that a tag still matches after a proxy has compressed the response. */
   #failsNoneMatch(modRevision: number): boolean {
-    return this.#ifNoneMatch !== undefined && matches(this.#ifNoneMatch.replaceAll('W/"', '"'), modRevision);
+    return this.#ifNoneMatch !== undefined && matches(this.#ifNoneMatch, modRevision);
   }
 }
 
+/**
+ * A proxy that compresses a response marks its tag as weak. RFC 9110 lets no weak tag pass If-Match, but this one still
+ * names exactly one revision.
+ */
 function matches(header: string, modRevision: number): boolean {
-  return modRevision > 0 && (header === '*' || header.match(TAG)?.includes(entityTagOf(modRevision)) === true);
+  const isCurrent = (tag: string): boolean => tag.replace(/^W\//, '') === entityTagOf(modRevision);
+  return modRevision > 0 && (header === '*' || header.match(TAG)?.some(isCurrent) === true);
 }
 
 function isMalformed(header: string | undefined): boolean {

@@ -22,7 +22,7 @@ export class PageRoute {
   take(incoming: IncomingMessage, outgoing: ServerResponse): boolean {
     const { url = '', method, headers } = incoming;
     if (this.#parts.config.ui === 'off') return false;
-    if (method === 'GET' && ROOT.test(url) && headers.accept?.includes('text/html') === true) {
+    if ((method === 'GET' || method === 'HEAD') && ROOT.test(url) && headers.accept?.includes('text/html') === true) {
       outgoing.writeHead(302, { location: `${BASE}/`, vary: 'accept', connection: 'close' }).end();
       return true;
     }

@@ -223,13 +223,13 @@ test('an unsupported HTTP method returns 405 with the allowed methods', async ()
   const { api } = setUp();
   const rows = [
     ['GET', '/key', 'POST'],
-    ['POST', '/key/a', 'GET, PUT, DELETE'],
-    ['PATCH', '/key/a', 'GET, PUT, DELETE'],
-    ['HEAD', '/key/a', 'GET, PUT, DELETE'],
-    ['POST', '/hello', 'GET'],
+    ['POST', '/key/a', 'GET, HEAD, PUT, DELETE'],
+    ['PATCH', '/key/a', 'GET, HEAD, PUT, DELETE'],
+    ['HEAD', '/cluster/check', 'POST'],
+    ['POST', '/hello', 'GET, HEAD'],
     ['GET', '/register-follower', 'POST'],
-    ['POST', '/health', 'GET'],
-    ['DELETE', '/cluster/members', 'GET, POST'],
+    ['POST', '/health', 'GET, HEAD'],
+    ['DELETE', '/cluster/members', 'GET, HEAD, POST'],
     ['GET', '/cluster/members/1', 'DELETE'],
     ['GET', '/cluster/transfer-leadership', 'POST'],
   ] as const;
@@ -244,7 +244,9 @@ test('an unsupported HTTP method returns 405 with the allowed methods', async ()
 test('each path allows only the methods listed in the route table, even on the fast path', async () => {
   const { api } = setUp();
   for (const [, pattern] of ROUTES.filter(([, path]) => path !== '/metrics')) {
-    const listed = ROUTES.filter(([, path]) => path === pattern).map(([method]) => method);
+    const listed = ROUTES.filter(([, path]) => path === pattern).flatMap(([method]) =>
+      method === 'GET' ? [method, 'HEAD'] : [method],
+    );
     for (const method of ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE']) {
       if (listed.some((one) => one === method)) continue;
       const { status, headers } = await call(api, method, pattern.replace(/\{\w+\}/, 'a'));

@@ -66,6 +66,13 @@ function watch(session: ClientHttp2Session): ClientHttp2Stream {
   return stream;
 }
 
+test('HEAD over HTTP/2 gets the status of GET, without a body', async (t) => {
+  const { session } = await scene(t);
+  const head = (path: string): Promise<unknown> => responseOf(session.request({ ':method': 'HEAD', ':path': path }));
+  assert.deepEqual(await head('/livez'), [200, '']);
+  assert.deepEqual(await head('/key/missing'), [404, '']);
+});
+
 test('a single HTTP/2 connection serves gRPC, the key API and the JSON gateway', async (t) => {
   const { session } = await scene(t);
   const value = base64('v'.repeat(1_000_000));

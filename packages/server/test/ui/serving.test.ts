@@ -21,8 +21,10 @@ function configOf(env: Record<string, string>): ReturnType<typeof parseConfig> {
 
 test('a request for / redirects browsers to the web UI and returns 404 to other clients', async (t) => {
   const { page } = await runPage(t);
-  const browser = await page.with(HTML).fetch('GET', '/');
-  assert.deepEqual([browser.status, browser.headers.location], [302, '/ui/']);
+  for (const method of ['GET', 'HEAD']) {
+    const browser = await page.with(HTML).fetch(method, '/');
+    assert.deepEqual([browser.status, browser.headers.location], [302, '/ui/']);
+  }
   assert.equal((await page.fetch('GET', '/ui')).headers.location, './ui/');
   for (const path of ['/', '/uix']) assert.equal((await page.with({ accept: '*/*' }).fetch('GET', path)).status, 404);
 });
