@@ -9,6 +9,8 @@ import { OpenRequests } from './requests.js';
 
 /** Milliseconds between heartbeats while a peer is silent. */
 const PROBE_MS = 1_000;
+/** Duration of a heartbeat, in milliseconds, above which it has met an outage rather than a slow store. */
+const OUTAGE_MS = 2 * PROBE_MS;
 /** Milliseconds for which a new server waits for the others to respond to its first heartbeat. */
 const GREETING_MS = 500;
 /** Round trips that replace GREETING_MS at a test store, where a test may have faked the timers. */
@@ -117,8 +119,14 @@ export class LocalServer {
 
   /** Sends one heartbeat at a time. Those of an outage would otherwise return at once, and drop healthy peers. */
   async #beat(): Promise<void> {
+    let startMs = performance.now();
     for (let elapsedMs = PROBE_MS; !this.#life.signal.aborted; elapsedMs += PROBE_MS) {
-      await sleep(PROBE_MS, undefined, { ref: false });
+      // A write's time counts towards the pause, or a request would time out before a crashed peer is dropped. After an
+      // outage the pause is whole, because the peers need time to reconnect.
+      const tookMs = performance.now() - startMs;
+      await sleep(tookMs > OUTAGE_MS ? PROBE_MS : Math.max(0, PROBE_MS - tookMs), undefined, { ref: false });
+      startMs = performance.now();
+
       const isDue = elapsedMs % HEARTBEAT_MS === 0;
       if (!isDue && !this.peers.hasSilent) continue;
       await this.#announce(MessageType.HEARTBEAT, isDue && this.peers.hasOlder ? [...this.#namespaces.keys()] : [MAIN]);

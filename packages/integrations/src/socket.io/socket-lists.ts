@@ -6,6 +6,8 @@ import { decode, encode, type MessageData } from './messages.js';
 const LIST_MIB_MAX = 32;
 const LIST_BYTES_MAX = LIST_MIB_MAX * 2 ** 20;
 const PART_BYTES_MAX = 256 * 1024;
+/** Size as JSON above which a list is compressed. Handshakes repeat each other, and each list takes room in the history. */
+const PLAIN_BYTES_MAX = 4 * 1024;
 
 export interface LocalSocket {
   readonly id: string;
@@ -28,7 +30,7 @@ export function responsesOf(sockets: unknown[]): readonly MessageData[] {
     return [{ error: `cannot encode its sockets: ${String(error)}` }];
   }
 
-  if (json.length <= PART_BYTES_MAX) return [{ sockets }];
+  if (json.length <= PLAIN_BYTES_MAX) return [{ sockets }];
   if (json.length > LIST_BYTES_MAX) {
     const size = `${sockets.length} matching sockets of ${Math.ceil(json.length / 2 ** 20)} MiB`;
     return [

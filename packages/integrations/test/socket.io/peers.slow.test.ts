@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { createServer } from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
 import { describe, type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Client, ClientStore } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { Server } from 'socket.io';
@@ -151,6 +152,23 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
     await assert.rejects(b.io.fetchSockets(), /this server is closed/);
     assert.deepEqual(idsOf((await asked).slice(1)), [a.socket.id]);
     await met(a);
+  });
+
+  test('fetchSockets() outlasts a crashed peer while each heartbeat takes 0.7 s', async (t) => {
+    const store = storeForUser(t, 'socket.io/');
+    const [slow, doomed] = [store.another(), store.another()];
+    const [a, b] = [await site(t, slow), await site(t, doomed)];
+    await met(a, b);
+    await a.io.fetchSockets();
+
+    const channel = slow.channel('socket.io/events');
+    const publish = channel.publish.bind(channel);
+    t.mock.method(channel, 'publish', (text: string) => sleep(700).then(() => publish(text)));
+    t.mock.method(slow, 'channel', () => channel);
+    b.io.emit('said', 'last');
+    await hears(a, ['last']);
+    await doomed.close();
+    assert.deepEqual(idsOf(await a.io.fetchSockets()), [a.socket.id]);
   });
 
   test('a lone server still lists its sockets while and after its store closes', async (t) => {
@@ -314,6 +332,17 @@ test('a server lets its event loop run between long lists, so that a burst of re
   const lists = await Promise.all(Array.from({ length: 8 }, () => a.io.of('/many').fetchSockets()));
   assert.deepEqual(new Set(lists.map(({ length }) => length)), new Set([101]));
   assert.equal(hasBlocked, false);
+});
+
+test("a list of 150 browsers takes a fraction of its size in the store's history", async (t) => {
+  const { store, a, b } = await twoSites(t);
+  populate(b, '/many', 150, 30);
+  const messages = await writtenTo(store);
+
+  const found = await a.io.of('/many').fetchSockets();
+  assert.deepEqual(idsOf(found), idsOf([...b.io.of('/many').sockets.values()]));
+  await waitUntil(() => messages.filter(({ nsp }) => nsp === '/many').length === 2);
+  assert.ok(JSON.stringify(messages).length < JSON.stringify(found.map(({ handshake }) => handshake)).length / 3);
 });
 
 test('a callback of serverSideEmit() that throws causes a warning', async (t) => {
