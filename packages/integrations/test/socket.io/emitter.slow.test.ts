@@ -1,9 +1,10 @@
 /** Tests createEmitter() of `quorate/socket.io`. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { type ClientStore, connect, op, when } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
-import { createEmitter } from '../../src/socket.io.js';
+import type { Namespace } from 'socket.io';
+import { createAdapter, createEmitter } from '../../src/socket.io.js';
 import { storeForUser } from '../stores.js';
 import { createAdapter as createOlderAdapter } from './0.12.0/adapter.js';
 import { hears, leads, met, site, siteWith, twoSites } from './sites.js';
@@ -23,7 +24,7 @@ test('an emitter selects namespaces and rooms at servers of this release and of 
   await emitter.in('both').except('left').emit('said', 'right');
   await emitter.to('left').to(['right', 'both']).emit('said', 'once');
   await emitter.to([]).emit('said', 'nobody');
-  await emitter.to('left').of('team-1').emit('said', 'team');
+  await emitter.of('team-1').emit('said', 'team');
   await createEmitter(store, { prefix: 'socket.io/other/' }).emit('said', 'other');
   await emitter.emit('said', 'last');
 
@@ -31,6 +32,140 @@ test('an emitter selects namespaces and rooms at servers of this release and of 
   await hears(b, [Buffer.from('all'), 'right', 'once', 'last']);
   await hears(visitor, ['team']);
   await met(a, b);
+});
+
+test('of() keeps the rooms and exclusions of earlier calls, also for prepare()', async (t) => {
+  const { store, a, b } = await twoSites(t);
+  const [owner, other] = [await a.visit('/team-1'), await b.visit('/team-1')];
+  a.io.of('/team-1').local.socketsJoin('user:7');
+
+  const emitter = createEmitter(store);
+  await emitter.to('user:7').of('/team-1').emit('said', 'invoice');
+  await emitter.except('user:7').of('/team-1').emit('said', 'surprise');
+  await emitter.to([]).of('/team-1').emit('said', 'nobody');
+  await store
+    .txn()
+    .do(await emitter.to('user:7').of('/team-1').prepare('said', 'receipt'))
+    .commit();
+  await emitter.of('/team-1').emit('said', 'last');
+
+  await hears(owner, ['invoice', 'receipt', 'last']);
+  await hears(other, ['surprise', 'last']);
+});
+
+for (const [release, adapterOf] of [
+  ['this release', createAdapter],
+  ['0.12.0', createOlderAdapter],
+] as const) {
+  async function setUp(t: TestContext) {
+    const store = storeForUser(t, 'socket.io/');
+    const [a, b] = [await site(t, store.another()), await siteWith(t, { adapter: adapterOf(store.another()) })];
+    await met(a, b);
+    return { store, a, b, emitter: createEmitter(store.another()) };
+  }
+
+  test(`an emitter makes the selected clients join and leave rooms, at a server of ${release}`, async (t) => {
+    const { a, b, emitter } = await setUp(t);
+    const visitor = await b.visit('/team-1');
+    await emitter.socketsJoin(['all', 'most']);
+    await emitter.in(String(b.socket.id)).socketsJoin('one');
+    await emitter.except('one').socketsLeave('most');
+    await emitter.to([]).socketsLeave('all');
+    for (const room of ['one', 'most', 'all']) await emitter.to(room).emit('said', room);
+    await emitter.of('/team-1').to('all').emit('said', 'other namespace');
+    await emitter.socketsLeave(['all', 'one']);
+    await emitter.to(['all', 'one']).emit('said', 'nobody');
+    for (const name of ['/', '/team-1']) await emitter.of(name).emit('said', 'last');
+
+    await hears(a, ['all', 'last']);
+    await hears(b, ['one', 'most', 'all', 'last']);
+    await hears(visitor, ['last']);
+  });
+
+  test(`an emitter disconnects the selected clients, at a server of ${release}`, async (t) => {
+    const { a, b, emitter } = await setUp(t);
+    const [first, second] = [await b.visit(), await b.visit()];
+    // A client's second namespace shares its connection, and so shows whether that has ended.
+    const teamOf = ({ socket }: typeof first) => socket.io.socket('/team-1').connect();
+    const [kept, ended] = [teamOf(first), teamOf(second)];
+    t.after(() => kept.close());
+    await waitUntil(() => kept.connected && ended.connected);
+
+    await emitter.to([]).disconnectSockets(true);
+    await emitter.in(String(first.socket.id)).disconnectSockets();
+    await emitter.in(String(second.socket.id)).disconnectSockets(true);
+    await waitUntil(() => !first.socket.connected && !second.socket.connected && !ended.connected);
+    assert.deepEqual([kept.connected, a.socket.connected, b.socket.connected], [true, true, true]);
+
+    await emitter.disconnectSockets();
+    await waitUntil(() => !a.socket.connected && !b.socket.connected);
+  });
+
+  test(`serverSideEmit() of an emitter reaches the namespace's listeners, at a server of ${release}`, async (t) => {
+    const { a, b, emitter } = await setUp(t);
+    const visitor = await b.visit('/team-1');
+    await emitter.of('/team-1').emit('said', 'first');
+    await hears(visitor, ['first']);
+    const listen = (namespace: Namespace) => {
+      const heard: unknown[] = [];
+      namespace.on('said', (...values) => heard.push(values));
+      return { heard };
+    };
+    const [atA, atB, atTeam] = [listen(a.io.of('/')), listen(b.io.of('/')), listen(b.io.of('/team-1'))];
+
+    await emitter.of('/team-1').serverSideEmit('said', 'team');
+    await emitter.serverSideEmit('said', 1, Buffer.from('2'));
+    await emitter.emit('said', 'last');
+    for (const one of [atA, atB]) await hears(one, [[1, Buffer.from('2')]]);
+    await hears(atTeam, [['team']]);
+    await hears(b, ['last']);
+    await met(a, b);
+  });
+
+  test(`volatile and compress() reach the connections, also with prepare(), at a server of ${release}`, async (t) => {
+    const { store, b, emitter } = await setUp(t);
+    const { conn } = b.io.sockets.sockets.get(String(b.socket.id)) ?? assert.fail();
+    const compressions: unknown[] = [];
+    conn.on('packetCreate', ({ type, options }) => type === 'message' && compressions.push(options.compress));
+    const sendTwice = async (chosen: typeof emitter, text: string): Promise<void> => {
+      await chosen.emit('said', text);
+      await store
+        .txn()
+        .do(await chosen.prepare('said', text))
+        .commit();
+    };
+
+    await sendTwice(emitter.compress(false).of('/'), 'plain');
+    await sendTwice(emitter.compress(false).compress(true), 'packed');
+    await hears(b, ['plain', 'plain', 'packed', 'packed']);
+    assert.deepEqual(compressions, [false, false, true, true]);
+
+    await waitUntil(() => conn.transport.writable);
+    await emitter.volatile.emit('said', 'ready');
+    await hears(b, ['ready']);
+
+    await waitUntil(() => conn.transport.writable);
+    conn.transport.writable = false;
+    await sendTwice(emitter.volatile.compress(true).to(String(b.socket.id)), 'dropped');
+    await emitter.emit('said', 'kept');
+    await waitUntil(() => compressions.length > 5);
+    conn.transport.writable = true;
+    await emitter.emit('said', 'last');
+    await hears(b, ['kept', 'last']);
+  });
+}
+
+test("close() waits for an emitter's unawaited calls, even if a function returns the store", async (t) => {
+  const store = storeForUser(t, 'socket.io/');
+  const a = await site(t, store.another());
+  await a.io.fetchSockets();
+
+  const own = store.another();
+  const emitter = createEmitter(async () => own);
+  const sent = Promise.all([emitter.socketsJoin('room'), emitter.to('room').emit('said', 'imported')]);
+  await own.close();
+  await sent;
+  await hears(a, ['imported']);
 });
 
 test('an emitter does not even open its store until it is used', async (t) => {
@@ -57,6 +192,16 @@ test('an emitter refuses reserved names, callbacks and what is no room, also in 
     );
   }
   assert.throws(() => emitter.to(undefined as never), /room is missing; expected a string/);
+  assert.throws(() => emitter.compress('no' as never), /compress.*true or false/);
+  await assert.rejects(emitter.socketsJoin(undefined as never), /room is missing/);
+  await assert.rejects(emitter.disconnectSockets('user:7' as never), /close.*true or false/);
+  await assert.rejects(emitter.serverSideEmit('connection'), /reserved names connect, connection/);
+  await assert.rejects(
+    emitter.serverSideEmit('ask', () => {}),
+    /no acknowledgements/,
+  );
+  await assert.rejects(emitter.to('room').serverSideEmit('said'), /cannot follow to/);
+  assert.equal(JSON.stringify(emitter), '{}');
 
   interface Events {
     order(id: number, note?: string): void;
