@@ -3,12 +3,13 @@ import { open, restore } from 'quorate';
 
 const original = await open({ dir: './data' });
 await original.kv.put('greeting', 'hello');
-const saved = await original.saveSnapshot('./data.backup');
+const file = `./data-${new Date().toISOString().replaceAll(':', '')}.backup`;
+const saved = await original.saveSnapshot(file);
 console.log(saved.keys); // => 1
 await original.close();
 
 await restore({
-  source: createReadStream('./data.backup'),
+  source: createReadStream(file),
   dir: './data-new',
   name: 'a',
   bumpRevision: 1_000_000,

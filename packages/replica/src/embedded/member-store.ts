@@ -1,6 +1,5 @@
 /** Exposes an in-process member through the generic Store interface. */
 
-import { resolve } from 'node:path';
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
 import { addCallerStacks } from '@quorate/api/common';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
@@ -14,6 +13,7 @@ import { openError } from '../member/interface/member-errors.js';
 import { privilegedDoor, servedDoor } from '../member/privileged-door.js';
 import { openReopeningMember } from '../member/reopening/reopening-member.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
+import { absolutePath } from '../member/start/open-directory.js';
 import type { SnapshotSummary } from '../member/start/restore.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
@@ -78,12 +78,12 @@ export class MemberStore extends Store implements Member {
 
   /**
    * Saves a backup with every write acknowledged so far, as `quorate snapshot save` does. The file is verified, synced
-   * and readable only by its owner, and replaces an earlier file only when it is complete. A backup of another cluster
-   * is renamed instead. Rejects with `disk` if the file cannot be written, and as a read does if the cluster has no
-   * quorum.
+   * and readable only by its owner, and replaces an earlier file only when it is complete. A backup of another cluster,
+   * or one that is ahead of this store, is renamed instead. Rejects with `disk` if the file cannot be written, and as a
+   * read does if the cluster has no quorum.
    */
   async saveSnapshot(file: string): Promise<SnapshotSummary> {
-    const path = resolve(filePath('file', file));
+    const path = absolutePath(filePath('file', file));
     if (arguments[1] !== undefined) {
       throw invalidArgument('saveSnapshot() takes no options, and replaces an existing file');
     }

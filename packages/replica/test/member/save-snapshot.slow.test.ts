@@ -90,6 +90,45 @@ test('a restored store keeps the backup that it came from, and replaces only its
   assert.equal((await inspectSnapshot(readFileSync(file))).keys, 0);
 });
 
+test('a store that starts empty under its old cluster id keeps the backup that is ahead of it', async (t) => {
+  const { folder, file, start } = setUp(t);
+  const cluster = (await freePorts(1)).map((port) => `127.0.0.1:${port}`);
+  const listed = (name: string): Promise<MemberStore> => start(name, { cluster, peer: { listen: cluster[0] ?? '' } });
+
+  for (const startEmpty of [listed, async () => openStandalone()]) {
+    for (const name of readdirSync(folder)) rmSync(path.join(folder, name));
+    const original = await startEmpty('a');
+    for (let key = 0; key < 10; key += 1) await original.kv.put(String(key), 'paid');
+    const { clusterId } = await original.saveSnapshot(file);
+    await original.close();
+
+    const empty = await startEmpty('b');
+    assert.equal((await empty.saveSnapshot(file)).clusterId, clusterId);
+    await empty.close();
+
+    const files = readdirSync(folder).toSorted();
+    const keysOf = async (name: string) => (await inspectSnapshot(readFileSync(path.join(folder, name)))).keys;
+    assert.deepEqual(await Promise.all(files.map(keysOf)), [0, 10]);
+  }
+});
+
+test('a path with .. after a symbolic link harms no other file', { skip: process.platform === 'win32' }, async (t) => {
+  const { folder, file, start } = setUp(t);
+  mkdirSync(path.join(folder, 'releases', '7'), { recursive: true });
+  symlinkSync(path.join('releases', '7'), path.join(folder, 'current'));
+  writeFileSync(file, 'another backup');
+
+  await (await start('a')).saveSnapshot(`${folder}/current/../saved.db`);
+  const source = readFileSync(path.join(folder, 'releases', 'saved.db'));
+  assert.equal(readFileSync(file, 'utf8'), 'another backup');
+
+  await (await start('backups/data')).close();
+  const identity = (): string => readFileSync(path.join(folder, 'data', 'identity.json'), 'utf8');
+  const before = identity();
+  await assert.rejects(restore({ source, dir: `${folder}/current/../data`, name: 'a' }), /not empty/);
+  assert.equal(identity(), before);
+});
+
 test("two stores that save to one file at once keep another cluster's backup", async (t) => {
   const { folder, file, start } = setUp(t);
   await (await start('a')).saveSnapshot(file);

@@ -22,7 +22,7 @@ export async function saveSnapshot(door: MemberDoor, file: string): Promise<Snap
   const snapshot = door.snapshot();
   try {
     const pieces = withDigestTrailer(piecesOf(snapshot));
-    return await writeSnapshotFile(pieces, file, ({ clusterId }) => keepForeignBackup(file, clusterId));
+    return await writeSnapshotFile(pieces, file, (summary) => keepIrreplaceable(file, summary));
   } catch (error) {
     if (error instanceof QuorateError) throw error;
     const message = `cannot save the snapshot as ${file}: ${messageOf(error)}`;
@@ -32,10 +32,13 @@ export async function saveSnapshot(door: MemberDoor, file: string): Promise<Snap
   }
 }
 
-/** A restored store repeats the scheduled run that saved its backup, and would replace the file that it came from. */
-async function keepForeignBackup(file: string, clusterId: SnapshotSummary['clusterId']): Promise<void> {
+/**
+ * Keeps a backup that the new one does not continue. A restored store has another cluster id, and repeats the scheduled
+ * run that saved its backup. A store that has lost its disk, or was rolled back, may have the same id and a lower index.
+ */
+async function keepIrreplaceable(file: string, { clusterId, index }: SnapshotSummary): Promise<void> {
   const earlier = await headerOf(file);
-  if (earlier === undefined || earlier.ids.clusterId === clusterId) return;
+  if (earlier === undefined || (earlier.ids.clusterId === clusterId && earlier.metadata.index <= index)) return;
 
   // A link replaces nothing, even if another member has just saved to this file. Some file systems have no links.
   const real = await realpath(file);

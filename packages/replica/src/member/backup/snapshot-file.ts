@@ -16,8 +16,11 @@ export async function writeSnapshotFile(
   given: string,
   check?: (summary: SnapshotSummary) => void | Promise<void>,
 ): Promise<SnapshotSummary> {
-  // Resolve symlinks, so that the backup replaces the linked file and not the link itself.
-  const file = await realpath(given).catch(() => path.resolve(given));
+  // Resolve symlinks, so that the backup replaces the linked file and not the link itself. A new file needs the real
+  // path of its directory, because path.join() would take `link/..` for the directory that contains the link.
+  const file = await realpath(given).catch(async () =>
+    path.join(await realpath(path.dirname(given)), path.basename(given)),
+  );
   const folder = path.dirname(file);
   // The number is random, because one process may save to the same file twice at once.
   const temporary = path.join(folder, `.${path.basename(file)}.${randomInt(2 ** 32)}.part`);

@@ -330,7 +330,8 @@ class RestoreTarget {
 
     try {
       // Check again, because another process may have written files just before this process locked the directory.
-      requireEmpty(dir);
+      // Check the disk's own root, which differs from `dir` if that path has `..` after a symbolic link.
+      requireEmpty(disk.root);
     } catch (error) {
       disk.close(() => lock.release());
       throw error;
