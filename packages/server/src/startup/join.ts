@@ -89,9 +89,10 @@ const RESTORE_NEEDS_ALL =
   'If they are gone for good, start this member with --bootstrap-expect 1 instead of --bootstrap';
 
 const LOST_RESTORE_ADVICE =
-  'other members belong to a cluster, but have not accepted this member. If this member restored the backup and lost its disk before ' +
-  'they were ever ready, they have no data and wait for ever: stop all members, move their data directories aside, and start again. ' +
-  'If they have been ready and stay without a leader, see docs/operating/emergencies/lost-majority.md';
+  'other members belong to a cluster, but have not accepted this member. If they have been ready and stay without a leader, ' +
+  'keep their data directories, and see docs/operating/emergencies/lost-majority.md. ' +
+  'Only if this member restored the backup and lost its disk before they were ever ready, ' +
+  'they have no data and wait for ever: stop all members, move their data directories aside, and start again';
 
 export class JoinError extends Error {
   override readonly name = 'JoinError';
@@ -233,7 +234,10 @@ class RestoreGuard {
   warnIfStuck(responses: readonly ProbeResultWithReason[], waitedMs: number): void {
     const { readBackup, advice, log, waitForOthersMs = WAIT_FOR_OTHERS_MS } = this.#options;
     if (readBackup === undefined || advice !== undefined || bootstrapSizeOf(this.#options) === undefined) return;
-    const members = responses.filter(({ kind, isStarting }) => kind === 'member' && isStarting !== true);
+    const members = responses.filter(
+      // A failed TLS handshake blocks the bootstrap like a member does, but proves no cluster.
+      ({ kind, isStarting, isTlsMismatch }) => kind === 'member' && isStarting !== true && isTlsMismatch !== true,
+    );
     if (this.#hasExplained || members.length === 0 || waitedMs < waitForOthersMs) return;
     this.#hasExplained = true;
     log.warn({ reasons: members.map(({ reason }) => reason) }, LOST_RESTORE_ADVICE);

@@ -147,7 +147,22 @@ test('recovery advice is logged when a backup is available but the existing clus
   const options = { expect: 3, readBackup: findsBackup, waitForOthersMs: 0, log: keeping(warnings) };
   assert.equal(await outcome(t, createServer(responding(503, NO_LEADER)), options), 'waits');
   assert.equal(warnings.length, 1);
-  assert.match(warnings.join(), /move their data directories aside/);
+  assert.match(warnings.join(), /lost-majority\.md\. Only if .* move their data directories aside/);
+
+  // An operator who looks up this warning must meet the survivor's recovery before any restore.
+  const page = readFileSync(new URL('../../../../../docs/operating/restoring.md', import.meta.url), 'utf8');
+  assert.match(warnings.join(), /have not accepted this member/);
+  assert.match(page, /^\| `have not accepted this member`.*lost-majority\.md.* Only if .*#before-any-restore/m);
+});
+
+test('a wrong certificate brings no advice to move the data directories aside', async (t) => {
+  const ca = new TestCa(t);
+  const security = secureCalls(() => ({ ca: ca.pair.cert, checkServerIdentity: () => undefined }));
+  const warnings: string[] = [];
+  const options = { expect: 3, security, readBackup: findsBackup, waitForOthersMs: 0, log: keeping(warnings) };
+  const stranger = serverOf(new TestCa(t, 'another CA'))(responding(503, NO_LEADER));
+  assert.equal(await outcome(t, stranger, options, serverOf(ca)), 'waits');
+  assert.deepEqual(warnings, []);
 });
 
 test('a member can bootstrap when a join address is a load balancer without backends', async (t) => {

@@ -215,9 +215,10 @@ async function forcedMember(cluster: ExampleCluster, page: Page): Promise<void> 
   await cluster.run(page.commands('Choose the member', 3));
   const compared = await cluster.run(page.commands('Choose the method'));
   assert.match(compared, new RegExp(`latest .*\\b${revision}\\b[^]*^"revision":${revision}$`, 'm'));
+  assert.deepEqual(compared.match(/^"\w+"/gm), ['"lastIndex"', '"revision"']);
   await cluster.run(page.commands('Force one member', 2));
-  await put(cluster, 'alone', 'yes');
   assert.match(await cluster.run(page.commands('Force one member', 3)), /node3 .* leader /);
+  await put(cluster, 'alone', 'yes');
   await cluster.run(page.commands('Force one member', 4));
   await checkMajority(cluster, page);
 }
