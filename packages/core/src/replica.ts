@@ -59,6 +59,7 @@ import { noWorkListener, WorkMeter } from './state/work-meter.js';
 import { duplicateFailure, isOnlyVoter, isUnknownPeer, removedFailure } from './stop-conditions.js';
 import type { StoreTasks } from './store-tasks.js';
 import { ClusterTime } from './time/cluster-time.js';
+import { CommitStallDetector } from './timing/commit-stall.js';
 import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
 import { handleFailureHint } from './timing/leader-gone.js';
@@ -108,6 +109,7 @@ export class Replica implements NetworkInput {
   /** This member's estimate of cluster time. */
   readonly time: ClusterTime;
   readonly turns: TurnMeter;
+  readonly commitStall: CommitStallDetector;
   readonly checks: MemberChecks;
   readonly quarantine: Quarantine;
   readonly directoryIds: DirectoryIdTracker;
@@ -161,6 +163,7 @@ export class Replica implements NetworkInput {
     this.#peers = new Peers(options.memberId, io, options.initialPeers, options.electionTicks);
     this.#leaderless = new LeaderlessTimer(options);
     this.#idle = new IdleDetector(options);
+    this.commitStall = new CommitStallDetector(this.#raft, options);
     this.#earlyCommands = new EarlyCommands(options.requestTimeoutTicks, {
       awaitsClusterVersion: (data) => this.#storeTasks.awaitsClusterVersion(data),
       knowsAllVersions: () => this.#storeTasks.knowsAllVersions,
@@ -364,6 +367,7 @@ export class Replica implements NetworkInput {
     this.#peers.onDisconnected(peer);
     if (peer === this.#raft.leader) this.#leaderless.unreachableLeader.disconnected(peer);
     this.#raft.reportUnreachable(peer);
+    this.commitStall.connectionFailed(peer);
     // A peer does not respond to a removed member. So if this member has been removed, fail the commands that it
     // forwarded to the peer. Otherwise keep them pending: this member will ask the peer for their status.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
@@ -435,6 +439,7 @@ export class Replica implements NetworkInput {
     this.#peers.tick(this.#nowTick);
     this.#gracefulStop.tick(this.#nowTick);
     this.#raft.tick();
+    this.commitStall.tick();
 
     const isDue = !this.quarantine.isActive && this.#firstElection.isDue(this.#raft, this.#state, this.#nowTick);
     if (isDue && this.#raft.campaign()) this.#firstElection.end();

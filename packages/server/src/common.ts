@@ -12,6 +12,7 @@ export {
   alarmProblems,
   bestSurvivor,
   certificateProblems,
+  commitProblems,
   fileProblems,
   lagOf,
   MEMBER_DIFFERS_PAGE,

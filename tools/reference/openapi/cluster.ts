@@ -73,6 +73,7 @@ export const CLUSTER_SCHEMAS: Parts = {
       backup: { type: 'object', description: 'BackupStatus in the API reference.' },
       fileDamage: { type: 'object', description: 'FileDamage in the API reference.' },
       slowSyncMs: NUMBER,
+      commitStall: { type: 'object', description: 'See MemberStatus in the API reference.' },
       expiringCertificates: arrayOf(object({ file: STRING, expireAt: STRING, isUrgent: BOOLEAN })),
       connectedTo: arrayOf(INTEGER),
       givesWay: STRING,

@@ -24,6 +24,20 @@ groups:
         annotations:
           summary: The members of {{ $labels.job }} are down, or Prometheus cannot reach them
           description: No member reports a leader. Start the members again with their volumes. See docs/operating/alerts.md#members-are-down.
+      # This rule uses only the indexes, so it also covers a leader whose release does not report the stall itself.
+      # It needs two scrapes within two minutes, because a single sample of a busy leader looks like a stall.
+      - alert: QuorateNoWriteCommits
+        expr: |-
+          quorate_raft_last_index{job="quorate"} > quorate_raft_commit_index{job="quorate"}
+          and changes(quorate_raft_commit_index{job="quorate"}[2m]) == 0
+          and count_over_time(quorate_raft_commit_index{job="quorate"}[2m]) > 1
+          and etcd_server_is_leader{job="quorate"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} leads, but cannot commit any write"
+          description: The leader's log and `quorate status` name the members that lack the next entry. If their disks work, check the MTU between the members. If the leader's link is at fault, stopping the leader lets a majority of others go on. See docs/operating/alerts.md#no-write-commits.
       # The next three alerts overlap. None suppresses another, because a receiver may get only one of them by its name.
       - alert: QuorateTwoClusters
         expr: count by (namespace, job) (count by (namespace, job, cluster_id) (quorate_cluster_info{job="quorate"})) > 1

@@ -8,6 +8,7 @@ import {
   bestSurvivor,
   certificateProblems,
   checkProblems,
+  commitProblems,
   fileProblems,
   isFirstStart,
   lagOf,
@@ -187,6 +188,7 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   const views = statusesOf(rows);
   const nameOf = (id: number): string => rows.find((one) => one.id === id)?.name ?? memberIdText(id);
   const remarks = [
+    ...commitProblems(views),
     ...alarmProblems(views, nameOf),
     ...fileProblems(views),
     ...certificateProblems(views, true),

@@ -181,7 +181,7 @@ testModes('commands try the next endpoint when a member has no leader', async (t
   assert.equal(alone.code, 4);
   assert.equal((await quorate(['put', 'a', 'b', '--timeout', '1000h', '-e', address, '-e', healthy])).code, 0);
   assert.ok(alone.err.startsWith(`quorate: ${address}: no leader: less than a majority`), alone.err);
-  assert.match(alone.err, /save a snapshot .* restore it, or let that member continue alone/);
+  assert.match(alone.err, /keep the remaining data directories, .* --force-new-cluster/);
 });
 
 /**

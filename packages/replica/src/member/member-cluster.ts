@@ -67,6 +67,7 @@ export class MemberCluster implements Cluster {
     const { forces } = state.directory;
     const fileDamage = this.#sources.files?.damage;
     const slowSyncMs = this.#sources.times?.slowSyncMs;
+    const commitStall = this.#replica.commitStall.stall((one) => state.directory.get(one)?.name || one.toString(16));
     const expiringCertificates = (this.#sources.certificates?.() ?? [])
       .flatMap((validity) => (validity && nearExpiryOf(validity)) ?? [])
       .filter(({ file }, at, all) => file !== all[at - 1]?.file)
@@ -101,6 +102,7 @@ export class MemberCluster implements Cluster {
       snapshotIndex: snapshots.index,
       ...(fileDamage !== undefined && { fileDamage }),
       ...(slowSyncMs !== undefined && { slowSyncMs }),
+      ...(commitStall && { commitStall }),
       ...(expiringCertificates.length > 0 && { expiringCertificates }),
       members: this.#members(state.directory.list()),
       clusterVersion: state.store.clusterVersion,

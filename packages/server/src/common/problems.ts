@@ -9,7 +9,7 @@ export interface Problem {
 }
 
 export const LOST_MAJORITY_REMEDY =
-  'If the others are lost for good, save a snapshot from a remaining member with --stale and restore it, or let that member continue alone (docs/operating/emergencies/lost-majority.md)';
+  'If the others are lost for good, keep the remaining data directories, and let one member continue alone with --force-new-cluster, unless a continuous backup is newer (docs/operating/emergencies/lost-majority.md)';
 
 export const NO_LEADER: Problem = {
   title: 'no leader',
@@ -139,4 +139,20 @@ export function slowDiskProblems(views: readonly MemberStatus[]): readonly Probl
       title: `the disk of ${name} is slow`,
       remedy: `a sync takes ${slowSyncMs} ms; ${SLOW_DISK_REMEDY}`,
     }));
+}
+
+/** Reports a leader that cannot commit. The advice to stop the leader needs a sign that its link is at fault. */
+export function commitProblems(views: readonly Pick<MemberStatus, 'name' | 'commitStall'>[]): readonly Problem[] {
+  return views.flatMap(({ name, commitStall }) => {
+    if (commitStall === undefined) return [];
+    const { waitedMs, lacking, hasLostConnection } = commitStall;
+    const advice = hasLostConnection
+      ? 'Heartbeats arrive, but connections with entries fail: check the MTU between the members. ' +
+        `If the others form a majority, stopping ${name} lets them go on`
+      : 'Look for a slow disk or a narrow link there. A member that is catching up, as from a snapshot, only needs time';
+    return {
+      title: `the leader ${name} has committed no write for ${Math.round(waitedMs / 1000)} s`,
+      remedy: `the next entry is not stored at ${lacking.join(', ')}. ${advice} (docs/operating/alerts.md#no-write-commits)`,
+    };
+  });
 }

@@ -6,7 +6,7 @@
 
 import type { HistogramSnapshot, Member, MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
-import { FREE_SPACE_REMEDY, SLOW_DISK_REMEDY } from '../common/problems.js';
+import { commitProblems, FREE_SPACE_REMEDY, LOST_MAJORITY_REMEDY, SLOW_DISK_REMEDY } from '../common/problems.js';
 import { fetchMemberStatus, type MemberCredentials } from '../http-api/member-status.js';
 import type { Log } from './log.js';
 
@@ -15,7 +15,7 @@ const CHECK_INTERVAL_MS = 3_000;
 const NO_LEADER_MS = 10_000;
 /** Warn about a follower that is silent for this long, or for two election timeouts if that is longer. */
 const SILENT_MS = 5_000;
-/** Interval between repeated "no leader" warnings. */
+/** Interval between repeated warnings that nothing can be written. */
 const REPEAT_MS = 60_000;
 /** Time limit for another member's response. */
 const STATUS_TIMEOUT_MS = 2_000;
@@ -35,8 +35,7 @@ const HEAP_FULL_QUOTA_FRACTION = 0.8;
 const UNREACHABLE_ADVICE =
   'check that this address is correct, that the other members resolve its name to this machine, ' +
   'and that no firewall blocks connections';
-const LOST_MAJORITY =
-  'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/operating/emergencies/lost-majority.md)';
+const LOST_MAJORITY = `start the others again. ${LOST_MAJORITY_REMEDY}`;
 
 export interface HealthMonitorOptions {
   readonly electionMs: number;
@@ -78,6 +77,8 @@ export class HealthMonitor {
   #isFull = false;
   /** Time at which the disk was last seen to be slow. Undefined once its recovery is logged. */
   #slowAtMs: number | undefined;
+  /** The last warning that no write commits. Undefined once the recovery is logged. */
+  #stall: { readonly atMs: number; readonly advice: string; readonly commitIndex: number } | undefined;
   #leaderlessSince: Sample | undefined;
   #noLeaderWarnedAtMs = -Infinity;
   #addresses: ReadonlyMap<number, string> = new Map();
@@ -108,6 +109,7 @@ export class HealthMonitor {
 
     this.#checkQuota(status);
     this.#checkDisk(status, sample);
+    this.#checkCommits(status, sample);
     this.#checkLeader(status, sample);
     if (status.role === 'leader') this.#checkFollowers(status, sample);
     else this.#followers.clear();
@@ -139,6 +141,19 @@ export class HealthMonitor {
       this.#log.info('the disk is fast again');
       this.#slowAtMs = undefined;
     }
+  }
+
+  #checkCommits(status: MemberStatus, { atMs }: Sample): void {
+    const { commitIndex, commitStall } = status;
+    if (this.#stall !== undefined && commitIndex > this.#stall.commitIndex) {
+      this.#log.info('writes commit again');
+      this.#stall = undefined;
+    }
+
+    const advice = commitProblems([status])[0]?.remedy;
+    if (advice === undefined || (advice === this.#stall?.advice && atMs - this.#stall.atMs < REPEAT_MS)) return;
+    this.#log.warn({ ...commitStall, advice }, 'no write commits, although a majority responds');
+    this.#stall = { atMs, advice, commitIndex };
   }
 
   /** Warns about silent followers. A healthy follower responds several times per election timeout. */

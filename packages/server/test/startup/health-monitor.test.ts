@@ -80,6 +80,24 @@ test('a slow disk is logged once, and its recovery is logged after a minute of f
   assert.deepEqual(scene.said(), ['info: the disk is fast again']);
 });
 
+test('a stalled commit is logged when its cause changes and once a minute, and so is its end', () => {
+  const scene = new Scene();
+  const status = scene.member.cluster.status();
+  const stallFor = (seconds: number, hasLostConnection: boolean): string => {
+    const commitStall = { waitedMs: 9_000, lacking: ['node2', 'node3'], hasLostConnection };
+    scene.member.cluster.status = () => ({ ...status, commitStall });
+    scene.pass(seconds, 2, 3);
+    return String(scene.lines.at(-1)?.['advice']);
+  };
+  assert.doesNotMatch(stallFor(30, false), /MTU|stopping/);
+  assert.match(stallFor(90, true), /not stored at node2, node3\..* MTU .* stopping node1 /);
+  assert.deepEqual(scene.said(), Array(3).fill('warn: no write commits, although a majority responds'));
+
+  scene.member.cluster.status = () => ({ ...status, commitIndex: status.commitIndex + 1 });
+  scene.pass(9, 2, 3);
+  assert.deepEqual(scene.said(), ['info: writes commit again']);
+});
+
 test('one line is logged when the store becomes full and another when it has free space again', () => {
   const scene = new Scene();
   scene.pass(9, 2, 3);
@@ -123,10 +141,7 @@ async function adviceWithout(scene: Scene, ...hears: readonly number[]): Promise
 test('a member without a leader logs the likely cause and a remedy', async () => {
   const lost = new Scene();
   lost.pass(9, 2, 3);
-  assert.match(
-    await adviceWithout(lost),
-    /^no leader: .*save a snapshot .* restore it, or let that member continue alone/,
-  );
+  assert.match(await adviceWithout(lost), /^no leader: .*keep the remaining data directories, .* --force-new-cluster/);
   lost.said();
   lost.member.failureMode = 'none';
   lost.pass(3, 2, 3);

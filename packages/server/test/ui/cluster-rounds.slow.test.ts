@@ -194,5 +194,9 @@ test('a hung member is marked unresponsive after it misses several polls', async
   t.mock.timers.tick(ROUND_MS);
   answer?.(7, again);
   assert.deepEqual([column(latest(), 'contact'), latest().health.state], ['answering answering', 'healthy']);
+  const commitStall = { waitedMs: 9_000, lacking: ['node1'], hasLostConnection: true };
+  t.mock.timers.tick(ROUND_MS);
+  answer?.(7, { ...again, status: { ...again.status, commitStall } });
+  assert.deepEqual([latest().health.state, latest().problems[0]?.level], ['stalled', 'bad']);
   stop();
 });

@@ -55,6 +55,8 @@ export function healthy(member: number, minute: number): Scrape {
     'etcd_network_known_peers{Remote="a"}': 1,
     'etcd_network_known_peers{Remote="b"}': 1,
     etcd_server_quota_backend_bytes: 1_000,
+    quorate_raft_commit_index: 100 * minute,
+    quorate_raft_last_index: 100 * minute + 5,
     quorate_second_cluster: 0,
     quorate_slow_requests_total: minute,
     quorate_disk_hang_seconds: 0,
@@ -201,6 +203,14 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   { name: 'the store grows slowly', change: (_, minute) => ({ [SIZE]: 500 + minute }), minutes: 120 },
   { name: 'the store has no quota', change: () => ({ etcd_server_quota_backend_bytes: 0 }), minutes: 120 },
+
+  {
+    name: "the leader's link drops large packets",
+    change: (member, minute) => ({ quorate_raft_commit_index: 0, quorate_raft_last_index: member === 0 ? minute : 0 }),
+    critical: ['NoWriteCommits'],
+  },
+  { name: 'nobody writes', change: () => ({ quorate_raft_commit_index: 7, quorate_raft_last_index: 7 }) },
+  { name: 'a follower is stuck', change: atOne(() => ({ quorate_raft_commit_index: 0 })) },
 
   { name: 'a disk hangs', change: atOne(() => ({ quorate_disk_hang_seconds: 20 })), critical: ['DiskHangs'] },
   { name: 'a disk is slow', change: atOne((minute) => histogram(SYNCS, 0, minute)), warnings: ['SlowDisk'] },

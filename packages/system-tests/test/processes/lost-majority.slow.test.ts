@@ -71,7 +71,7 @@ describe('recovery after losing two of three members', () => {
     assert.equal(put.code, 4, put.err);
     assert.match(
       put.err,
-      /no leader: .* save a snapshot .* or let that member .*docs\/operating\/emergencies\/lost-majority\.md/,
+      /no leader: .* let one member continue alone .*docs\/operating\/emergencies\/lost-majority\.md/,
     );
     const backup = path.join(cluster.folder, 'backup.db');
     const saved = await quorate(['snapshot', 'save', backup, '--stale', '-e', survivor.address]);

@@ -25,6 +25,8 @@ export class Link {
   bytesBack = 0;
   /** Bytes that a client gets on one connection, which then ends. */
   bytesBackMax: number = Infinity;
+  /** Largest chunk that passes. As with a wrong MTU, nothing after a larger one arrives on that connection. */
+  chunkBytesMax: number = Infinity;
   /** Data recorded in both directions; undefined if recording is off. */
   kept: Buffer[] | undefined;
   readonly #server: Server;
@@ -84,7 +86,11 @@ export class Link {
 
   #carry(from: Socket, to: Socket, bytesMax: number): void {
     const waiting: { readonly chunk: Buffer; readonly dueMs: number }[] = [];
+    let isBlocked = false;
     from.on('data', (chunk) => {
+      isBlocked ||= chunk.length > this.chunkBytesMax;
+      if (isBlocked) return;
+
       this.kept?.push(chunk);
       waiting.push({ chunk, dueMs: performance.now() + this.delayMs });
       // Read one chunk at a time. The rest waits in the kernel's buffers, as on a real slow network.

@@ -43,6 +43,7 @@ export const HEALTH_LABELS: Readonly<Record<Health['state'], string>> = {
   healthy: 'Healthy',
   degraded: 'Needs attention',
   refusing: 'Refusing requests',
+  stalled: 'No write commits',
   electing: 'No leader',
   'no-quorum': 'No quorum',
 };

@@ -101,8 +101,8 @@ export interface Problem {
 
 export interface Health {
   readonly level: 'ok' | 'warn' | 'bad';
-  /** `refusing` means that there is a leader, but an alarm or a split brain blocks requests. */
-  readonly state: 'healthy' | 'degraded' | 'refusing' | 'electing' | 'no-quorum';
+  /** With `refusing`, an alarm or a split brain blocks requests. With `stalled`, the leader cannot commit. */
+  readonly state: 'healthy' | 'degraded' | 'refusing' | 'stalled' | 'electing' | 'no-quorum';
   readonly voters: number;
   readonly quorum: number;
   /** Number of voters that are connected and not silent. */

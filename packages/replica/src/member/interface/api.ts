@@ -279,6 +279,16 @@ export interface MemberStatus {
   /** Milliseconds of the last sync of the log. Absent unless the last three have each taken 250 ms or more. */
   readonly slowSyncMs?: number;
   /**
+   * Absent unless this member leads, and has been unable to commit an entry for ten election timeouts and at least 8 s.
+   * `lacking` names the voters that respond, but have not stored the entry. `hasLostConnection` says that a connection
+   * to one of them has failed meanwhile, as on a link that drops large packets.
+   */
+  readonly commitStall?: {
+    readonly waitedMs: number;
+    readonly lacking: readonly string[];
+    readonly hasLostConnection: boolean;
+  };
+  /**
    * For each port, the certificate or CA that ends first, if it does so within 14 days. `isUrgent` says that under a
    * quarter of its validity is left. Absent if there is none.
    */

@@ -147,6 +147,14 @@ const STATUS_SHAPE: JsonShape<ReportedStatus> = {
   snapshotIndex: isInteger,
   clusterVersion: [isInteger],
   slowSyncMs: [isNumber],
+  commitStall: [
+    (value) =>
+      hasShape<NonNullable<MemberStatus['commitStall']>>(value, {
+        waitedMs: isNumber,
+        lacking: (names) => Array.isArray(names) && names.every(isText),
+        hasLostConnection: isFlag,
+      }),
+  ],
   expiringCertificates: [
     listOf<NonNullable<MemberStatus['expiringCertificates']>[number]>({
       file: isText,

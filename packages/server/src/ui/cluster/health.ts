@@ -5,6 +5,7 @@ import {
   alarmProblems,
   bestSurvivor,
   certificateProblems,
+  commitProblems,
   LOST_MAJORITY_REMEDY,
   NO_LEADER,
   QUOTA_REMEDY,
@@ -63,6 +64,10 @@ export function assessHealth(
     ...certificates(true),
   ];
   const problems = [...refusals, ...warnings, ...certificates(false), ...advisories(round)];
+
+  // A stall proves a leader and a majority, even if the link that causes it also drops the members' reports.
+  const [stall] = commitProblems(views);
+  if (stall !== undefined) return verdict('bad', 'stalled', [{ ...stall, level: 'bad' }, ...problems]);
 
   const leader = members.find(({ role }) => role === 'leader');
   // A leader without a quorum steps down, so another member that reports being the leader reaches voters that this

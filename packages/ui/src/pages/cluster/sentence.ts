@@ -19,6 +19,7 @@ export function healthSentence(overview: Overview): string {
   if (state === 'no-quorum') {
     return `Only ${reachable} of ${formatCount(voters, 'voter')} can be reached from ${nameOf(overview, selfId)}, and a write needs ${quorum}.`;
   }
+  if (state === 'stalled') return 'A majority responds to the leader, but has not stored its next entry.';
   if (leaderId === undefined) {
     return `${reachable} of ${formatCount(voters, 'voter')} are electing a leader. Requests will wait for the result.`;
   }
