@@ -154,7 +154,7 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
     await met(a);
   });
 
-  test('fetchSockets() outlasts a crashed peer while each heartbeat takes 0.7 s', async (t) => {
+  test('fetchSockets() outlasts a crashed peer while each heartbeat takes 0.9 s', async (t) => {
     const store = storeForUser(t, 'socket.io/');
     const [slow, doomed] = [store.another(), store.another()];
     const [a, b] = [await site(t, slow), await site(t, doomed)];
@@ -163,12 +163,13 @@ describe('the peers of a Socket.IO server', { concurrency: true }, () => {
 
     const channel = slow.channel('socket.io/events');
     const publish = channel.publish.bind(channel);
-    t.mock.method(channel, 'publish', (text: string) => sleep(700).then(() => publish(text)));
+    t.mock.method(channel, 'publish', (text: string) => sleep(900).then(() => publish(text)));
     t.mock.method(slow, 'channel', () => channel);
     b.io.emit('said', 'last');
     await hears(a, ['last']);
     await doomed.close();
-    assert.deepEqual(idsOf(await a.io.fetchSockets()), [a.socket.id]);
+    // The call needs at most 11.4 s, and would need over 13 s with a whole second between the heartbeats.
+    assert.deepEqual(idsOf(await a.io.timeout(13_000).fetchSockets()), [a.socket.id]);
   });
 
   test('a lone server still lists its sockets while and after its store closes', async (t) => {
