@@ -156,16 +156,20 @@ for (const [release, adapterOf] of [
 }
 
 test("close() waits for an emitter's unawaited calls, even if a function returns the store", async (t) => {
-  const store = storeForUser(t, 'socket.io/');
-  const a = await site(t, store.another());
+  // A test store would commit the messages before close() ends, even without that wait.
+  const servers = await EtcdServers.start({ command: QUORATE_ETCD });
+  const [store, own] = [await connect(servers.endpoints), await connect(servers.endpoints)];
+  t.after(() => Promise.all([store.close(), own.close()]));
+  t.after(() => servers.stop());
+  const a = await site(t, store);
   await a.io.fetchSockets();
 
-  const own = store.another();
   const emitter = createEmitter(async () => own);
   const sent = Promise.all([emitter.socketsJoin('room'), emitter.to('room').emit('said', 'imported')]);
   await own.close();
   await sent;
   await hears(a, ['imported']);
+  await a.io.close();
 });
 
 test('an emitter does not even open its store until it is used', async (t) => {
