@@ -127,14 +127,14 @@ export function emitterOf<Events>(
 
 /** Makes close() wait too, because a store that a function returns gets the message only after close() has begun. */
 async function publish({ store, prefix }: PrefixedStore, text: string): Promise<void> {
-  let onEnded = (): void => {};
+  let onEnded: (() => void) | undefined;
   const ended = new Promise<void>((resolve) => (onEnded = resolve));
   delayClose(store, ended, () => ended);
 
   try {
     await channelOf(await store, prefix).publish(text);
   } finally {
-    onEnded();
+    onEnded?.();
   }
 }
 

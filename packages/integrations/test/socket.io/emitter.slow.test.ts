@@ -53,6 +53,12 @@ test('of() keeps the rooms and exclusions of earlier calls, also for prepare()',
   await hears(other, ['surprise', 'last']);
 });
 
+function listen(namespace: Namespace) {
+  const heard: unknown[] = [];
+  namespace.on('said', (...values) => heard.push(values));
+  return { heard };
+}
+
 for (const [release, adapterOf] of [
   ['this release', createAdapter],
   ['0.12.0', createOlderAdapter],
@@ -106,11 +112,6 @@ for (const [release, adapterOf] of [
     const visitor = await b.visit('/team-1');
     await emitter.of('/team-1').emit('said', 'first');
     await hears(visitor, ['first']);
-    const listen = (namespace: Namespace) => {
-      const heard: unknown[] = [];
-      namespace.on('said', (...values) => heard.push(values));
-      return { heard };
-    };
     const [atA, atB, atTeam] = [listen(a.io.of('/')), listen(b.io.of('/')), listen(b.io.of('/team-1'))];
 
     await emitter.of('/team-1').serverSideEmit('said', 'team');

@@ -154,6 +154,10 @@ function openssl(ca: TestCa, name: string, words: readonly string[], extensions:
   return { certFile, keyFile, cert: readFileSync(certFile, 'utf8'), key: readFileSync(keyFile, 'utf8') };
 }
 
+function dateOf(days: number): string {
+  return new Date(Date.now() + days * 86_400_000).toISOString().replaceAll(/^\d\d|[-:T]|\.\d+/g, '');
+}
+
 /** Certifies the name and the key of `ca` once more, for the days `from` to `to`, counted from now. */
 function reissue(
   ca: TestCa,
@@ -164,8 +168,6 @@ function reissue(
 ): Pick<IssuedFiles, 'cert' | 'certFile'> {
   const run = (...words: string[]): string =>
     execFileSync('openssl', words, { cwd: by.dir, encoding: 'utf8', stdio: 'pipe' });
-  const dateOf = (days: number): string =>
-    new Date(Date.now() + days * 86_400_000).toISOString().replaceAll(/^\d\d|[-:T]|\.\d+/g, '');
   const own = 'database=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\npolicy=any\nx509_extensions=added';
   by.write(
     'config',
