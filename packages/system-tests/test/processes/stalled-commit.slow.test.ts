@@ -10,8 +10,9 @@ import { statusOf } from './support.js';
 
 test('links that drop large packets fail status --strict, and the advice to stop the leader works', async (t) => {
   // A long election timeout keeps the leader on a busy machine.
-  const { servers, links, stop } = await startLinked(QUORATE_ETCD, 3, { 'election-timeout': '1000' });
-  t.after(stop);
+  const linked = await startLinked(QUORATE_ETCD, 3, { 'election-timeout': '1000' });
+  t.after(() => linked.stop());
+  const { servers, links } = linked;
   const leader = await waitUntil(async () => {
     const roles = await Promise.all(servers.members.map(async (member) => (await statusOf(member)).role));
     return servers.members[roles.indexOf('leader')];

@@ -34,7 +34,7 @@ export async function saveSnapshot(door: MemberDoor, file: string): Promise<Snap
 
 /**
  * Keeps a backup that the new one does not continue. A restored store has another cluster id, and repeats the scheduled
- * run that saved its backup. A store that has lost its disk, or was rolled back, may have the same id and a lower index.
+ * run that saved its backup. An emptied or rolled-back store may have the same id, and a lower index.
  */
 async function keepIrreplaceable(file: string, { clusterId, index }: SnapshotSummary): Promise<void> {
   const earlier = await headerOf(file);
