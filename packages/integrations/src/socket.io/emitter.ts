@@ -65,9 +65,9 @@ export interface SocketEmitter<Events = AnyEvents> {
   socketsJoin(rooms: string | readonly string[]): Promise<void>;
   /** Makes the selected clients leave these rooms. Resolves like `socketsJoin()`. */
   socketsLeave(rooms: string | readonly string[]): Promise<void>;
-  /** Disconnects the selected clients from the namespace, and with `close` ends their connections. Resolves like `socketsJoin()`. */
+  /** Disconnects the selected clients from the namespace, and with `close` also ends their connections. */
   disconnectSockets(close?: boolean): Promise<void>;
-  /** Sends an event to the namespace's listeners at all servers. Rejects after `to()` or `except()`, which select clients. */
+  /** Sends an event to the namespace's listeners at all servers. Rejects after `to()`, `in()` or `except()`. */
   serverSideEmit(event: string, ...values: unknown[]): Promise<void>;
 }
 

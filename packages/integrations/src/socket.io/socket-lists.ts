@@ -6,7 +6,7 @@ import { decode, encode, type MessageData } from './messages.js';
 const LIST_MIB_MAX = 32;
 const LIST_BYTES_MAX = LIST_MIB_MAX * 2 ** 20;
 const PART_BYTES_MAX = 256 * 1024;
-/** Size as JSON above which a list is compressed. Handshakes repeat each other, and each list takes room in the history. */
+/** Size as JSON above which a list is compressed. Each list takes room in the store's history. */
 const PLAIN_BYTES_MAX = 4 * 1024;
 
 export interface LocalSocket {
