@@ -44,7 +44,7 @@ const ORDER: Readonly<Record<string, string>> = {
     etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/queue etcd/guards etcd etcd/transport
     reload metrics ui/common ui/keys ui/work ui/users ui/cluster ui/guards ui/http ui startup .`,
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes backups cli .',
-  cli: 'common connection cluster backup keys undo queue schedule users certificates migrate serve playground etcd-command .',
+  cli: 'common connection cluster backup offline keys undo queue schedule users certificates migrate serve playground etcd-command .',
   library: 'sharing .',
   testkit: 'common systems contracts processes releases . servers',
 };

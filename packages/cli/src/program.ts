@@ -15,6 +15,7 @@ import { fallbackEndpoints } from './connection/endpoints.js';
 import { addLoginHook } from './connection/login.js';
 import { addPointInTimeOptions, type PointInTimeOptions } from './keys/past-options.js';
 import { addStoreCommands } from './keys/store-program.js';
+import { addOfflineHook, addOfflineOption } from './offline/offline-option.js';
 import { addPlayground } from './playground/playground-program.js';
 import { addQueues } from './queue/queue-program.js';
 import { addSchedules } from './schedule/schedule-program.js';
@@ -102,10 +103,11 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
     );
 
   allowEndpointBeforeCommand(program);
-  fallBackToDev(program, io);
   program.hook('preAction', (_program, command) => {
     if (!BINARY_ARGUMENT_COMMANDS.has(command.name())) requireText(command);
   });
+  addOfflineHook(program, io);
+  fallBackToDev(program, io);
   addLoginHook(program, io);
 
   addDev(program, io, loadServe);
@@ -125,6 +127,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
   addSchedules(program, io);
   addSimulate(program, io, exit);
 
+  addOfflineOption(program);
   addHelp(program);
   addHelpHints(program, program.name());
   return program;

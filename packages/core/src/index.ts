@@ -25,7 +25,7 @@ export {
   mustWithdraw,
   type ProbeResult,
 } from './boot/may-bootstrap.js';
-export { type RecoveredState, ReplaySweeper } from './boot/recovery.js';
+export { type RecoveredState, ReplaySweeper, recover } from './boot/recovery.js';
 export { RestoredDirectory, writeRestoredDirectory } from './boot/restored-directory.js';
 export { type AsyncBootStep, runBoot } from './boot/run-boot.js';
 export { singleMemberCheck } from './checks/checks.js';

@@ -28,4 +28,5 @@ export type {
 export { Reports, WATCHERS_MAX } from './member/reports/reports.js';
 export type { Load, LoadAmounts, LoadRequest, LoadRow, Phases, SlowRequest } from './member/reports/traffic-report.js';
 export { slicedWork } from './member/sliced-work.js';
+export { Standalone } from './member/standalone.js';
 export { type LongWaiter, type ServedDoor, type ServedStore, UserDoor } from './member/user-door.js';

@@ -11,4 +11,5 @@ export { unusableDirectoryError } from './member/interface/data-directory.js';
 export { open } from './member/member.js';
 export { findRescuedFile } from './member/rescued-files.js';
 export { absolutePath } from './member/start/open-directory.js';
+export { readBackupState, readDirectoryState } from './member/start/read-state.js';
 export { checkRestore, restoreConverted, restoreState } from './member/start/restore.js';

@@ -2,6 +2,7 @@
 
 import type { Credentials } from '@quorate/client';
 import { parseDurationMs, stripQuotesAndComment } from '@quorate/server/config';
+import type { PageCopy } from '@quorate/ui/protocol/session';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { addUserOption, credentialsOf, type UserFlag } from './credentials.js';
@@ -13,7 +14,14 @@ import { addTlsOptions, type CommandTls, commandTls, type TlsFlags } from './tls
 /** Upper limit of --timeout. A Node.js timer above 24.8 days fires at once, and some commands add to the timeout. */
 const TIMEOUT_MAX_MS = 24 * 86_400_000;
 
+/** The data that `--offline` has loaded, and serves inside this process. */
+export interface ServedCopy {
+  readonly endpoint: string;
+  readonly about: PageCopy;
+}
+
 export interface ClientFlags extends TlsFlags, UserFlag {
+  readonly copy?: ServedCopy;
   readonly endpoint: readonly string[];
   readonly json?: boolean;
   readonly timeout: number;
@@ -67,9 +75,9 @@ export function contextOf(io: CliIo, options: ClientFlags): CommandContext {
   const variable = io.env['QUORATE_ENDPOINTS'];
   const rest = { io, json: options.json === true, timeoutMs: options.timeout };
 
-  const shared = sharedEndpoint(
-    options.endpoint.length > 0 ? options.endpoint : [stripQuotesAndComment(variable ?? '')],
-  );
+  const shared =
+    options.copy?.endpoint ??
+    sharedEndpoint(options.endpoint.length > 0 ? options.endpoint : [stripQuotesAndComment(variable ?? '')]);
   if (shared !== undefined) {
     if (options.user !== undefined) throw new CliFailure(EXIT.usage, USER_NOT_ALLOWED);
     // The certificates and the password in the environment are meant for a server.

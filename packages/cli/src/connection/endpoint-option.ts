@@ -31,6 +31,7 @@ export function allowEndpointBeforeCommand(program: Command): void {
 export function fallBackToDev(program: Command, io: CliIo): void {
   program.hook('preAction', async (_program, command) => {
     if (endpointsOf(command)?.length !== 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '') return;
+    if (command.getOptionValue('copy') !== undefined) return;
     // No fallback for snapshots: a backup of `quorate dev` could be mistaken for the real member's, and overwrite it.
     if (command.parent?.name() === 'snapshot') return;
     const address = await devAddress();

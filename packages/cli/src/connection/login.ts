@@ -17,6 +17,7 @@ export function addLoginHook(program: Command, io: CliIo): void {
   program.hook('preAction', async (_program, command) => {
     if (!command.options.some(({ long }) => long === '--user')) return;
     const options = command.opts<ClientFlags>();
+    if (options.copy !== undefined) return;
     const possible = possibleCredentials(options, io);
     const chosen = possible.length > 1 ? await firstAccepted(io, options, possible) : possible[0];
     if (chosen !== possible[0]) {

@@ -10,6 +10,7 @@ import { CliFailure, EXIT } from '../common/io.js';
 
 /** Matches a path, with or without `unix:`. `unix:2379` is a host and a port. */
 const PATH = /^(?:unix:(?:\/\/|(?!\d+\/?$))|(?=\/|\.\.?(?:\/|$)))(.+)$/s;
+const OFFLINE_ADVICE = 'to read its data, use --offline instead of --endpoint';
 
 /** Returns the endpoint of the socket that the texts name, or undefined if they hold no path. */
 export function sharedEndpoint(texts: readonly string[]): string | undefined {
@@ -36,10 +37,11 @@ function findSocket(given: string): string {
 
     const dir = socket.endsWith(HOST_SOCKET) ? socket.slice(0, -HOST_SOCKET.length) : socket;
     if (!existsSync(dir)) throw new CliFailure(EXIT.usage, `${shown} does not exist`, { cause });
-    throw new CliFailure(EXIT.unavailable, `no process has ${printable(dir)} open with \`shared: true\``, { cause });
+    const reason = `no process has ${printable(dir)} open with \`shared: true\``;
+    throw new CliFailure(EXIT.unavailable, `${reason}; ${OFFLINE_ADVICE}`, { cause });
   }
 
-  throw new CliFailure(EXIT.usage, `${shown} is neither a shared data directory nor its socket`);
+  throw new CliFailure(EXIT.usage, `${shown} is neither a shared data directory nor its socket; ${OFFLINE_ADVICE}`);
 }
 
 /**

@@ -28,7 +28,13 @@ function addListing(program: Command, io: CliIo): void {
       await listing.list(io, prefix, options);
     });
   addPointInTimeOptions(list, 'read the data as of');
-  addExamples(list, 'quorate ls', 'quorate ls users/', 'quorate ls users/ --at "10m ago"');
+  addExamples(
+    list,
+    'quorate ls',
+    'quorate ls users/',
+    'quorate ls users/ --at "10m ago"',
+    'quorate ls --offline ./data',
+  );
 
   const watch = clientCommand(program, 'watch', 'Watch a key and print its changes until interrupted with Ctrl-C.')
     .argument('<key>')
@@ -47,7 +53,12 @@ function addListing(program: Command, io: CliIo): void {
       await listing.exportKeys(io, prefix, options);
     });
   addPointInTimeOptions(exported, 'read the data as of');
-  addExamples(exported, 'quorate export > everything.jsonl', 'quorate export users/ | gzip > users.jsonl.gz');
+  addExamples(
+    exported,
+    'quorate export > everything.jsonl',
+    'quorate export users/ | gzip > users.jsonl.gz',
+    'quorate export config/ --offline backup.db | quorate import',
+  );
   exported.addHelpText(
     'after',
     '\nExpiring keys include "ttlMs", the remaining TTL rounded up to whole seconds. The countdown resumes on import.' +

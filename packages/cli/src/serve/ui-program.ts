@@ -17,12 +17,14 @@ export function addUi(program: Command, io: CliIo, parsePort: (value: string) =>
     .configureHelp({ showGlobalOptions: false })
     .action(async (options: ClientFlags & { readonly port?: string; readonly readOnly?: boolean }) => {
       const { serveUi } = await import('./ui.js');
-      await serveUi(contextOf(io, options), { port: Number(options.port ?? 0), isReadOnly: options.readOnly });
+      const { port = 0, readOnly: isReadOnly, copy } = options;
+      await serveUi(contextOf(io, options), { port: Number(port), isReadOnly, copy: copy?.about });
     });
   addExamples(
     command,
     'quorate ui --endpoint 10.0.0.1:8888,10.0.0.2:8888,10.0.0.3:8888',
     'quorate ui --endpoint ./data',
+    'quorate ui --offline backup.db',
     'quorate ui --endpoint db1:8888 --cacert ca.crt --cert anna.crt --key anna.key --read-only',
   );
 }

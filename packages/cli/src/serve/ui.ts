@@ -9,7 +9,7 @@ import { callSecurity } from '../connection/tls-options.js';
 
 export async function serveUi(
   { io, addresses, tls, credentials, timeoutMs }: CommandContext,
-  options: Pick<PageServerOptions, 'port' | 'isReadOnly'>,
+  options: Pick<PageServerOptions, 'port' | 'isReadOnly' | 'copy'>,
 ): Promise<void> {
   const onFault = (error: unknown): void => io.err(`quorate: internal error: ${(error as Error).stack}\n`);
   const relay = { endpoints: () => addresses, security: await callSecurity(tls), credentials };
@@ -26,10 +26,10 @@ export async function serveUi(
 
     const stopped = new Promise((resolve) => onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], resolve));
     const actor = endpoint === undefined ? "the directory's owner" : user;
-    const who = actor === undefined ? '' : ` Anybody on this machine who has this address acts as ${printable(actor)}.`;
-    io.out(
-      `The web page of ${endpoint ?? 'the shared directory'} is at\n\n  ${server.url}\n\nCtrl-C stops it.${who}\n`,
-    );
+    const power = options.copy === undefined ? actor && `acts as ${printable(actor)}` : 'can read all its data';
+    const who = power === undefined ? '' : ` Anybody on this machine who has this address ${power}.`;
+    const subject = options.copy?.source ?? endpoint ?? 'the shared directory';
+    io.out(`The web page of ${subject} is at\n\n  ${server.url}\n\nCtrl-C stops it.${who}\n`);
     await stopped;
   } finally {
     await server.close();

@@ -1,6 +1,7 @@
 /** Opens the socket to an endpoint, and explains why a handshake failed. */
 import { connect as connectPlainly, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectSecurely, type TLSSocket } from 'node:tls';
+import { inProcessServers } from '@quorate/api/in-process';
 import { rotatingLookup } from '@quorate/api/lookups';
 import { socketPathOf } from '../arguments/endpoints.js';
 import type { TlsConnectOptions } from '../arguments/tls-options.js';
@@ -28,7 +29,10 @@ export function dial(
   { dials, addressTimeoutMs: addressMs }: DialOptions,
 ): DialResult {
   const path = socketPathOf(origin);
-  if (path !== undefined) return { socket: connectPlainly({ path }), isSecure: false, authority: 'localhost' };
+  if (path !== undefined) {
+    const socket = inProcessServers.get(path)?.('grpc') ?? connectPlainly({ path });
+    return { socket, isSecure: false, authority: 'localhost' };
+  }
 
   const [, scheme, bracketed, plain = '', port = ''] = /^(https?):\/\/(?:\[(.*)\]|(.*)):(\d+)$/.exec(origin) ?? [];
   const isSecure = scheme === 'https';

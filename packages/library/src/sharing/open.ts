@@ -11,6 +11,7 @@ import type { SharedOptions, SharedStore } from './types.js';
 
 const SHARING_ADVICE = '; pass `shared: true` to every open() that uses it, or choose another directory';
 const SERVER_ADVICE = '; run a server and use connect(), or choose another directory';
+const READING_ADVICE = '. To look at its data, run `quorate ls --offline DIRECTORY`';
 
 /**
  * Opens a member on a data directory: `open({ dir: './data' })`. If the directory is empty, the member creates a
@@ -36,7 +37,10 @@ async function openUnshared(own: ClusterOptions): Promise<MemberStore> {
   } catch (error) {
     const { cause } = error as Error;
     if (!(cause instanceof DirectoryInUse)) throw error;
-    throw unusableDirectoryError(cause, operatingSystem().hasSocketFiles ? SHARING_ADVICE : SERVER_ADVICE);
+    throw unusableDirectoryError(
+      cause,
+      (operatingSystem().hasSocketFiles ? SHARING_ADVICE : SERVER_ADVICE) + READING_ADVICE,
+    );
   }
 }
 

@@ -9,6 +9,7 @@ import {
   MemberList,
   type ReplicaCounters,
   type Result,
+  type StateMachine,
   singleMemberCheck,
   stopping,
   success,
@@ -72,7 +73,9 @@ export class Standalone implements BareMember {
    * The store begins at the first cluster version, where a renewed lease ends exactly after its TTL, as users' tests
    * expect.
    */
-  readonly #store: Store = new Store(nodePlatform, { collectEvents: false, sharesKeyLeases: true });
+  readonly #store: Store;
+  /** The state that a read-only member shows. */
+  readonly #copy: StateMachine | undefined;
   readonly #watches: WatchHub;
   readonly #counters: ReplicaCounters = zeroCounters();
   readonly #nowMs: () => number;
@@ -92,7 +95,10 @@ export class Standalone implements BareMember {
     faulted: (error: unknown) => void,
     testNowMs?: () => number,
     dateMs: () => number = () => Date.now(),
+    copy?: StateMachine,
   ) {
+    this.#copy = copy;
+    this.#store = copy?.store ?? new Store(nodePlatform, { collectEvents: false, sharesKeyLeases: true });
     this.#nowMs = testNowMs ?? (() => systemClock.nowMs());
     this.#dateMs = dateMs;
     this.#startMs = this.#nowMs();
@@ -111,6 +117,11 @@ export class Standalone implements BareMember {
     this.door = this.#makeDoor();
     // A test's clock calls expire() itself.
     if (testNowMs === undefined) this.#expiry = setInterval(() => this.#expireAll(), EXPIRY_INTERVAL_MS).unref();
+  }
+
+  /** Serves a state that was read from files. Its time stands still, so no lease expires. */
+  static readOnly(copy: StateMachine, faulted: (error: unknown) => void): Standalone {
+    return new Standalone('copy', '', faulted, () => 0, undefined, copy);
   }
 
   store(): Store {
@@ -167,7 +178,7 @@ export class Standalone implements BareMember {
   }
 
   #execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
-    if (this.#hasStopped) {
+    if (this.#hasStopped || this.#copy !== undefined) {
       done(stopping);
       return;
     }
@@ -204,7 +215,7 @@ export class Standalone implements BareMember {
   }
 
   #timeMs(): number {
-    return Math.floor(this.#nowMs() - this.#startMs);
+    return this.#copy?.store.timeMs ?? Math.floor(this.#nowMs() - this.#startMs);
   }
 
   /** Expires one batch of overdue leases. Returns true if any were expired. */
@@ -329,6 +340,7 @@ export class Standalone implements BareMember {
       snapshotIndex: 0,
       members: [member],
       matchIndex: {},
+      ...(this.#copy && { forces: this.#copy.directory.forces }),
     };
   }
 }

@@ -3,6 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { messageOf } from '@quorate/api/common';
+import { inProcessServers } from '@quorate/api/in-process';
 import { REFUSAL_TRAILER, retryAfterMsOf } from '@quorate/proto/refusals';
 import { asciiHost } from '@quorate/transport/tcp';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
@@ -99,10 +100,9 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
 
     const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.ceil(timeoutMs));
     const host = at.host === '' ? 'localhost' : at.host;
-    const connection =
-      security === undefined
-        ? { agent: false as const, socketPath }
-        : { createConnection: (): Socket => security.connect(host, at.port) };
+    const inProcess = inProcessServers.get(socketPath ?? '');
+    const connect = inProcess ? () => inProcess('http') : security && ((): Socket => security.connect(host, at.port));
+    const connection = connect === undefined ? { agent: false as const, socketPath } : { createConnection: connect };
 
     const outgoing = onDemand.http().request(
       {

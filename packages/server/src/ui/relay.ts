@@ -27,6 +27,7 @@ const PROBE_TIMEOUT_MS = 3_000;
 const FAILURE_COOLDOWN_MS = 30_000;
 const LOGIN_TIMEOUT_MS = 30_000;
 const READ_ONLY = 'this page is read-only: quorate ui was started with --read-only';
+const COPY_IS_READ_ONLY = 'this page is read-only: it shows a copy that was read with --offline';
 
 export interface RelayOptions {
   /**
@@ -39,6 +40,7 @@ export interface RelayOptions {
   readonly credentials?: { readonly user: string; readonly password: string } | undefined;
   readonly isReadOnly?: boolean | undefined;
   readonly environment?: PageSession['environment'] | undefined;
+  readonly copy?: PageSession['copy'] | undefined;
 }
 
 interface Request {
@@ -65,7 +67,7 @@ export class Relay {
 
   constructor(options: RelayOptions) {
     this.#options = options;
-    this.#readOnlyReason = options.isReadOnly === true ? READ_ONLY : undefined;
+    this.#readOnlyReason = options.copy ? COPY_IS_READ_ONLY : options.isReadOnly === true ? READ_ONLY : undefined;
     this.#credentials = options.credentials;
   }
 
@@ -96,7 +98,7 @@ export class Relay {
     authorization?: string,
     readOnlyReason: string | undefined = this.#readOnlyReason,
   ): Promise<PageSession> {
-    const { security, environment } = this.#options;
+    const { security, environment, copy } = this.#options;
     const { address, value } = await this.#call({ name: 'session', body: {}, signal, authorization });
     const session = value as PageSession;
     const isOwn = this.#credentials !== undefined && session.user !== undefined;
@@ -106,6 +108,7 @@ export class Relay {
         endpoint: `${security === undefined ? 'http' : 'https'}://${address}`,
       }),
       ...(environment && { environment }),
+      ...(copy && { copy }),
       ...(isOwn && { loginBy: 'host' }),
       ...(readOnlyReason !== undefined && { isReadOnly: true, readOnlyReason }),
     };

@@ -1,5 +1,6 @@
 /** The present time, for components that show an age or a countdown. */
 import { type ReadonlySignal, signal } from '@preact/signals';
+import { session } from './session.js';
 
 const tick = signal(Date.now());
 setInterval(() => {
@@ -8,3 +9,8 @@ setInterval(() => {
 
 /** Milliseconds since 1970, updated every second. A component that reads it re-renders every second. */
 export const now: ReadonlySignal<number> = tick;
+
+/** Milliseconds that a countdown has run since it was loaded. In a copy, time stands still. */
+export function countedDownSince(loadedAt: number): number {
+  return session.value?.copy ? 0 : Math.max(0, now.value - loadedAt);
+}

@@ -1,6 +1,7 @@
 /** The session: the page's user, and the features that the server offers to that user. */
 import { batch, type ReadonlySignal, signal } from '@preact/signals';
 import { call, needsLogin, type PageResponseOf, token } from './calls.js';
+import { navigate, route } from './route.js';
 
 const current = signal<PageResponseOf<'session'> | undefined>(undefined);
 
@@ -11,6 +12,7 @@ export async function loadSession(abort?: AbortSignal): Promise<void> {
   const response = await call('session', {}, abort);
   batch(() => {
     current.value = response;
+    if (response.copy && route.peek().page === 'overview') navigate('keys', {}, { replace: true });
     needsLogin.value = response.isLoginNeeded;
   });
 }

@@ -24,7 +24,7 @@ import { Palette } from './palette.js';
 import { SampleOffer } from './sample.js';
 import { Help, pressShortcut } from './shortcuts.js';
 import { Sidebar } from './sidebar.js';
-import { Disconnected, TopBar } from './top-bar.js';
+import { CopyNotice, Disconnected, TopBar } from './top-bar.js';
 
 const loadedPages = new Map<PageEntry, ComponentType>();
 
@@ -52,6 +52,7 @@ function Stream(): null {
 function Frame(): VNode {
   const entry = pages().find(({ name }) => name === route.value.page);
   const environment = session.value?.environment?.name;
+  const home = session.value?.copy ? 'keys' : 'overview';
 
   useLayoutEffect(() => {
     addEventListener('keydown', pressShortcut);
@@ -82,6 +83,7 @@ function Frame(): VNode {
         <main>
           <Stream />
           <Disconnected />
+          <CopyNotice />
           <SampleOffer />
           {entry ? (
             <OpenPage key={entry.name} entry={entry} />
@@ -90,8 +92,8 @@ function Frame(): VNode {
               <NothingFound
                 title="There is no such page"
                 actions={
-                  <a class="button" href={href('overview')}>
-                    Go to the overview
+                  <a class="button" href={href(home)}>
+                    Go to the {home}
                   </a>
                 }
               />

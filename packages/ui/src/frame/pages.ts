@@ -130,6 +130,10 @@ const PAGES: readonly PageEntry[] = [
   },
 ];
 
+/** The pages about the data. The others describe running members, which a copy lacks. */
+const PAGES_OF_COPY: readonly string[] = ['keys', 'history', 'queues', 'schedules', 'locks', 'leases', 'users'];
+
 export function pages(): readonly PageEntry[] {
+  if (session.value?.copy) return PAGES.filter(({ name }) => PAGES_OF_COPY.includes(name));
   return PAGES.filter(({ name }) => name !== 'playground' || session.value?.isPlayground);
 }

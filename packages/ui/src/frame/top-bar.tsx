@@ -3,7 +3,7 @@ import { computed } from '@preact/signals';
 import { Fragment, type VNode } from 'preact';
 import { now } from '../common/clock.js';
 import { connection, resume } from '../common/connection.js';
-import { formatAge } from '../common/format.js';
+import { formatAge, formatTime } from '../common/format.js';
 import { HEALTH_LABELS, overview } from '../common/overview.js';
 import { href } from '../common/route.js';
 import { session } from '../common/session.js';
@@ -45,9 +45,10 @@ function Breadcrumbs({ page }: { readonly page: PageEntry | undefined }): VNode 
   );
 }
 
-function HealthStatus(): VNode {
+function HealthStatus(): VNode | null {
   const health = overview.value?.health;
   if (!connection.value.isUp) return <Status tone="bad">Disconnected</Status>;
+  if (session.value?.copy) return null;
   if (health === undefined) return <Status>Connecting</Status>;
   return (
     <a class="health" href={href('overview')}>
@@ -88,6 +89,23 @@ export function TopBar({ page }: { readonly page: PageEntry | undefined }): VNod
         <kbd>{PALETTE_KEYS}</kbd>
       </button>
     </header>
+  );
+}
+
+/** Says which files `quorate ui --offline` has read, and of when they are. */
+export function CopyNotice(): VNode | null {
+  const copy = session.value?.copy;
+  if (copy === undefined) return null;
+  const { source, revision, writtenMs, caveat } = copy;
+  const time = writtenMs === undefined ? '' : `, last written at ${formatTime(writtenMs)}`;
+  return (
+    <div class="strip accent">
+      <Icon name="info" />
+      <p class="grow">
+        <strong>This is a copy</strong> of {source} at revision {revision}
+        {time}. It does not change. {caveat}
+      </p>
+    </div>
   );
 }
 

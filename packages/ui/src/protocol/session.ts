@@ -3,6 +3,17 @@ import type { EmptyObject } from './common.js';
 
 export type NameColor = 'red' | 'amber' | 'green' | 'blue' | 'purple';
 
+/** The files that `quorate ui --offline` has read. */
+export interface PageCopy {
+  /** Their kind and path, such as "the backup daily.db". */
+  readonly source: string;
+  readonly revision: number;
+  /** The second of the last write in milliseconds since 1970, if it is known. */
+  readonly writtenMs: number | undefined;
+  /** A sentence that says why the data may be incomplete. */
+  readonly caveat: string | undefined;
+}
+
 export interface PageSession {
   /** Quorate's version. */
   readonly version: string;
@@ -21,6 +32,8 @@ export interface PageSession {
   readonly isReadOnly: boolean;
   /** A sentence that says why the page is read-only. */
   readonly readOnlyReason?: string;
+  /** Set if the page shows files instead of a running member. */
+  readonly copy?: PageCopy;
   readonly isPlayground: boolean;
   /** True if the call `sample-data` is served. */
   readonly offersSample: boolean;

@@ -10,31 +10,21 @@ import { nodePlatform } from '@quorate/io/node';
 import { StateReader, type StateSink } from '@quorate/store';
 import { type SnapshotHeader, SnapshotUnframer } from '@quorate/wal';
 
-export class SavedStateReader {
+/** Checks a backup's framing and its SHA-256, and passes on the blocks of the serialised state. */
+export class BackupFileReader {
   readonly #unframer: SnapshotUnframer;
-  readonly #stream: StateStream;
-  readonly #store: StateReader;
   readonly #digest = createHash('sha256');
   /** The last bytes read. If the backup ends here, they may be the SHA-256 digest of everything before them. */
   #tail: Buffer = Buffer.alloc(0);
   bytes = 0;
 
-  constructor(sink: StateSink) {
-    this.#store = new StateReader(nodePlatform, sink);
-    this.#stream = new StateStream(this.#store);
-    this.#unframer = new SnapshotUnframer(nodePlatform, 'the snapshot', (block, checksum) =>
-      this.#stream.push(block, checksum),
-    );
+  constructor(onBlock: (block: Uint8Array, checksum?: number) => void) {
+    this.#unframer = new SnapshotUnframer(nodePlatform, 'the snapshot', onBlock);
   }
 
   /** The snapshot's header; undefined until it has been read. */
   get header(): SnapshotHeader | undefined {
     return this.#unframer.header;
-  }
-
-  /** The member list of a cluster that is restored from this backup. It is known once the sink has received data. */
-  restored(members: readonly RecordedMember[]): MemberList {
-    return this.#stream.finish().restored(members, this.header?.metadata.index ?? 0);
   }
 
   push(chunk: Uint8Array): void {
@@ -56,9 +46,30 @@ export class SavedStateReader {
     const hasDigest = trailer.length > 0;
     if (hasDigest && !isPaddedDigest(trailer)) throw new Error('its trailing bytes are not a SHA-256 digest');
     if (hasDigest && !this.#digest.digest().equals(this.#tail)) throw new Error('its SHA-256 does not match');
+    return { ...header, hasDigest };
+  }
+}
+
+export class SavedStateReader extends BackupFileReader {
+  readonly #stream: StateStream;
+  readonly #store: StateReader;
+
+  constructor(sink: StateSink) {
+    super((block, checksum) => this.#stream.push(block, checksum));
+    this.#store = new StateReader(nodePlatform, sink);
+    this.#stream = new StateStream(this.#store);
+  }
+
+  /** The member list of a cluster that is restored from this backup. It is known once the sink has received data. */
+  restored(members: readonly RecordedMember[]): MemberList {
+    return this.#stream.finish().restored(members, this.header?.metadata.index ?? 0);
+  }
+
+  override finish(): ReturnType<BackupFileReader['finish']> {
+    const header = super.finish();
     this.#stream.finish();
     this.#store.finish();
-    return { ...header, hasDigest };
+    return header;
   }
 }
 

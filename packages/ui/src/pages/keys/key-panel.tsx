@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { call } from '../../common/calls.js';
-import { now } from '../../common/clock.js';
+import { countedDownSince } from '../../common/clock.js';
 import { formatAge, formatNumber, formatSize } from '../../common/format.js';
 import { type Resource, useResource } from '../../common/resource.js';
 import { navigate, setParams } from '../../common/route.js';
@@ -62,7 +62,7 @@ function Countdown({
   readonly loadedAt: number;
 }): VNode {
   const left =
-    lease.leftMs === undefined ? 'has ended' : `ends in ${formatAge(lease.leftMs - Math.max(0, now.value - loadedAt))}`;
+    lease.leftMs === undefined ? 'has ended' : `ends in ${formatAge(lease.leftMs - countedDownSince(loadedAt))}`;
   return lease.isTtl ? (
     <>{left}</>
   ) : (

@@ -1,6 +1,6 @@
 /** The parts that the lists of queues, schedules, locks, leases and users share. */
 import type { ComponentChildren, VNode } from 'preact';
-import { now } from '../../common/clock.js';
+import { countedDownSince } from '../../common/clock.js';
 import { formatAge, formatNumber } from '../../common/format.js';
 import { timeStyle } from '../../common/preferences.js';
 import { route, setParams } from '../../common/route.js';
@@ -85,7 +85,7 @@ export function timeWidth(): number {
 
 /** Counts down from the moment at which the lease was loaded. A renewal fills the bar again. */
 export function Countdown({ lease, loadedAt }: { readonly lease: LeaseTimes; readonly loadedAt: number }): VNode {
-  const leftMs = Math.max(0, lease.leftMs - Math.max(0, now.value - loadedAt));
+  const leftMs = Math.max(0, lease.leftMs - countedDownSince(loadedAt));
   const label = `${formatAge(leftMs)} of ${formatAge(lease.ttlMs)} left`;
   return (
     <span class="work-countdown">

@@ -1,0 +1,100 @@
+/** Finds out what the path of `--offline` holds, loads it into memory, and says what was read. */
+import { readdirSync, statSync } from 'node:fs';
+import { messageOf } from '@quorate/api/common';
+import { TIMELINES_FOLDER } from '@quorate/backup';
+import { etcdDatabaseIn } from '@quorate/backup/etcd';
+import { isFileManagerFile } from '@quorate/io/node';
+import { readBackupState, readDirectoryState } from '@quorate/replica/starting';
+import { printable } from '@quorate/server/common';
+import { letSmallHeapGrow } from '@quorate/server/runtime/heap-growth';
+import type { PageCopy } from '@quorate/ui/protocol/session';
+import { IDENTITY_FILE, WAL_DIRECTORY, WalError } from '@quorate/wal';
+import { withBackup } from '../backup/opened-backup.js';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { withProgress } from '../common/progress.js';
+import { formatLocalTime } from '../common/time-option.js';
+import { memoryGuard, OUT_OF_MEMORY } from './memory-guard.js';
+
+type State = ReturnType<typeof readDirectoryState>;
+
+export interface LoadedCopy {
+  readonly state: State;
+  readonly about: PageCopy;
+}
+
+interface Loaded {
+  readonly state: State;
+  readonly kind: string;
+  readonly caveat: string | undefined;
+}
+
+const NO_DIGEST = 'The file has no SHA-256 checksum, so it is either cut short or taken from a data directory.';
+
+export async function loadCopy(io: CliIo, path: string): Promise<LoadedCopy> {
+  letSmallHeapGrow();
+  const { state, kind, caveat } = await load(io, path).catch((error: unknown) => {
+    throw error instanceof CliFailure ? error : failureOf(path, error);
+  });
+
+  const { revision, dates } = state.store;
+  const writtenMs = dates.dateOf(revision);
+  const source = `${kind} ${printable(path)}`;
+  const time = writtenMs === undefined ? '' : `, last written at ${formatLocalTime(writtenMs)}`;
+  io.err(`quorate: read ${source}: revision ${revision}${time}${caveat === undefined ? '' : `. ${caveat}`}\n`);
+  return { state, about: { source, revision, writtenMs, caveat } };
+}
+
+async function load(io: CliIo, path: string): Promise<Loaded> {
+  // `bigint` keeps the stat of a pipe from disturbing import(), as in shared-directory.ts.
+  const found = statSync(path, { bigint: true });
+  if (!found.isDirectory() || etcdDatabaseIn(path) !== undefined)
+    return await loadBackup(io, path, found.isDirectory());
+  requireDataDirectory(path);
+
+  const checkMemory = memoryGuard(0);
+  const state = await withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) =>
+    readDirectoryState(path, (bytesRead, bytesTotal) => {
+      progress.set(bytesRead, bytesTotal);
+      checkMemory();
+    }),
+  );
+
+  const { voters, learners } = state.config;
+  const count = voters.length + learners.length;
+  const caveat = `This is one of ${count} members, so it may lag, or end with writes that were never acknowledged.`;
+  return { state, kind: 'the data directory', caveat: count > 1 ? caveat : undefined };
+}
+
+function loadBackup(io: CliIo, path: string, isDirectory: boolean): Promise<Loaded> {
+  return withBackup(io, path, 'reading', async ({ format, pieces, bytes }) => {
+    // Much of etcd's file may be free pages.
+    const expected = format === 'etcd' ? 0 : bytes;
+    const { state, hasDigest } = await readBackupState(pieces, expected, memoryGuard(expected));
+    const kind = format === 'quorate' ? 'the backup' : isDirectory ? "etcd's data directory" : "etcd's snapshot";
+    return { state, kind, caveat: hasDigest ? undefined : NO_DIGEST };
+  });
+}
+
+function requireDataDirectory(path: string): void {
+  const names = readdirSync(path).filter((name) => !isFileManagerFile(name));
+  if (names.includes(IDENTITY_FILE)) return;
+  if (names.length === 0) throw new Error('the directory is empty');
+  if (names.includes(WAL_DIRECTORY)) throw new Error(`the directory has a log, but no ${IDENTITY_FILE}`);
+  if (names.some((name) => `${name}/` === TIMELINES_FOLDER)) {
+    throw new Error('it is a continuous backup. Restore it with `quorate backup restore`, and read the new directory');
+  }
+  throw new Error(`it is not a data directory of Quorate or etcd: it has neither ${IDENTITY_FILE} nor member/snap/db`);
+}
+
+function failureOf(path: string, cause: unknown): CliFailure {
+  const { code } = cause as { readonly code?: string };
+  const shown = printable(path) || 'an empty path';
+  if (code === 'ENOENT') return new CliFailure(EXIT.usage, `${shown} does not exist`, { cause });
+
+  let reason = printable(messageOf(cause));
+  if (code === 'EACCES' || code === 'denied') reason = `permission denied: run the command as its owner (${reason})`;
+  else if (code === 'version') reason = `a newer release of Quorate has written it (${reason})`;
+  else if (cause instanceof WalError) reason = `it is damaged or cut short (${reason})`;
+  else if (/allocation failed|failed to allocate/i.test(reason)) reason = OUT_OF_MEMORY;
+  return new CliFailure(EXIT.failed, `cannot read ${shown}: ${reason}`, { cause });
+}
