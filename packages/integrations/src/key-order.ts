@@ -23,6 +23,8 @@ export class KeyOrder {
   readonly #clears = new Map<string, Clears>();
   /** Number of writes in flight that did not have to wait. WaitingCalls makes close() wait for the others. */
   #directWrites = 0;
+  /** Number of those writes that change more than the expiry. */
+  #directChanges = 0;
   #onDirectWritesEnded: () => void = () => {};
 
   constructor(store: () => Promise<Store>) {
@@ -34,18 +36,22 @@ export class KeyOrder {
     if (waiting !== undefined) return waiting.add(write);
 
     const result = write.send(false);
+    const isRenewal = write.extent === EXTENT.expiry;
     const forget = (): void => {
       this.#forget(key, ended);
+      if (!isRenewal) this.#directChanges -= 1;
       if (--this.#directWrites === 0) this.#onDirectWritesEnded();
     };
     const ended = result.then(forget, forget);
     this.#pending.set(key, ended);
-    if (write.extent === EXTENT.expiry) this.#renewals.add(ended);
+    if (isRenewal) this.#renewals.add(ended);
+    else this.#directChanges += 1;
 
     // Concurrent writes share one registration. A permanent one would keep every short-lived adapter in memory.
     if (this.#directWrites++ === 0) {
       const allEnded = new Promise<void>((resolve) => (this.#onDirectWritesEnded = resolve));
-      delayClose(this.#store(), allEnded, () => this.settled());
+      const hasChanges = (): boolean => this.#directChanges > 0;
+      delayClose(this.#store(), allEnded, () => this.settled(), hasChanges);
     }
     return result;
   }

@@ -3,6 +3,7 @@
  * overwrite, and reads share a request, so a hot key needs few requests.
  */
 import { type Bytes, runOutsideTransactionScope, type Store, StoreError } from '@quorate/api';
+import { pause } from '@quorate/api/common';
 
 /** The part of an entry that a write overwrites. Each part includes those with lower numbers, except `unknown`. */
 export const EXTENT = { unknown: 0, expiry: 1, existingValue: 2, all: 3 } as const;
@@ -31,6 +32,8 @@ interface Call {
 
 /** Ticks of one timer within a call's deadline. A timer for each call would slow a hot key down. */
 const DEADLINE_TICKS = 20;
+/** Longest time in milliseconds that close() waits for calls that change nothing but an expiry. */
+const RENEWAL_WAIT_MS = 2_000;
 
 export class WaitingCalls {
   /** Resolves when no call is left. */
@@ -49,7 +52,8 @@ export class WaitingCalls {
     // The first caller may be a transaction's function, which must not be blamed for the writes of later callers.
     this.ended = runOutsideTransactionScope(() => this.#sendAll(earlier, onEmpty));
     store.then((opened) => this.#expireCalls(opened)).catch(() => {});
-    delayClose(store, this.ended, () => this.#flush());
+    const hasChanges = (): boolean => this.#awaitsChange || this.#changes > 0;
+    delayClose(store, this.ended, () => this.#flush(), hasChanges);
   }
 
   /** Whether the unsettled writes change only the expiry. The reads of a hot key wait anyway, and share a request. */
@@ -151,12 +155,28 @@ function isChange(write: KeyWrite | undefined): boolean {
   return write !== undefined && write.extent !== EXTENT.expiry;
 }
 
-/** Makes the store's close() wait for `flush`, until `ended` resolves. */
-export function delayClose(store: Promise<Store>, ended: Promise<void>, flush: () => Promise<void>): void {
-  const register = async ({ flushes }: Store): Promise<void> => {
-    flushes.add(flush);
+/**
+ * Makes the store's close() wait for `flush`, until `ended` resolves. Only changes get all of close()'s timeout: a lost
+ * logout is a danger, whereas a lost renewal is not.
+ */
+export function delayClose(
+  store: Promise<Store>,
+  ended: Promise<void>,
+  flush: () => Promise<void>,
+  hasChanges: () => boolean = () => true,
+): void {
+  const register = async ({ flushes, clock }: Store): Promise<void> => {
+    const wait = async (): Promise<void> => {
+      const flushed = new AbortController();
+      const onFlushed = (): void => flushed.abort();
+      flush().then(onFlushed, onFlushed);
+      do await pause(clock, RENEWAL_WAIT_MS, flushed.signal);
+      while (!flushed.signal.aborted && hasChanges());
+    };
+
+    flushes.add(wait);
     await ended;
-    flushes.delete(flush);
+    flushes.delete(wait);
   };
   // The calls themselves report a store that fails to open. A program's stand-in for a store may lack `flushes`.
   store.then(register).catch(() => {});

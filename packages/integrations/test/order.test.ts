@@ -169,6 +169,31 @@ test('close() does not wait for later writes to a hot key', async () => {
   await writers;
 });
 
+/** The calls for one session that are pending at close(), and how many milliseconds close() may then take. */
+const PENDING_CALLS: readonly (readonly [readonly ('touch' | 'destroy')[], number])[] = [
+  [['touch'], 2_000],
+  [['touch', 'touch'], 2_000],
+  [['destroy'], 15_000],
+  [['touch', 'destroy'], 15_000],
+];
+
+for (const [calls, expectedMs] of PENDING_CALLS) {
+  test(`in an outage, close({ timeoutMs: 15_000 }) waits ${expectedMs} ms for ${calls.join(' and ')}`, async (t) => {
+    const store = testStore();
+    const sessions = new SessionStore(store);
+    for (const method of ['get', 'delete'] as const) t.mock.method(store.kv, method, () => new Promise(() => {}));
+    for (const call of calls) {
+      if (call === 'touch') sessions.touch('a', sessionOf(1), () => {});
+      else sessions.destroy('a', () => {});
+    }
+
+    const begunMs = store.clock.nowMs();
+    const tookMs = store.close({ timeoutMs: 15_000 }).then(() => store.clock.nowMs() - begunMs);
+    await store.clock.advance(20_000);
+    assert.equal(await tookMs, expectedMs);
+  });
+}
+
 for (const fault of ['crash', 'pause'] as const) {
   test(`a test store with waiting writes closes after ${fault}()`, async () => {
     const store = testStore();
