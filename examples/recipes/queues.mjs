@@ -8,6 +8,8 @@ const mails = store.queue('mail', { attempts: 70, retryAfterMs: 100, retryAfterM
 await mails.add({ to: 'ada@example.com' }, { id: 'order-7' });
 console.log((await mails.add({ to: 'ada@example.com' }, { id: 'order-7' })).added); // => false
 
+/** @param {unknown} error */
+const onFailure = (error) => console.log(String(error)); // => Error: the mail server is down
 const stopping = new AbortController();
 await mails.work(
   async (job) => {
@@ -16,6 +18,6 @@ await mails.work(
     console.log(`${job.value.to}, attempt ${job.attempt}`); // => ada@example.com, attempt 2
     stopping.abort();
   },
-  { parallel: 4, signal: stopping.signal },
+  { parallel: 4, signal: stopping.signal, onFailure },
 );
 await store.close();

@@ -10,13 +10,17 @@ const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 5_000;
 
 /** Reports a background error when the application has provided no `onError` callback. */
-export function warn(what: string, error: unknown): void {
-  const text = `${what}: ${error instanceof Error ? (error.stack ?? error.message) : messageWithCauses(error)}`;
+export function warn(what: string, error: unknown, detail: string = detailOf(error)): void {
+  const text = `${what}: ${detail}`;
   const { process, reportError } = globalThis as Partial<Pick<typeof globalThis, 'process'>> & {
     readonly reportError?: (error: unknown) => void;
   };
   if (process === undefined) reportError?.(error);
   else process.emitWarning(text, { code: 'QUORATE_BACKGROUND' });
+}
+
+function detailOf(error: unknown): string {
+  return error instanceof Error ? (error.stack ?? error.message) : messageWithCauses(error);
 }
 
 /** Calls a hook of the application. An error of the hook, thrown or as a rejection, only causes a warning. */

@@ -1,6 +1,7 @@
 /** Tests what queues, schedules and followed values make of an application's errors. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
+import { JobError, type JobHandler, op, type WorkOptions } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 
 const HOOKS: Readonly<Record<string, () => unknown>> = {
@@ -24,6 +25,46 @@ for (const [fault, onError] of Object.entries(HOOKS)) {
     assert.equal(warnings(), 4);
   });
 }
+
+/** Lets two jobs fail for good, and returns the warnings about their queue. */
+async function warningsOf(
+  t: TestContext,
+  handler: JobHandler<unknown>,
+  options?: WorkOptions,
+): Promise<readonly string[]> {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  await using store = testStore();
+  const queue = store.queue('failing', { attempts: 2, retryAfterMs: 10 });
+  await queue.addMany(['a', 'b'].map((id) => ({ id, value: null })));
+  void queue.work(handler, options);
+  await store.clock.advance(1_000);
+
+  assert.equal((await queue.failed()).length, 2);
+  return mock.calls.map((call) => String(call.arguments[0])).filter((text) => text.includes('queue failing'));
+}
+
+function buggyHandler(): never {
+  throw new TypeError('no subject line');
+}
+
+test("a worker without onFailure warns once, with the handler's stack", async (t) => {
+  const [warning = '', ...others] = await warningsOf(t, buggyHandler);
+  assert.match(warning, /job 'a' .*any onFailure .* silences it\): TypeError: no subject line\n +at buggyHandler/);
+  assert.deepEqual(others, []);
+});
+
+test('a worker without onFailure warns of a completion that fails its job', async (t) => {
+  const warnings = await warningsOf(t, (_, { completion }) => completion.do(op.put('a', '1'), op.put('a', '2')));
+  assert.equal(warnings.length, 1);
+});
+
+test('a worker does not warn if it has onFailure', async (t) => {
+  assert.deepEqual(await warningsOf(t, buggyHandler, { onFailure: () => {} }), []);
+});
+
+test('a worker does not warn of a JobError', async (t) => {
+  assert.deepEqual(await warningsOf(t, () => Promise.reject(new JobError('try again'))), []);
+});
 
 test('a failed job stores its error message and causes, truncated to 500 characters', async () => {
   const circle = new Error('circle');

@@ -34,6 +34,8 @@ export interface WorkerContext<Type> {
   readonly claims: Claims;
   readonly handler: JobHandler<Type>;
   readonly onFailure: WorkOptions<Type>['onFailure'];
+  /** Receives the errors that fail an attempt, except a handler's own JobError. */
+  readonly onUnexpectedError: (error: unknown, id: string) => void;
   /** Aborted when the handlers must end, because the worker stops. */
   readonly interrupted: AbortSignal;
   /** The calls of `onFailure` that have not ended. They take no slot, but a worker that stops waits for them. */
@@ -204,9 +206,11 @@ export class Attempt<Type> {
     const done: DoneJob = { claim, job: this.#job, resultRecord };
     if (effects.isEmpty) return this.#finish(done).then(() => true);
     // The handler's writes get a transaction of their own, so that their refusal or their size affects no other job.
-    return claims
-      .finishWith(done, effects)
-      .catch((error: unknown) => this.#recordFailure(withoutRetryIfInvalid(error, effects, queue.keys, claim.id)));
+    return claims.finishWith(done, effects).catch((error: unknown) => {
+      // The JobError below is the worker's own, so the handler has not expected this failure.
+      this.#worker.onUnexpectedError(error, claim.id);
+      return this.#recordFailure(withoutRetryIfInvalid(error, effects, queue.keys, claim.id));
+    });
   }
 
   /** Records a failure, or returns the job to the queue if the attempt does not count. */
@@ -250,6 +254,7 @@ export class Attempt<Type> {
     const before = withCrashes(jobIn(claim.stored) as StoredJob, claim.crashes);
     const failures = Math.max(1, before.failures + newFailures);
     const jobError = isJobError(error) ? error : undefined;
+    if (jobError === undefined) this.#worker.onUnexpectedError(error, claim.id);
     const isLast = newFailures === 0 || jobError?.retry === false || failures >= (before.attempts ?? queue.attempts);
 
     // The error of a crash or a time limit is the worker's own, so its stack says nothing about the handler.

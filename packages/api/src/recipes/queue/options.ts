@@ -170,7 +170,10 @@ export interface WorkOptions<Type = unknown> {
    * Default: 0.
    */
   readonly graceMs?: number | undefined;
-  /** Called after a failed attempt has been recorded, and when a job is given up because it crashed its processes. */
+  /**
+   * Called after a failed attempt has been recorded, and when a job is given up because it crashed its processes.
+   * Default: a warning at the worker's first error that is not a JobError.
+   */
   readonly onFailure?: ((error: unknown, attempt: FailedAttempt<Type>) => unknown) | undefined;
 }
 

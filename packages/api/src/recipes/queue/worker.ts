@@ -10,6 +10,7 @@ import { type LinkedSignal, linkSignals, onAbort } from '../../common/signals.js
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { startDeadline } from '../deadline.js';
+import { messageWithCauses, stackWithCauses } from '../error-text.js';
 import { warn } from '../retry.js';
 import { Attempt, type WorkerContext } from './attempt.js';
 import { type ChosenJob, type Claim, Claims, type DoneJob } from './claims.js';
@@ -52,6 +53,7 @@ export async function work<Type>(
     claims,
     handler,
     onFailure,
+    onUnexpectedError: onFailure === undefined ? firstFailureWarner(queue.keys.name) : (): void => {},
     interrupted: interrupted.signal,
     hooks: new Set<Promise<void>>(),
   };
@@ -62,6 +64,18 @@ export async function work<Type>(
   } finally {
     for (const end of [deadline.clear, ...cleanUps]) end();
   }
+}
+
+/** Returns a function that warns only at its first call, because a handler's bug may fail thousands of jobs. */
+function firstFailureWarner(queue: string): WorkerContext<unknown>['onUnexpectedError'] {
+  let hasWarned = false;
+  return (error, id) => {
+    if (hasWarned) return;
+    hasWarned = true;
+    const advice = 'this worker warns only once; any onFailure option of work() silences it';
+    const what = `an attempt of job ${describeValue(id)} in queue ${queue} failed (${advice})`;
+    warn(what, error, stackWithCauses(error) ?? messageWithCauses(error));
+  };
 }
 
 /**
