@@ -225,7 +225,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
 
   /** Warns that the values are going stale, because get() cannot. A failure of the first read is reported by open(). */
   #warn(what: string, error: unknown): void {
-    if (this.#fullReadCount === 0 || this.#store.closing.aborted) return;
+    const { closing, unhandledStop } = this.#store;
+    if (this.#fullReadCount === 0 || (closing.aborted && unhandledStop === undefined)) return;
     warn(`the cache of ${JSON.stringify(textOf(this.#prefix))} keeps its old values, and ${what}`, error);
   }
 
@@ -275,6 +276,6 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   #closedError(): unknown {
-    return this.#error ?? new StoreError('stopped', 'rejected', 'the cache was closed');
+    return this.#error ?? this.#store.closing.reason ?? new StoreError('stopped', 'rejected', 'the cache was closed');
   }
 }

@@ -87,6 +87,7 @@ export async function lead(store: BasicStore, name: string, work: LeaderWork, op
   }
 
   deadline.throwIfMissed();
+  store.throwIfStopped(signal);
 }
 
 /**

@@ -89,7 +89,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
     while (!controller.signal.aborted) {
       try {
         const read = await bounded(store.clock, limit, 'rejected', () => keysAt(readAt));
-        if (read === undefined) return;
+        if (read === undefined) break;
         limit = { deadlineMs: Infinity };
 
         const revision = readAt === 0 ? read.revision : readAt;
@@ -111,6 +111,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
         readAt = 0;
       }
     }
+    store.throwIfStopped(signal, consumerDone);
   } finally {
     // Abort the signal to stop any read that is still retrying after its deadline.
     controller.abort();

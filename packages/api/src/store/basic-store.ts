@@ -113,6 +113,17 @@ export class BasicStore {
     return this.#backend.closed;
   }
 
+  /** The error of a member that has stopped by itself, unless the program handles that stop. @internal */
+  get unhandledStop(): Error | undefined {
+    return this.#backend.unhandledStop?.();
+  }
+
+  /** Call this when a long-running call ends. `signals` are those by which its caller can ask for that end. @internal */
+  throwIfStopped(...signals: readonly (AbortSignal | undefined)[]): void {
+    const error = this.unhandledStop;
+    if (error !== undefined && !signals.some((signal) => signal?.aborted)) throw error;
+  }
+
   /**
    * Registers `work` as a background task that close() waits for, and returns `work`. The task must stop once the
    * `closing` signal is aborted.

@@ -8,7 +8,7 @@
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
 import { type Bytes, textOf } from '../arguments/values.js';
-import { STORE_CLOSED, StoreError } from '../common/errors.js';
+import { StoreError } from '../common/errors.js';
 import { CALL_TRACING, type CallEvent } from '../common/tracing.js';
 import type { Backend } from './backend.js';
 import { op } from './operations.js';
@@ -43,7 +43,7 @@ type TracedSender = <Result>(
 ) => Promise<Result>;
 
 /**
- * Returns a function that traces a request, and rejects with STORE_CLOSED if closing the store has cancelled the
+ * Returns a function that traces a request, and rejects with the reason of `closed` if that has cancelled the
  * request.
  */
 function tracedSender(closed: AbortSignal): TracedSender {
@@ -51,7 +51,7 @@ function tracedSender(closed: AbortSignal): TracedSender {
     const mapped = (): ReturnType<typeof send> =>
       send().catch((error: unknown) => {
         const isCancelled = error instanceof StoreError && error.kind === 'cancelled';
-        throw isCancelled && closed.aborted && call.signal?.aborted !== true ? STORE_CLOSED : error;
+        throw isCancelled && closed.aborted && call.signal?.aborted !== true ? closed.reason : error;
       });
     return event === false ? mapped() : CALL_TRACING.run(event, mapped);
   };
@@ -88,6 +88,7 @@ export function instrumentBackend(backend: Backend): Backend {
     quota: (call) => backend.quota?.(call) ?? Promise.resolve({ bytesUsed: 0, bytesMax: 0 }),
     dateOf: (revision, call) => backend.dateOf?.(revision, call) ?? Promise.resolve(undefined),
     readSource: () => backend.readSource?.(),
+    unhandledStop: () => backend.unhandledStop?.(),
     random: () => backend.random(),
     watch: (range, settings) => backend.watch(range, settings),
     leases: {

@@ -151,14 +151,14 @@ export class LeaseKeeper implements LeaseBackend {
     this.#earliestExpiryMs = firstEndMs;
   }
 
-  /** Stops all renewals. Each lease's abort signal still fires when that lease ends. */
-  close(): void {
+  /** Stops all renewals. Each lease's abort signal still fires when that lease ends, with `cause` if given. */
+  close(cause?: unknown): void {
     this.#isClosed = true;
     // The timers move to a keeper without a backend. Here they would keep the closed store in memory until they fire.
     const heir = new LeaseKeeper(this.#givenClock, withoutBackend(this.#calls));
     for (const lease of this.#leases.values()) {
       this.#forget(lease);
-      const { id, ttlMs, lost, requestedMs, problem } = lease;
+      const { id, ttlMs, lost, requestedMs, problem = cause } = lease;
       const endsMs = heir.#clock.nowMs() + (lease.endsMs - this.#clock.nowMs());
       heir.#watch({ id, ttlMs, lost, requestedMs, problem, endsMs });
     }

@@ -59,7 +59,7 @@ const ENDED = 'the watch has ended';
  * events.
  */
 export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
-  readonly #backend: Pick<Backend, 'clock' | 'closed' | 'watch'>;
+  readonly #backend: Pick<Backend, 'clock' | 'closed' | 'watch' | 'unhandledStop'>;
   readonly #dialect: Dialect;
   readonly #options: StoreWatchOptions;
   readonly #range: KeyRange;
@@ -144,6 +144,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     this.#unsubscribers = [this.#options.signal, closed].map((one) => onAbort(one, () => this.#end()));
 
     try {
+      this.#throwIfStopped();
       if (signal.aborted) return;
       const settings = { ...this.#options, startRevision, previous, noPut, noDelete, signal, onDoubt: this.#onDoubt };
       const source = this.#backend.watch(this.#range, settings);
@@ -156,11 +157,17 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
           yield item;
         }
       }
+      this.#throwIfStopped();
     } catch (error) {
       throw withCallerStack(error);
     } finally {
       this.#end();
     }
+  }
+
+  #throwIfStopped(): void {
+    const error = this.#backend.unhandledStop?.();
+    if (error !== undefined && !this.#isClosed && this.#options.signal?.aborted !== true) throw error;
   }
 }
 

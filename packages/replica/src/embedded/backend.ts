@@ -46,7 +46,7 @@ import { SINCE } from '@quorate/store/model/features';
 import { invalidArgument } from '../member/arguments/kinds.js';
 import { machineMemory, quotaOptions } from '../member/arguments/memory-quota.js';
 import { type Consistency, type Limits, QuorateError } from '../member/interface/api.js';
-import { toError } from '../member/interface/member-errors.js';
+import { callError, toError } from '../member/interface/member-errors.js';
 import { expectResponse, storeError, toKey } from '../member/key-value.js';
 import { uncheckedStoreOf } from '../member/privileged-door.js';
 import type { ServedDoor } from '../member/user-door.js';
@@ -78,8 +78,8 @@ export interface MemberBackendOptions {
   readonly checkRead?: (operation: RangeOperation | TxnOperation) => void;
   /** Retries calls while the cluster has no leader. @internal */
   readonly repeated?: CallRetrier | undefined;
-  /** Returns the error of a member that has stopped because its files are lost. @internal */
-  readonly fileLoss?: () => Error | undefined;
+  /** Returns the error of a member that has stopped by itself. @internal */
+  readonly haltError?: (() => Error | undefined) | undefined;
 }
 
 /** The options of a write. Only MemberKv accepts `limits`. */
@@ -94,12 +94,14 @@ export class MemberBackend implements Backend {
   readonly callTimeoutMs: number | undefined;
   /** Number of gets and ranges, for the metrics. */
   readonly reads: { total: number };
+  /** @internal */
+  unhandledStop: Backend['unhandledStop'];
   readonly #door: ServedDoor;
   readonly #newLeaseId: () => bigint;
   readonly #yielder: EventLoopYielder | undefined;
   readonly #checkRead: MemberBackendOptions['checkRead'];
   readonly #retrier: CallRetrier | undefined;
-  readonly #fileLoss: MemberBackendOptions['fileLoss'];
+  readonly #haltError: MemberBackendOptions['haltError'];
   readonly #closed = new AbortController();
 
   constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
@@ -114,7 +116,7 @@ export class MemberBackend implements Backend {
     this.#door = door;
     this.#checkRead = options.checkRead;
     this.#newLeaseId = newLeaseId;
-    this.#fileLoss = options.fileLoss;
+    this.#haltError = options.haltError;
     this.#retrier = options.repeated;
     this.#yielder = options.isSimulated === true ? undefined : new EventLoopYielder();
 
@@ -130,9 +132,10 @@ export class MemberBackend implements Backend {
     return this.#closed.signal;
   }
 
-  end(): void {
-    this.leases.close();
-    this.#closed.abort(STORE_CLOSED);
+  /** `failure` is the error of a member that has stopped by itself. */
+  end(failure?: StoreError): void {
+    this.leases.close(failure);
+    this.#closed.abort(failure ?? STORE_CLOSED);
   }
 
   /** @internal */
@@ -309,7 +312,7 @@ export class MemberBackend implements Backend {
         hasResponded = true;
         try {
           if (result.ok) return resolve(convert(result.value));
-          const error = toError({ ...result, message: this.#fileLoss?.()?.message ?? result.message });
+          const error = callError(result, this.#haltError?.());
           reject('isNumbered' in result ? tagAsDeduplicated(error) : error);
         } catch (error) {
           reject(error);

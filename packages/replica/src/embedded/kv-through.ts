@@ -5,8 +5,7 @@
 import { Leases, systemClock, Writes } from '@quorate/api';
 import type { Kv, MemberDoor } from '../member/interface/api.js';
 import type { ServedDoor } from '../member/user-door.js';
-import { MemberBackend } from './backend.js';
-import type { CallRetrier } from './call-retrier.js';
+import { MemberBackend, type MemberBackendOptions } from './backend.js';
 import { MemberKv } from './kv.js';
 
 /**
@@ -14,10 +13,14 @@ import { MemberKv } from './kv.js';
  * (`door`). If `memberKv` is the member's own `kv`, the reads count in that member's metrics.
  */
 export function kvThrough(door: MemberDoor, memberKv?: Kv): Kv {
-  return kvOver(door as ServedDoor, undefined, memberKv && MemberKv.backendOf(memberKv)?.reads);
+  return kvOver(door as ServedDoor, {}, memberKv && MemberKv.backendOf(memberKv)?.reads);
 }
 
-export function kvOver(door: ServedDoor, repeated: CallRetrier | undefined, reads?: MemberBackend['reads']): Kv {
-  const backend = new MemberBackend(door, { clock: systemClock, name: '', repeated }, reads);
+export function kvOver(
+  door: ServedDoor,
+  options: Pick<MemberBackendOptions, 'repeated' | 'haltError'>,
+  reads?: MemberBackend['reads'],
+): Kv {
+  const backend = new MemberBackend(door, { clock: systemClock, name: '', ...options }, reads);
   return new MemberKv(backend, new Writes(backend, new Leases(backend.leases)));
 }

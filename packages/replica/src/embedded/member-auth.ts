@@ -6,7 +6,6 @@ import { hashPassword, PasswordsBusyError } from '@quorate/io/passwords';
 import type { AuthChange, AuthState, KeyRange, PermissionType, Response } from '@quorate/store';
 import { grantOf } from '@quorate/store/auth/cluster-permissions';
 import type { AuthKeys } from '../member/arguments/auth-options.js';
-import { directDoor } from '../member/arguments/door.js';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { type BareMember, type Kv, QuorateError } from '../member/interface/api.js';
 import { promiseCallback } from '../member/interface/member-errors.js';
@@ -49,7 +48,8 @@ export class MemberAuth {
   /** Returns a Kv restricted to this user's permissions while authentication is enabled. */
   kvOf(user: string): Kv {
     const door = servedDoor(this.#member.door);
-    return kvOver(new UserDoor(door, { user: nameOf('user', user), revision: undefined }), this.#retrier);
+    const options = { repeated: this.#retrier, haltError: () => door.haltError };
+    return kvOver(new UserDoor(door, { user: nameOf('user', user), revision: undefined }), options);
   }
 
   /** Returns whether authentication is enabled, and the revision of the users and roles. */
@@ -160,8 +160,10 @@ export class MemberAuth {
   }
 
   async #readAuthState(): Promise<AuthState> {
-    const door = directDoor(this.#member.door);
-    await new Promise<undefined>((resolve, reject) => door.read('linearizable', promiseCallback(resolve, reject)));
+    const door = servedDoor(this.#member.door);
+    await new Promise<undefined>((resolve, reject) =>
+      door.read('linearizable', promiseCallback(resolve, reject, door)),
+    );
     return door.rights().auth;
   }
 
@@ -169,7 +171,7 @@ export class MemberAuth {
     const door = privilegedDoor(this.#member.door);
     const command = { operation: { kind: 'auth', ...change }, limits: undefined } as const;
     const response = await new Promise<Response>((resolve, reject) =>
-      door.execute(command, promiseCallback(resolve, reject)),
+      door.execute(command, promiseCallback(resolve, reject, servedDoor(this.#member.door))),
     );
     expectResponse(response, 'auth');
   }

@@ -2,6 +2,7 @@
 
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
 import { addCallerStacks } from '@quorate/api/common';
+import { stopping } from '@quorate/core';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options.js';
 import { closeOptions } from '../member/arguments/member.js';
@@ -9,7 +10,7 @@ import { memberSettings } from '../member/arguments/options.js';
 import { saveSnapshot } from '../member/backup/save-snapshot.js';
 import type { BareMember, Cluster, Member, MemberDoor, MemberMetrics } from '../member/interface/api.js';
 import { abortable } from '../member/interface/cancellation.js';
-import { openError } from '../member/interface/member-errors.js';
+import { callError, openError } from '../member/interface/member-errors.js';
 import { privilegedDoor, servedDoor } from '../member/privileged-door.js';
 import { openReopeningMember } from '../member/reopening/reopening-member.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
@@ -40,8 +41,14 @@ export class MemberStore extends Store implements Member {
   readonly auth: MemberAuth;
   /** The low-level interface, for servers that translate a protocol. */
   readonly door: MemberDoor;
-  /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. */
-  readonly stopped: Promise<Error | undefined>;
+  /**
+   * Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. A
+   * program that reads this property handles such a stop, so its workers, schedules, elections and watches then end
+   * without an error.
+   */
+  declare readonly stopped: Promise<Error | undefined>;
+  /** Like `stopped`, for Quorate's own code, which must not count as the program's handler. @internal */
+  readonly ended: Promise<Error | undefined>;
   readonly #member: BareMember;
   #lastSave: Promise<unknown> = Promise.resolve();
   readonly #backend: MemberBackend;
@@ -50,13 +57,27 @@ export class MemberStore extends Store implements Member {
   constructor(member: BareMember, options: MemberBackendOptions) {
     const backend = new MemberBackend(privilegedDoor(member.door), options);
     super(backend, (_, writes) => new MemberKv(backend, writes));
-    member.door.onStop(() => backend.end());
     this.#member = member;
     this.#backend = backend;
     this.cluster = member.cluster as Required<Cluster>;
     this.auth = new MemberAuth(member, options.repeated);
     this.door = member.door;
-    this.stopped = member.stopped;
+    this.ended = member.stopped;
+
+    // A getter of the class would fail in a Proxy.
+    let isStopHandled = false;
+    const takeStopped = (): Promise<Error | undefined> => {
+      isStopHandled = true;
+      return member.stopped;
+    };
+    Object.defineProperty(this, 'stopped', { get: takeStopped, enumerable: true, configurable: true });
+
+    member.door.onStop(() => {
+      // A member may also fail during close(), but the program has then asked its tasks to end.
+      const cause = this.draining.aborted ? undefined : options.haltError?.();
+      backend.unhandledStop = () => (cause === undefined || isStopHandled ? undefined : callError(stopping, cause));
+      backend.end(cause && callError(stopping, cause));
+    });
   }
 
   /** Counters and gauges; cheap to read. */
@@ -152,6 +173,6 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     clock: systemClock,
     callTimeoutMs: requestTimeoutMs,
     repeated,
-    fileLoss: () => door.fileLoss,
+    haltError: () => door.haltError,
   });
 }

@@ -105,6 +105,7 @@ export class ReplicaDoor implements ServedDoor {
   readonly reports: Reports | undefined;
   awaitsRepair = false;
   fileLoss: QuorateError | undefined;
+  haltError: QuorateError | undefined;
   readonly #replica: Replica;
   readonly #options: DoorOptions;
   readonly #leaderListeners = new Set<(leaderId: number) => void>();

@@ -28,6 +28,7 @@ interface StatusSources {
   readonly files?: Pick<FileCheck, 'damage'>;
   readonly certificates?: () => readonly (Validity | undefined)[];
   readonly times?: { readonly slowSyncMs: number | undefined };
+  readonly door?: { readonly haltError: Error | undefined } | undefined;
 }
 type MemberIdentity = Pick<ReplicaOptions, 'clusterId' | 'memberId' | 'name'>;
 
@@ -55,8 +56,9 @@ export class MemberCluster implements Cluster {
     this.#client = client;
   }
 
+  /** A client does not learn why the member has stopped, because that error names local files. */
   through(client: UserDoor): MemberCluster {
-    return new MemberCluster(this.#replica, this.#self, this.#sources, client);
+    return new MemberCluster(this.#replica, this.#self, { ...this.#sources, door: undefined }, client);
   }
 
   status(): MemberStatus {
@@ -117,7 +119,7 @@ export class MemberCluster implements Cluster {
   async members(options: ReadOptions = {}): Promise<readonly MemberInfo[]> {
     if (options.consistency !== 'serializable') {
       await new Promise<void>((resolve, reject) => {
-        this.#replica.read(promiseCallback(resolve, reject));
+        this.#replica.read(promiseCallback(resolve, reject, this.#sources.door));
       });
       // The read may have brought changes to users that the server's own check did not see.
       const code = this.#client?.refusalOf({ kind: 'user' });
@@ -157,13 +159,15 @@ export class MemberCluster implements Cluster {
   async check(): Promise<CheckStatus> {
     const client = this.#client;
     if (client !== undefined) await new Promise((resolve, reject) => client.vouch(promiseCallback(resolve, reject)));
-    return await new Promise((resolve, reject) => this.#replica.checks.request(promiseCallback(resolve, reject)));
+    return await new Promise((resolve, reject) =>
+      this.#replica.checks.request(promiseCallback(resolve, reject, this.#sources.door)),
+    );
   }
 
   #administer(operation: AdminOperation): Promise<AdminResponse> {
     return new Promise((resolve, reject) => {
       const replica = this.#replica;
-      const done = promiseCallback(resolve, reject);
+      const done = promiseCallback(resolve, reject, this.#sources.door);
       if (this.#client === undefined) {
         replica.administer(operation, done);
         return;

@@ -191,6 +191,7 @@ export class RunningMember implements BareMember {
       files: this.#fileCheck,
       certificates: () => [options.transport.expiry, options.clientCertificate?.()],
       times: this.#times,
+      door: this.door,
     });
 
     this.#peerFinder = new PeerFinder(this.#driver, options);
@@ -373,6 +374,7 @@ export class RunningMember implements BareMember {
     this.door.fileLoss = fileLoss;
     this.#haltError = error;
     this.door.awaitsRepair = error.code === 'corrupt' && this.#options.repair;
+    if (!this.door.awaitsRepair) this.door.haltError = error;
     this.#options.trace.event('halted', { reason: error.message, ...(fileLoss && { hasLostFiles: true }) });
     this.#closing ??= this.#shutDown(error, this.door.awaitsRepair ? REPAIR_GRACE_MS : DISK_GRACE_MS);
     this.#endWait();

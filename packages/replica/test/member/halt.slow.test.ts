@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
-import { directDoor, type Member, type OpenOptions, open, QuorateError } from '../../src/index.js';
+import { directDoor, type Member, type MemberStore, type OpenOptions, open, QuorateError } from '../../src/index.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-halt-'));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -81,6 +81,69 @@ describe('internal errors', () => {
     const again = await open(options);
     assert.equal((await again.kv.get('c'))?.value.toString(), 'd');
     await again.close();
+  });
+
+  it('every later call names the cause, and says to open the store again', async () => {
+    const store = await open(optionsOf('alone'));
+    const job = await store.queue('mail').add('hello');
+    breakStore(store);
+    await assert.rejects(store.kv.create('a', 'b'), { outcome: 'unknown', message: /the store is broken/ });
+
+    const calls = [
+      () => store.kv.get('a'),
+      () => store.kv.put('a', 'b'),
+      () => store.auth.kvOf('root').get('a'),
+      () => store.auth.users(),
+      () => store.auth.addRole('readers'),
+      () => store.cluster.members(),
+      () => store.cluster.transferLeadership(),
+      () => store.lock('report'),
+      () => store.cache({ prefix: 'flags/' }),
+      () => store.watch().batches().next(),
+      () => store.leader('boss').next(),
+      () => store.channel('news').subscribe(() => {}),
+      () => store.queue('mail').finished(job.id),
+      () => store.queue('mail').work(() => {}),
+    ];
+    const message = /^the store has stopped; fix the cause, and open it again: .* the store is broken$/;
+    for (const call of calls) {
+      await assert.rejects(call, { kind: 'unavailable', code: 'stopped', message }, String(call));
+    }
+    await store.close();
+  });
+
+  it('a program that opens its store again on `stopped` needs no handler on its worker', async () => {
+    const options = optionsOf('alone');
+    const done: unknown[] = [];
+    const workers: Promise<void>[] = [];
+    const start = async (): Promise<MemberStore> => {
+      const store = await open(options);
+      workers.push(store.queue('mail').work((job) => void done.push(job.value)));
+      return store;
+    };
+
+    const first = await start();
+    const reopened = first.stopped.then(start);
+    await first.queue('mail').finished((await first.queue('mail').add('before')).id);
+    breakStore(first);
+    await assert.rejects(first.kv.create('a', 'b'));
+
+    const second = await reopened;
+    await second.queue('mail').finished((await second.queue('mail').add('after')).id);
+    await second.close();
+    await Promise.all(workers);
+    assert.deepEqual(done, ['before', 'after']);
+  });
+
+  it('a worker ends quietly if the member fails only after the program has called close()', async () => {
+    const store = await open(optionsOf('alone'));
+    await store.queue('mail').add('hello');
+    await store.queue('mail').work(async () => {
+      void store.close();
+      breakStore(store);
+      await store.kv.create('a', 'b').catch(() => {});
+    });
+    assert.match(String(await store.stopped), /the store is broken/);
   });
 
   it('the remaining members elect a new leader after an internal error stops the leader', async () => {

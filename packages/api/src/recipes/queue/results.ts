@@ -6,7 +6,7 @@
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { describeValue } from '../../arguments/values.js';
-import { messageOf, STORE_CLOSED, StoreError } from '../../common/errors.js';
+import { messageOf, StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
 import { octets } from '../../common/octets.js';
 import { cancelledError, linkSignals } from '../../common/signals.js';
@@ -72,7 +72,7 @@ export async function waitUntilFinished<Type>(
       (error) => isTransient(error) || isHistoryGap(error),
     );
     if (ended !== undefined) return ended.job;
-    if (!deadline.isMissed()) throw signal?.aborted ? cancelledError(signal) : STORE_CLOSED;
+    if (!deadline.isMissed()) throw signal?.aborted ? cancelledError(signal) : store.closing.reason;
     throw new StoreError('timeout', 'rejected', `the job ${describeValue(id)} did not finish within ${deadlineMs} ms`);
   } finally {
     deadline.clear();

@@ -61,6 +61,7 @@ export async function work<Type>(
   try {
     await new Worker(context, parallel, ttlMs, controller).run(deadline.clear);
     deadline.throwIfMissed();
+    store.throwIfStopped(signal);
   } finally {
     for (const end of [deadline.clear, ...cleanUps]) end();
   }

@@ -85,6 +85,7 @@ export async function schedule(
   stopping.end();
   interrupted.end();
   if (errors.length > 0) throw errors[0];
+  store.throwIfStopped(signal);
 }
 
 /** Rejects if the store does not respond before the deadline. */

@@ -12,12 +12,20 @@ export function toError({ code, outcome, message }: Failure): QuorateError {
   return new QuorateError(code, outcome, message);
 }
 
-/** Callback that resolves or rejects a promise with a result. */
+/** Like toError(), but names `cause`, the error with which the member has stopped by itself, if there is one. */
+export function callError(failure: Failure, cause: Error | undefined): QuorateError {
+  if (cause === undefined) return toError(failure);
+  const message = `the store has stopped; fix the cause, and open it again: ${cause.message}`;
+  return new QuorateError(failure.code, failure.outcome, message, { cause });
+}
+
+/** Callback that resolves or rejects a promise with a result. With a `door`, an error says why its member stopped. */
 export function promiseCallback<T>(
   resolve: (value: T) => void,
   reject: (error: Error) => void,
+  door?: { readonly haltError?: Error | undefined },
 ): (result: Result<T>) => void {
-  return (result) => (result.ok ? resolve(result.value) : reject(toError(result)));
+  return (result) => (result.ok ? resolve(result.value) : reject(callError(result, door?.haltError)));
 }
 
 /** Builds the error reported when a member stops on its own. */

@@ -66,6 +66,7 @@ export class ReopeningDoor
   readonly #leaderListeners = new Set<(leaderId: number) => void>();
   /** Undefined once the member has stopped for good. */
   #stopListeners: Set<() => void> | undefined = new Set();
+  #repairError: Error | undefined;
 
   constructor(door: ServedDoor, options: ReopeningDoorOptions) {
     super(() => this.#door);
@@ -89,8 +90,8 @@ export class ReopeningDoor
     this.switchTo(door);
   }
 
-  get fileLoss(): Error | undefined {
-    return this.#door.fileLoss;
+  get haltError(): Error | undefined {
+    return this.#door.haltError ?? this.#repairError;
   }
 
   /** Switches to a new member. Requests go on waiting until resume(). */
@@ -111,7 +112,8 @@ export class ReopeningDoor
   }
 
   /** Fails the waiting requests and notifies the stop listeners, because the member has stopped for good. */
-  stop(): void {
+  stop(repairError?: Error): void {
+    this.#repairError = repairError;
     const listeners = this.#stopListeners ?? [];
     this.#stopListeners = undefined;
     for (const release of this.#waiting ?? []) this.#callSafely(release);

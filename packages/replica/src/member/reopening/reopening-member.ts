@@ -68,7 +68,7 @@ class ReopeningMember implements BareMember {
   async #run(): Promise<Error | undefined> {
     do this.#replaced = this.#replace();
     while (await this.#replaced);
-    this.door.stop();
+    this.door.stop(this.#error);
     return this.#error;
   }
 
