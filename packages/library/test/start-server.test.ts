@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { connect } from '@quorate/client';
 import { freePorts } from '@quorate/testkit';
-import { type Config, type ConfigSources, parseConfig, startServer } from '../src/index.js';
+import { type Config, type ConfigSources, type MemberStore, parseConfig, startServer } from '../src/index.js';
 
 async function configOf(flags: ConfigSources['flags']): Promise<Config> {
   const [serverAddress = '', raftAddress = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
@@ -26,6 +26,27 @@ for (const debug of ['false', 'true']) {
       rmSync(raftStoreDir, { recursive: true, force: true });
     });
     assert.equal(await store.kv.increment('visits'), 1);
+  });
+}
+
+for (const takesStopped of [false, true]) {
+  test(`a worker at a server's member ${takesStopped ? 'ends if the program takes' : 'fails unless the program takes'} \`stopped\``, async (t) => {
+    const raftStoreDir = mkdtempSync(path.join(tmpdir(), 'quorate-start-'));
+    const server = await startServer(await configOf({ raftStoreDir }));
+    t.after(async () => {
+      await server.close();
+      rmSync(raftStoreDir, { recursive: true, force: true });
+    });
+    const store = server.member as MemberStore;
+    await store.ready();
+    const stopped = takesStopped && server.stopped;
+
+    const working = store.queue('mail').work(() => {});
+    Object.assign(store.door.rights(), { apply: () => assert.fail('the store is broken') });
+    store.kv.create('a', 'b').catch(() => {});
+
+    if (stopped === false) await assert.rejects(working, /the store is broken/);
+    else assert.match(String((await Promise.all([stopped, working]))[0]), /the store is broken/);
   });
 }
 

@@ -12,6 +12,7 @@ import { unexpandedMessage } from '../config/readings.js';
 import { declaresRoot } from '../config/root-relations.js';
 import { type Config, type SettingKey, settings } from '../config/settings.js';
 import type { Log } from './log.js';
+import { endOf } from './member-end.js';
 
 /**
  * Milliseconds between two attempts to enable authentication. The obstacle may be a member that an operator is about to
@@ -37,7 +38,7 @@ export interface ClientPorts {
  */
 export async function secureStart(member: Member, config: Config, ports: ClientPorts, log: Log): Promise<void> {
   const stopped = new AbortController();
-  void member.stopped.then(() => stopped.abort());
+  void endOf(member).then(() => stopped.abort());
 
   while (!stopped.signal.aborted) {
     try {

@@ -11,6 +11,7 @@ import { loadInitialMembers } from './bootstrap-list.js';
 import type { EtcdOptions } from './etcd-options.js';
 import { listenForClients, warnOfLoopbackNames } from './listening.js';
 import type { Log } from './log.js';
+import { endOf } from './member-end.js';
 import { openTls, type PortSecurity } from './open-tls.js';
 import { openUsers, type ServerUsers } from './open-users.js';
 import { warnIfPeerPortIsOpen } from './peer-port-warning.js';
@@ -101,7 +102,7 @@ async function startWith(
   const access = { security: tls.calls, token: config.joinToken };
   const detector = startSplitBrainDetector(member, config, { api, tls, callers, access, log });
   metrics.addCluster(detector);
-  void member.stopped.then(() => tls.close());
+  void endOf(member).then(() => tls.close());
 
   const server = new Server(
     config,

@@ -14,6 +14,7 @@ import type { HttpServer } from '../../http/server.js';
 import type { HttpApi } from '../../http-api/api.js';
 import type { PageRoute } from '../../ui/server-route.js';
 import type { Log } from '../log.js';
+import { endOf } from '../member-end.js';
 import type { ServerUsers } from '../open-users.js';
 import type { SplitBrainDetector } from '../split-brain-detector.js';
 
@@ -47,7 +48,7 @@ export interface ServerServices {
 export class Server implements RunningServer {
   readonly address: string;
   readonly member: Member;
-  readonly stopped: Promise<Error | undefined>;
+  declare readonly stopped: Promise<Error | undefined>;
   readonly #config: Config;
   readonly #log: Log;
   readonly #services: ServerServices;
@@ -59,7 +60,12 @@ export class Server implements RunningServer {
     this.#services = services;
     this.member = member;
     this.address = address;
-    this.stopped = this.#finish();
+
+    // A program that takes the server's `stopped` handles a stop of the member too, so the member must see that.
+    const finished = this.#finish();
+    let stopped: RunningServer['stopped'] | undefined;
+    const take = (): RunningServer['stopped'] => (stopped ??= member.stopped.then(() => finished));
+    Object.defineProperty(this, 'stopped', { get: take, enumerable: true });
   }
 
   close(): Promise<void> {
@@ -69,7 +75,7 @@ export class Server implements RunningServer {
 
   /** Stops the server when the member stops, for whatever reason. */
   async #finish(): Promise<Error | undefined> {
-    const error = await this.member.stopped;
+    const error = await endOf(this.member);
     if (error !== undefined) this.#log.error(errorFields(error), 'the member stopped itself');
     await this.close();
     return error;
