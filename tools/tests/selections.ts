@@ -69,6 +69,7 @@ export const ALONE = [
   'grpc/test/abuse.',
   'test/member/arguments.',
   'integrations/test/socket.io/',
+  'system-tests/test/endings/',
   // These files mock timers or Node.js functions, which would disturb members and clients that other test files have
   // started.
   'client/test/lease-terms.',
