@@ -118,7 +118,7 @@ export class BasicStore {
     return this.#backend.unhandledStop?.();
   }
 
-  /** Call this when a long-running call ends. `signals` are those by which its caller can ask for that end. @internal */
+  /** Call this when a long-running call ends. An abort of one of `signals` means that the caller asked. @internal */
   throwIfStopped(...signals: readonly (AbortSignal | undefined)[]): void {
     const error = this.unhandledStop;
     if (error !== undefined && !signals.some((signal) => signal?.aborted)) throw error;

@@ -56,7 +56,8 @@ const CLOSED: Cells = {
   worker: 'ends',
   schedule: 'ends',
   subscription: '',
-  'Socket.IO': '',
+  // The Socket.IO server still runs, and its next heartbeat fails.
+  'Socket.IO': 'warns',
 };
 
 /** A lease, a held lock and a Socket.IO server take no signal. The program calls revoke(), release() or close(). */
