@@ -81,6 +81,8 @@ export interface ServedDoor extends MemberDoor {
   readonly reports?: Reports | undefined;
   /** The name of the door's user, in the store's encoding. @internal */
   readonly user?: string | undefined;
+  /** The error of a member that has stopped without its files. It says how to get the data back. @internal */
+  readonly fileLoss?: Error | undefined;
   /** The error of a member that has stopped by itself, and awaits no repair. A user's door lacks it. @internal */
   readonly haltError?: Error | undefined;
   /**

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type Lock, onAbort, type Store, type StoreError } from '@quorate/api';
 import { createAdapter, createEmitter } from '@quorate/integrations/socket.io';
-import { waitUntil } from '@quorate/testkit';
+import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { Server } from 'socket.io';
 import { io as connectSocket } from 'socket.io-client';
 
@@ -128,15 +128,12 @@ export const CALLS = {
 
   async worker(program) {
     const { store, name, signal } = program;
-    let latest: unknown;
-    observeEnd(
-      program,
-      store.queue(name).work((job) => void (latest = job.value), { signal }),
-    );
-    return probeOf(
-      () => latest,
-      (other, value) => other.queue(name).add(value, { id: value }),
-    );
+    const working = store.queue(name).work(() => {}, { signal });
+    observeEnd(program, working);
+    return async (other) => {
+      const { id } = await other.queue(name).add('');
+      await other.queue(name).finished(id, { deadlineMs: CONDITION_TIMEOUT_MS });
+    };
   },
 
   async schedule(program) {

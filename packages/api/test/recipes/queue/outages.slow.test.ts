@@ -224,7 +224,7 @@ test('close() waits for the result of a job to be recorded, and warns if that ne
       closed = store.close();
       assert.ok(!doesThrow);
     };
-    void store.queue('q', { attempts: 1 }).work(handler, { graceMs: 20_000 });
+    void store.queue('q', { attempts: 1 }).work(handler, { graceMs: 20_000, onFailure: () => {} });
     await other.clock.advance(awayMs);
     faults.isAway = false;
     await other.clock.advance(30_000);

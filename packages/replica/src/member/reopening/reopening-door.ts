@@ -90,6 +90,10 @@ export class ReopeningDoor
     this.switchTo(door);
   }
 
+  get fileLoss(): Error | undefined {
+    return this.#door.fileLoss;
+  }
+
   get haltError(): Error | undefined {
     return this.#door.haltError ?? this.#repairError;
   }
