@@ -2,8 +2,11 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { openStandalone } from '@quorate/replica';
@@ -51,6 +54,28 @@ tabTest('"quorate dev" serves the web UI with sample data at the URL it prints',
   assert.equal(await client.outcome('sample-data'), '409 conflict');
   const page = await openUrl(`${new URL(url).origin}/#/queues`);
   await page.getByText('shop/').first().waitFor();
+  assert.equal(await stop(), 0);
+});
+
+tabTest('"quorate ui --offline" shows a backup as a read-only copy, without the cluster', async ({ t, openUrl }) => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-copy-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const store = openStandalone();
+  await store.kv.put('greeting', 'hello');
+  await store.queue('mail').add('job');
+  await store.saveSnapshot(path.join(folder, 'daily.db'));
+  await store.close();
+
+  const { url, stop } = await pageOf(t, 'ui', '--offline', path.join(folder, 'daily.db'));
+  const page = await openUrl(url);
+  await page.getByText(/^This is a copy of the backup .*daily\.db at revision \d+/).waitFor();
+  await page.getByText('greeting').first().waitFor();
+  const links = await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').allInnerTexts();
+  assert.deepEqual(links, ['Keys', 'History', 'Queues', 'Schedules', 'Locks', 'Leases', 'Users']);
+
+  await page.getByRole('link', { name: 'Queues' }).click();
+  await page.getByText('mail').first().waitFor();
+  assert.equal(await new PageClient(url).outcome('queue/change', { name: 'mail', change: 'pause' }), '403 read-only');
   assert.equal(await stop(), 0);
 });
 
