@@ -86,7 +86,6 @@ export type { RestoredMember, RestoreOptions, SavedState } from './member/argume
 export { type StaticCluster, type StaticMember, staticIds } from './member/arguments/static-cluster.js';
 export {
   type AddByUrls,
-  type AppliedMetrics,
   type Bytes,
   type CallOptions,
   type Cluster,
@@ -94,7 +93,6 @@ export {
   type DoorHeader,
   type ErrorCode,
   type GetOptions,
-  type HistogramSnapshot,
   type JoinRequest,
   type JoinResult,
   type KeyValue,
@@ -104,10 +102,8 @@ export {
   type MemberAddress,
   type MemberDoor,
   type MemberInfo,
-  type MemberMetrics,
   type MemberStatus,
   type Outcome,
-  type PeerMetrics,
   type PutResult,
   QuorateError,
   type RangeOptions,
@@ -117,9 +113,15 @@ export {
   type Role,
   type StateSnapshot,
   type StoreReader,
-  type WorkMetrics,
   type WriteOptions,
 } from './member/interface/api.js';
 export type { FileDamage, FileMetrics } from './member/interface/files.js';
+export type {
+  AppliedMetrics,
+  HistogramSnapshot,
+  MemberMetrics,
+  PeerMetrics,
+  WorkMetrics,
+} from './member/interface/metrics.js';
 export type { StandaloneOptions } from './member/standalone.js';
 export { inspectSnapshot, type RestoreResult, restore, type SnapshotSummary } from './member/start/restore.js';

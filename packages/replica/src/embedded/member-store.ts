@@ -8,9 +8,10 @@ import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options
 import { closeOptions } from '../member/arguments/member.js';
 import { memberSettings } from '../member/arguments/options.js';
 import { saveSnapshot } from '../member/backup/save-snapshot.js';
-import type { BareMember, Cluster, Member, MemberDoor, MemberMetrics } from '../member/interface/api.js';
+import type { BareMember, Cluster, Member, MemberDoor } from '../member/interface/api.js';
 import { abortable } from '../member/interface/cancellation.js';
 import { callError, openError } from '../member/interface/member-errors.js';
+import type { MemberMetrics } from '../member/interface/metrics.js';
 import { privilegedDoor, servedDoor } from '../member/privileged-door.js';
 import { openReopeningMember } from '../member/reopening/reopening-member.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';

@@ -1,5 +1,5 @@
 /** A cumulative histogram of durations in seconds. */
-import type { HistogramSnapshot } from './interface/api.js';
+import type { HistogramSnapshot } from './interface/metrics.js';
 
 /** Returns `length` exponential bucket bounds, starting at `first` and doubling each time. */
 export function exponentialBuckets(first: number, length: number): readonly number[] {

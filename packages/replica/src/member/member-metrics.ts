@@ -3,8 +3,8 @@
 import { type ExchangedSnapshots, LEASE_TTL_BUCKETS, type Replica } from '@quorate/core';
 import type { FileDisk } from '@quorate/io/node';
 import type { PeerStats, TcpNetworkStats } from '@quorate/transport/tcp';
-import type { HistogramSnapshot, MemberMetrics, PeerMetrics, WorkMetrics } from './interface/api.js';
 import type { FileMetrics } from './interface/files.js';
+import type { HistogramSnapshot, MemberMetrics, PeerMetrics, WorkMetrics } from './interface/metrics.js';
 import type { MemberTimes } from './member-times.js';
 import type { RoundTrips } from './round-trips.js';
 

@@ -2,7 +2,7 @@
 
 import type { CommandKind, Work, WorkListener } from '@quorate/core';
 import { exponentialBuckets, Histogram } from './histogram.js';
-import type { AppliedMetrics, MemberMetrics, WorkMetrics } from './interface/api.js';
+import type { AppliedMetrics, MemberMetrics, WorkMetrics } from './interface/metrics.js';
 
 /**
  * Histogram buckets for one iteration of the replica's main loop, from 50 µs to 1.6 s. Under load, an iteration takes a

@@ -8,7 +8,7 @@ import type { PeerAddress } from '@quorate/io';
 import { clearTimer, nodePlatform, realSetTimeout, systemClock } from '@quorate/io/node';
 import { queryPeer, type Transport } from '@quorate/transport/tcp';
 import { exponentialBuckets, Histogram } from './histogram.js';
-import type { HistogramSnapshot } from './interface/api.js';
+import type { HistogramSnapshot } from './interface/metrics.js';
 
 /** Milliseconds between round-trip probes. etcd uses the same interval. */
 const INTERVAL_MS = 4_000;

@@ -30,10 +30,10 @@ import {
   type Cluster,
   type Consistency,
   type MemberDoor,
-  type MemberMetrics,
   type MemberStatus,
   QuorateError,
 } from './interface/api.js';
+import type { MemberMetrics } from './interface/metrics.js';
 import { privilegedDoor } from './privileged-door.js';
 import { Journal } from './reports/journal.js';
 import { Reports } from './reports/reports.js';

@@ -1,5 +1,6 @@
 /** The Member wrapper returned to applications, which validates their arguments. */
-import type { BareMember, Cluster, MemberDoor, MemberMetrics } from '../interface/api.js';
+import type { BareMember, Cluster, MemberDoor } from '../interface/api.js';
+import type { MemberMetrics } from '../interface/metrics.js';
 import { CheckedCluster } from './cluster.js';
 import { CheckedDoor } from './door.js';
 import { checks } from './kinds.js';

@@ -12,8 +12,9 @@ import {
   type JsonShape,
   parseWithShape,
 } from '@quorate/core';
-import type { HistogramSnapshot, MemberStatus } from '../interface/api.js';
+import type { MemberStatus } from '../interface/api.js';
 import type { FileDamage, FileMetrics } from '../interface/files.js';
+import type { HistogramSnapshot } from '../interface/metrics.js';
 import {
   areSlowRequests,
   isLoad,

@@ -7,7 +7,8 @@ import type { Clock, Network } from '@quorate/io';
 import type { WatchHub } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { encodeReportFrame, type ReportFrameKind } from '@quorate/transport/wire';
-import type { MemberMetrics, MemberStatus } from '../interface/api.js';
+import type { MemberStatus } from '../interface/api.js';
+import type { MemberMetrics } from '../interface/metrics.js';
 import type { Journal } from './journal.js';
 import type { LogProgress } from './log-progress.js';
 import {

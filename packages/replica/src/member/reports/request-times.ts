@@ -4,7 +4,7 @@
  */
 import type { Clock } from '@quorate/io';
 import { exponentialBuckets, Histogram } from '../histogram.js';
-import type { HistogramSnapshot } from '../interface/api.js';
+import type { HistogramSnapshot } from '../interface/metrics.js';
 
 /** 50 µs to 26 s. */
 const BOUNDS_SECONDS = exponentialBuckets(0.00005, 20);
