@@ -67,9 +67,7 @@ try {
   }
   cpSync(path.join(ROOT, 'docs'), path.join(folder, 'docs'), { recursive: true });
   cpSync(path.join(ROOT, 'examples'), path.join(folder, 'examples'), { recursive: true, filter: isNotData });
-  // The Dockerfile builds from the sources. package.json names the other files, so that a user's own stay out.
-  const filter = (file: string): boolean => !path.basename(file).startsWith('Dockerfile');
-  cpSync(path.join(ROOT, 'deploy'), path.join(folder, 'deploy'), { recursive: true, filter });
+  cpSync(path.join(ROOT, 'deploy'), path.join(folder, 'deploy'), { recursive: true, filter: isNotDockerfile });
   unlinkRepositoryFiles(folder);
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
 
@@ -85,4 +83,9 @@ try {
   }
 } finally {
   rmSync(folder, { recursive: true, force: true });
+}
+
+/** The Dockerfile builds from the sources. package.json names the other files, so that a user's own stay out. */
+function isNotDockerfile(file: string): boolean {
+  return !path.basename(file).startsWith('Dockerfile');
 }

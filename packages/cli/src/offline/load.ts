@@ -46,9 +46,8 @@ export async function loadCopy(io: CliIo, path: string): Promise<LoadedCopy> {
 
 async function load(io: CliIo, path: string): Promise<Loaded> {
   // `bigint` keeps the stat of a pipe from disturbing import(), as in shared-directory.ts.
-  const found = statSync(path, { bigint: true });
-  if (!found.isDirectory() || etcdDatabaseIn(path) !== undefined)
-    return await loadBackup(io, path, found.isDirectory());
+  const isDirectory = statSync(path, { bigint: true }).isDirectory();
+  if (!isDirectory || etcdDatabaseIn(path) !== undefined) return await loadBackup(io, path, isDirectory);
   requireDataDirectory(path);
 
   const checkMemory = memoryGuard(0);

@@ -3,10 +3,8 @@ import { type Command, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import type { ClientFlags } from '../connection/client-command.js';
 
-const READERS: readonly string[] = [
-  ...['get', 'ls', 'export', 'history', 'ui'],
-  ...['queue list', 'queue show', 'queue jobs', 'queue get', 'schedule list', 'schedule show'],
-];
+const RECIPE_READERS = ['queue list', 'queue show', 'queue jobs', 'queue get', 'schedule list', 'schedule show'];
+const READERS: readonly string[] = ['get', 'ls', 'export', 'history', 'ui', ...RECIPE_READERS];
 const DESCRIPTION = "read a data directory, a backup file or etcd's snapshot, without a server and without changing it";
 const HOW_TO_WRITE =
   'Other commands need --endpoint with a server, or with a directory that a program has open with `shared: true`. ' +
@@ -14,8 +12,8 @@ const HOW_TO_WRITE =
 
 /** Lets every command accept the option, so that those which cannot use it say why. */
 export function addOfflineOption(command: Command, name: string = ''): void {
-  if (name !== 'simulate')
-    command.addOption(new Option('--offline <path>', DESCRIPTION).hideHelp(!READERS.includes(name)));
+  if (name === 'simulate') return;
+  command.addOption(new Option('--offline <path>', DESCRIPTION).hideHelp(!READERS.includes(name)));
   for (const one of command.commands) addOfflineOption(one, `${name} ${one.name()}`.trim());
 }
 

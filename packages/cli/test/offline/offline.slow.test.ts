@@ -83,9 +83,21 @@ test('each reading command prints for a directory what it prints for a server wi
 
   const member = cluster.member('node1');
   const commands = [
-    ...['get greeting --json', `get greeting --revision ${revision}`, 'get greeting --revision 999', 'get none'],
-    ...['get --prefix gr', 'ls', 'export greeting', 'history greeting', 'queue list', 'queue show mail'],
-    ...['queue jobs mail', 'queue get mail later', 'queue show none', 'schedule list', 'schedule show leap'],
+    'get greeting --json',
+    `get greeting --revision ${revision}`,
+    'get greeting --revision 999',
+    'get none',
+    'get --prefix gr',
+    'ls',
+    'export greeting',
+    'history greeting',
+    'queue list',
+    'queue show mail',
+    'queue jobs mail',
+    'queue get mail later',
+    'queue show none',
+    'schedule list',
+    'schedule show leap',
   ];
   for (const words of commands) {
     const online = await quorate(`${words} --endpoint ${member.address}`);
@@ -106,9 +118,14 @@ test('a directory and a backup are read without a change, a login or a connectio
   t.after(() => server.close());
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const env = {
-    ...{ QUORATE_ENDPOINTS: address, QUORATE_JOIN: address, QUORATE_BACKUP_S3_ENDPOINT: `http://${address}` },
-    ...{ QUORATE_BACKUP_URL: 's3://bucket/prefix', QUORATE_USER: 'anna', QUORATE_PASSWORD_FILE: at('none') },
-    ...{ QUORATE_TLS_DIR: at('none'), TMPDIR: root },
+    QUORATE_ENDPOINTS: address,
+    QUORATE_JOIN: address,
+    QUORATE_BACKUP_S3_ENDPOINT: `http://${address}`,
+    QUORATE_BACKUP_URL: 's3://bucket/prefix',
+    QUORATE_USER: 'anna',
+    QUORATE_PASSWORD_FILE: at('none'),
+    QUORATE_TLS_DIR: at('none'),
+    TMPDIR: root,
   };
 
   const files = fingerprint();
@@ -237,8 +254,9 @@ test('the data directory of each frozen release is read whole, although it has u
   }
 });
 
+const fixture = (name: string): Buffer => gunzipSync(readFileSync(new URL(name, PACKAGES)));
+
 test('the files of the releases before the first freeze are read', async () => {
-  const fixture = (name: string): Buffer => gunzipSync(readFileSync(new URL(name, PACKAGES)));
   writeFileSync(at('0.3.0.db'), fixture('system-tests/test/fixtures/backup-0.3.0.db.gz'));
   assert.match((await quorate('ls --offline 0.3.0.db')).out, /\n/);
 
@@ -265,8 +283,9 @@ test("etcd's snapshot is read with its history, and a running etcd's directory g
   t.after(() => etcd.stop());
   const etcdctl = (words: string) =>
     run(['etcdctl', '--endpoints', etcd.endpoints.join(), ...words.split(' ')], { ETCDCTL_API: '3' });
-  for (const words of ['put pod old', 'put pod new', 'snapshot save etcd.db'])
+  for (const words of ['put pod old', 'put pod new', 'snapshot save etcd.db']) {
     assert.equal((await etcdctl(words)).code, 0);
+  }
 
   const expected = { code: 0, out: 'old\n', err: "quorate: read etcd's snapshot etcd.db: revision 3\n" };
   assert.deepEqual(await quorate('get pod --revision 2 --offline etcd.db'), expected);

@@ -69,8 +69,9 @@ export class ReadOnlyDisk implements Disk {
     const wanted = Math.max(0, Math.min(length, size - offset));
     const bytes = this.#files.read(path, offset, wanted, into);
     // A member shrinks a file that it has deleted, and this read may have opened the file just before.
-    if (size !== Infinity && bytes.length < wanted)
+    if (size !== Infinity && bytes.length < wanted) {
       throw new DiskError('not-found', 'read', path, 'the file has shrunk');
+    }
 
     this.bytesRead += bytes.length;
     return bytes.fill(0, Math.max(0, end - offset));
