@@ -3,12 +3,13 @@
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
 import { addCallerStacks } from '@quorate/api/common';
 import { stopping } from '@quorate/core';
+import { CheckedCluster } from '../member/arguments/cluster.js';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options.js';
 import { closeOptions } from '../member/arguments/member.js';
 import { memberSettings } from '../member/arguments/options.js';
 import { saveSnapshot } from '../member/backup/save-snapshot.js';
-import type { BareMember, Cluster, Member, MemberDoor } from '../member/interface/api.js';
+import type { BareMember, Cluster, Member, MemberDoor, QuorateError } from '../member/interface/api.js';
 import { abortable } from '../member/interface/cancellation.js';
 import { callError, openError } from '../member/interface/member-errors.js';
 import type { MemberMetrics } from '../member/interface/metrics.js';
@@ -65,17 +66,20 @@ export class MemberStore extends Store implements Member {
     this.door = member.door;
     this.ended = member.stopped;
 
-    // A getter of the class would fail in a Proxy.
+    // A getter of the class would fail in a Proxy. An enumerable one would run when a logger prints the store.
+    let { stopped } = member;
     let isStopHandled = false;
-    const takeStopped = (): Promise<Error | undefined> => {
+    const get = (): typeof stopped => {
       isStopHandled = true;
-      return member.stopped;
+      return stopped;
     };
-    Object.defineProperty(this, 'stopped', { get: takeStopped, enumerable: true, configurable: true });
+    Object.defineProperty(this, 'stopped', { get, set: (mock) => (stopped = mock), configurable: true });
 
     member.door.onStop(() => {
       // A member may also fail during close(), but the program has then asked its tasks to end.
-      const cause = this.draining.aborted ? undefined : options.haltError?.();
+      const error = options.haltError?.();
+      const hasLeft = (error as QuorateError | undefined)?.code === 'removed' && CheckedCluster.isLeaving(this.cluster);
+      const cause = this.draining.aborted || hasLeft ? undefined : error;
       backend.unhandledStop = () => (cause === undefined || isStopHandled ? undefined : callError(stopping, cause));
       backend.end(cause && callError(stopping, cause));
     });
@@ -111,10 +115,14 @@ export class MemberStore extends Store implements Member {
     }
 
     // A linearizable read proves that this member is up to date. One that is cut off would save old data.
-    await this.kv.range({ key: '\0', countOnly: true });
+    const latestIndex = async (): Promise<number> => {
+      await this.kv.range({ key: '\0', countOnly: true });
+      return this.cluster.status().appliedIndex;
+    };
+    await latestIndex();
 
     // Saves take turns, or a slow earlier one could replace the file of a later one.
-    const saved = this.#lastSave.then(() => saveSnapshot(this.door, path));
+    const saved = this.#lastSave.then(() => saveSnapshot(this.door, path, latestIndex));
     this.#lastSave = saved.catch(() => {});
     return await this.task(saved);
   }

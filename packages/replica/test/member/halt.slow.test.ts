@@ -58,6 +58,25 @@ describe('a member whose data directory was replaced with an older copy', () => 
   });
 });
 
+describe('a member that is removed from its cluster', () => {
+  for (const remover of ['its own program', 'another member']) {
+    it(`its worker rejects unless it has asked for that: removed by ${remover}`, async (t) => {
+      const first = await open(optionsOf('node1'));
+      const second = await open({ ...optionsOf('node2'), join: (request) => first.cluster.join(request) });
+      t.after(() => Promise.all([first, second].map((store) => store.close({ timeoutMs: 500 }))));
+      await second.ready();
+
+      const ending = second
+        .queue('mail')
+        .work(() => {})
+        .then(() => 'quiet', String);
+      const isOwn = remover === 'its own program';
+      await (isOwn ? second : first).cluster.remove(second.cluster.status().id);
+      assert.match(await ending, isOwn ? /^quiet$/ : /the store has stopped: .*was removed from the cluster/);
+    });
+  }
+});
+
 describe('internal errors', () => {
   it('an internal error stops the member and fails its pending requests', async () => {
     const events: [string, unknown][] = [];
@@ -86,6 +105,8 @@ describe('internal errors', () => {
   it('every later call names the cause, and says to open the store again', async () => {
     const store = await open(optionsOf('alone'));
     const job = await store.queue('mail').add('hello');
+    // A logger reads every property, and that must not count as taking `stopped`.
+    Object.values(store);
     breakStore(store);
     await assert.rejects(store.kv.create('a', 'b'), { outcome: 'unknown', message: /the store is broken/ });
 

@@ -112,6 +112,22 @@ test('a store that starts empty under its old cluster id keeps the backup that i
   }
 });
 
+test("a slow save keeps no copy of another member's newer backup", async (t) => {
+  const { folder, file, start } = setUp(t);
+  const first = await start('a', { name: 'a', peer: { listen: '127.0.0.1:0' } });
+  const join: ClusterOptions['join'] = (request) => first.cluster.join(request);
+  const second = await start('b', { name: 'b', peer: { listen: '127.0.0.1:0' }, join });
+  await second.ready();
+
+  // The slow save takes its state now, and ends after the other one.
+  const earlier = second.door.snapshot();
+  t.mock.method(second.door, 'snapshot', () => earlier);
+  await first.kv.put('later', 'write');
+  await first.saveSnapshot(file);
+  assert.equal((await second.saveSnapshot(file)).keys, 0);
+  assert.deepEqual(readdirSync(folder), ['saved.db']);
+});
+
 test('a path with .. after a symbolic link harms no other file', { skip: process.platform === 'win32' }, async (t) => {
   const { folder, file, start } = setUp(t);
   mkdirSync(path.join(folder, 'releases', '7'), { recursive: true });

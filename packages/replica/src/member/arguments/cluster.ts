@@ -74,6 +74,7 @@ export class CheckedCluster implements Cluster {
   }
 
   readonly #cluster: Required<Cluster>;
+  #isLeaving = false;
 
   constructor(cluster: Required<Cluster>) {
     this.#cluster = cluster;
@@ -81,6 +82,11 @@ export class CheckedCluster implements Cluster {
 
   static direct(cluster: Cluster): Cluster {
     return #cluster in cluster ? cluster.#cluster : cluster;
+  }
+
+  /** Whether the member's own program has asked to remove it. */
+  static isLeaving(cluster: Cluster): boolean {
+    return #cluster in cluster && cluster.#isLeaving;
   }
 
   status(): MemberStatus {
@@ -119,7 +125,10 @@ export class CheckedCluster implements Cluster {
   }
 
   async remove(id: number, options?: RemoveOptions): Promise<void> {
-    await this.#cluster.remove(memberId('id', id), removeOptions(options));
+    const checked = [memberId('id', id), removeOptions(options)] as const;
+    // The member may stop before the call returns.
+    this.#isLeaving ||= id === this.#cluster.status().id;
+    await this.#cluster.remove(...checked);
   }
 
   async transferLeadership(target?: number): Promise<void> {

@@ -11,7 +11,10 @@ import { type MemberDoor, QuorateError, type StateSnapshot } from '../interface/
 import type { SnapshotSummary } from '../start/restore.js';
 import { writeSnapshotFile } from './snapshot-file.js';
 
-export async function saveSnapshot(door: MemberDoor, file: string): Promise<SnapshotSummary> {
+/** Returns the index of the cluster's latest write. */
+type LatestIndex = () => Promise<number>;
+
+export async function saveSnapshot(door: MemberDoor, file: string, latestIndex: LatestIndex): Promise<SnapshotSummary> {
   // The backup replaces the file by a rename, which would also replace a device such as /dev/null.
   const present = await stat(file).catch(() => undefined);
   if (present?.isFile() === false) throw invalidArgument(`cannot save the snapshot: ${file} is not a regular file`);
@@ -22,7 +25,7 @@ export async function saveSnapshot(door: MemberDoor, file: string): Promise<Snap
   const snapshot = door.snapshot();
   try {
     const pieces = withDigestTrailer(piecesOf(snapshot));
-    return await writeSnapshotFile(pieces, file, (summary) => keepIrreplaceable(file, summary));
+    return await writeSnapshotFile(pieces, file, (summary) => keepIrreplaceable(file, summary, latestIndex));
   } catch (error) {
     if (error instanceof QuorateError) throw error;
     const message = `cannot save the snapshot as ${file}: ${messageOf(error)}`;
@@ -36,13 +39,18 @@ export async function saveSnapshot(door: MemberDoor, file: string): Promise<Snap
  * Keeps a backup that the new one does not continue. A restored store has another cluster id, and repeats the scheduled
  * run that saved its backup. An emptied or rolled-back store may have the same id, and a lower index.
  */
-async function keepIrreplaceable(file: string, { clusterId, index }: SnapshotSummary): Promise<void> {
+async function keepIrreplaceable(file: string, saved: SnapshotSummary, latestIndex: LatestIndex): Promise<void> {
   const earlier = await headerOf(file);
-  if (earlier === undefined || (earlier.ids.clusterId === clusterId && earlier.metadata.index <= index)) return;
+  if (earlier === undefined) return;
+
+  // Another member may have saved newer writes during this save. The store has those too.
+  const { index } = earlier.metadata;
+  const isSameCluster = earlier.ids.clusterId === saved.clusterId;
+  if (isSameCluster && (index <= saved.index || index <= (await latestIndex().catch(() => 0)))) return;
 
   // A link replaces nothing, even if another member has just saved to this file. Some file systems have no links.
   const real = await realpath(file);
-  const kept = `${real}.${earlier.ids.clusterId.toString(16)}-${earlier.metadata.index}`;
+  const kept = `${real}.${earlier.ids.clusterId.toString(16)}-${index}`;
   await link(real, kept).catch(async (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EEXIST') await rename(real, kept);
   });

@@ -15,7 +15,8 @@ export function toError({ code, outcome, message }: Failure): QuorateError {
 /** Like toError(), but names `cause`, the error with which the member has stopped by itself, if there is one. */
 export function callError(failure: Failure, cause: Error | undefined): QuorateError {
   if (cause === undefined) return toError(failure);
-  const message = `the store has stopped; fix the cause, and open it again: ${cause.message}`;
+  const advice = (cause as QuorateError).code === 'removed' ? '' : '; fix the cause, and open it again';
+  const message = `the store has stopped${advice}: ${cause.message}`;
   return new QuorateError(failure.code, failure.outcome, message, { cause });
 }
 
