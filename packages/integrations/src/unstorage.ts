@@ -108,9 +108,10 @@ async function forward(first: Batches, reopen: () => Batches, prefix: string, on
       }
       return;
     } catch (error) {
-      const { code, kind, message, etcdName } = error as StoreError & { readonly etcdName?: string };
+      const { code, kind, message, cause, etcdName } = error as StoreError & { readonly etcdName?: string };
       if (code === 'compacted' || etcdName === 'ClusterIdMismatch') continue;
-      if (kind !== 'cancelled' && code !== 'stopped') {
+      // Only a store that has stopped by itself gives a cause.
+      if (kind !== 'cancelled' && (code !== 'stopped' || cause !== undefined)) {
         process.emitWarning(`the watch of ${prefix} has ended: ${message}`);
       }
       return;

@@ -2,7 +2,11 @@
  * Tests the adapters of Keyv and unstorage. Keyv's own suite runs with the installed package, in packages/system-tests.
  */
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import { test } from 'node:test';
+import { directDoor, open } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit';
 import { Keyv } from 'keyv';
 import { createStorage } from 'unstorage';
@@ -92,4 +96,17 @@ test('an adapter warns and fails its calls if its store promise rejects', async 
   await waitUntil(() => warnings.callCount() > 0);
   assert.match(String(warnings.calls[0]?.arguments[0]), /no cluster; .* pass a function/);
   await assert.rejects(store.get('a'), /no cluster/);
+});
+
+test("unstorage's watch warns if its embedded member stops by itself", async (t) => {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-unstorage-'));
+  const store = await open({ dir });
+  t.after(() => store.close().then(() => rmSync(dir, { recursive: true })));
+  await createStorage({ driver: storageDriver(store) }).watch(() => {});
+
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  t.mock.method(directDoor(store.door).store() as never as { apply(): void }, 'apply', () => assert.fail('broken'));
+  await assert.rejects(store.kv.create('a', 'b'));
+  const expected = /the watch of .* has ended: the store has stopped.*broken/;
+  await waitUntil(() => mock.calls.some((call) => expected.test(String(call.arguments[0]))), 'the watch warns');
 });
