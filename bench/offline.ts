@@ -43,7 +43,7 @@ async function measure(args: readonly string[], use?: () => Promise<unknown>): P
 
   let endedMs = 0;
   try {
-    await (use?.() ?? exited);
+    await Promise.race([use?.() ?? exited, exited]);
     endedMs = performance.now();
   } finally {
     child.kill('SIGTERM');
@@ -54,7 +54,10 @@ async function measure(args: readonly string[], use?: () => Promise<unknown>): P
 
 function serve(use: () => Promise<unknown>): Promise<Cost> {
   const addresses = ['--listen', `127.0.0.1:${port}`, '--peer-listen', `127.0.0.1:${peerPort}`];
-  return measure(['serve', '--name', 'a', '--data-dir', dir, ...addresses, '--quota-bytes', '8GiB'], use);
+  return measure(
+    ['serve', '--name', 'a', '--data-dir', dir, ...addresses, '--bootstrap', 'true', '--quota', '8GiB'],
+    use,
+  );
 }
 
 function served(route: string): Promise<unknown> {

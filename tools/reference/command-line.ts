@@ -51,7 +51,12 @@ const HEAD = ['argument or option', 'description'];
 
 /** Returns the rows of a command's options, each as one string so that rows can be compared. */
 function linesOf(command: Command): readonly string[] {
-  return command.options.map((option) => rowOf(command, option).join('\t'));
+  return optionsOf(command).map((option) => rowOf(command, option).join('\t'));
+}
+
+/** A command hides the options that it accepts only to explain its refusal. */
+function optionsOf(command: Command): readonly Option[] {
+  return command.options.filter(({ hidden }) => !hidden);
 }
 
 function link(label: string, heading: string): string {
@@ -94,7 +99,7 @@ function sectionOf({ path, command, epilogue, ownHelp }: CommandHelp, common: re
     code(termOf(one)),
     prose(command.createHelp().argumentDescription(one)),
   ]);
-  const options = command.options
+  const options = optionsOf(command)
     .filter(({ long }) => !hasSettings || !SETTING_FLAGS.has(long))
     .map((option) => rowOf(command, option));
 
@@ -115,7 +120,7 @@ function sectionOf({ path, command, epilogue, ownHelp }: CommandHelp, common: re
 
 function commonNoteOf(command: Command, common: readonly string[]): string {
   if (common.length === 0) return '';
-  const own = command.options.map(({ flags }) => code(flags));
+  const own = optionsOf(command).map(({ flags }) => code(flags));
   const missing = common.map((line) => line.split('\t')[0] ?? '').filter((flags) => !own.includes(flags));
   return `Takes the [common options](#common-options)${missing.length === 0 ? '' : `, except ${missing.join(', ')}`}.`;
 }

@@ -4,7 +4,13 @@ export type { WalBatch } from './batch-validator.js';
 export { EntryRun } from './entry-run.js';
 export { WalError } from './format/errors.js';
 export { SECTOR_MARKER } from './format/sectors.js';
-export { decodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader, WAL_DIRECTORY } from './format/segment.js';
+export {
+  decodeSegmentHeader,
+  SEGMENT_HEADER_BYTES,
+  type SegmentHeader,
+  segmentSequence,
+  WAL_DIRECTORY,
+} from './format/segment.js';
 export {
   type ClusterAndMemberIds,
   readSnapshotHeader,

@@ -1,5 +1,5 @@
 /** Finds out what the path of `--offline` holds, loads it into memory, and says what was read. */
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { messageOf } from '@quorate/api/common';
 import { TIMELINES_FOLDER } from '@quorate/backup';
 import { etcdDatabaseIn } from '@quorate/backup/etcd';
@@ -48,11 +48,13 @@ async function load(io: CliIo, path: string): Promise<Loaded> {
   // `bigint` keeps the stat of a pipe from disturbing import(), as in shared-directory.ts.
   const isDirectory = statSync(path, { bigint: true }).isDirectory();
   if (!isDirectory || etcdDatabaseIn(path) !== undefined) return await loadBackup(io, path, isDirectory);
-  requireDataDirectory(path);
+  // path.join() would take `link/..` for the directory that contains the link.
+  const dir = realpathSync.native(path);
+  requireDataDirectory(dir);
 
   const checkMemory = memoryGuard(0);
   const state = await withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) =>
-    readDirectoryState(path, (bytesRead, bytesTotal) => {
+    readDirectoryState(dir, (bytesRead, bytesTotal) => {
       progress.set(bytesRead, bytesTotal);
       checkMemory();
     }),

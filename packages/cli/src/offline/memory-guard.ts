@@ -27,6 +27,8 @@ export function memoryGuard(expectedBytes: number): () => void {
     if (performance.now() < dueMs) return;
     dueMs = performance.now() + CHECK_INTERVAL_MS;
     if (process.memoryUsage.rss() > limitBytes) throw new Error(OUT_OF_MEMORY);
+    // Bun has no V8, and so no limit of the heap.
+    if (process.versions['bun'] !== undefined) return;
 
     const oldSpaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'));
     const usedBytes = oldSpaces.reduce((sum, space) => sum + space.space_used_size, 0);

@@ -12,6 +12,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
@@ -23,6 +24,7 @@ import { gunzipSync } from 'node:zlib';
 import { connect } from '@quorate/client';
 import { open } from '@quorate/replica';
 import { EtcdServers, ProcessCluster, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
+import { skipWithout } from '@quorate/testkit/common/tools';
 import { shortLived } from '@quorate/testkit/processes/programs';
 import { frozenVersions, unpack } from '@quorate/testkit/releases/frozen';
 import type { Expected } from '@quorate/testkit/releases/state';
@@ -252,6 +254,19 @@ test('the data directory of each frozen release is read whole, although it has u
     );
     assert.ok(latest.state.isAuthEnabled && err.includes(`revision ${latest.revision},`), err);
   }
+});
+
+test('a directory is read through a link and "..", and with lost+found in its log', async () => {
+  cpSync(at('data'), at('releases', 'kept'), { recursive: true });
+  mkdirSync(at('releases', 'kept', 'wal', 'lost+found'));
+  mkdirSync(at('releases', '7'));
+  symlinkSync(at('releases', '7'), at('current'));
+  assert.equal((await quorate('get greeting --offline current/../kept')).out, 'hi\n');
+});
+
+test('Bun reads a directory too', { skip: skipWithout('bun') }, async () => {
+  const program = shortLived('quorate').at(-1) ?? '';
+  assert.equal((await run(['bun', program, 'get', 'greeting', '--offline', 'data'])).out, 'hi\n');
 });
 
 const fixture = (name: string): Buffer => gunzipSync(readFileSync(new URL(name, PACKAGES)));

@@ -7,7 +7,7 @@
  */
 import { type Disk, DiskError } from '@quorate/io';
 import { FileDisk } from '@quorate/io/node';
-import { SNAPSHOT_DIRECTORY, WAL_DIRECTORY } from '@quorate/wal';
+import { SNAPSHOT_DIRECTORY, segmentSequence, WAL_DIRECTORY } from '@quorate/wal';
 
 const ZEROS = Buffer.alloc(64 * 1024);
 
@@ -78,7 +78,9 @@ export class ReadOnlyDisk implements Disk {
   }
 
   #paths(folder: string): string[] {
-    return this.list(folder).map((name) => `${folder}/${name}`);
+    // A log on a file system of its own has `lost+found` beside it.
+    const names = this.list(folder).filter((name) => folder !== WAL_DIRECTORY || segmentSequence(name) !== undefined);
+    return names.map((name) => `${folder}/${name}`);
   }
 
   /** Returns the offset after the last byte that is not zero. The log is appended, so all before it is written. */
