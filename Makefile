@@ -3,7 +3,7 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-vendure test-kubernetes clients coverage check reference format build build-programs package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-vendure test-frameworks test-kubernetes clients coverage check reference format build build-programs package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9%-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/%:/N:/; s/^([^:]+):.*## /  make \1\t/' | expand -t 20
@@ -54,6 +54,10 @@ test-vendure: build package ## fail members and workers under Vendure, a shop wi
 	@sh tools/install-test-tools.sh vendure
 	@[ -x .tools/node-24/bin/node ] || sh tools/install-test-tools.sh node 24
 	@.tools/node-24/bin/node --test-reporter=spec packages/system-tests/dist/test/vendure/drill.js
+
+test-frameworks: build ## build, run and edit the projects in examples/frameworks with the newest Next.js and SvelteKit
+	@[ -x .tools/node-24/bin/node ] || sh tools/install-test-tools.sh node 24
+	@PATH="$(CURDIR)/.tools/node-24/bin:$$PATH" node --test-reporter=spec packages/system-tests/dist/test/frameworks/drill.js
 
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@node tools/dist/run-tests.js foreign/clients

@@ -32,7 +32,7 @@ const PAGES = [
   ...filesIn('docs/guide'),
 ];
 /** A block of JavaScript on a page, with the link to its file if there is one. */
-const BLOCK = /(\[(examples\/[\w/-]+\.m[jt]s)\]\(\S+\):\n\n)?```(?:js|ts)\n[^]*?```/g;
+const BLOCK = /(\[(examples\/[\w/.-]+\.m?[jt]s)\]\(\S+\):\n\n)?```(?:js|ts)\n[^]*?```/g;
 const EXAMPLES = filesIn('examples').filter((file) => /\.m[jt]s$/.test(file));
 /** Programs that run until they are stopped. example.slow.test.ts and chat.slow.test.ts run them. */
 const ENDLESS = [
@@ -180,6 +180,14 @@ test('every program in the guide matches its file in examples/, and every file i
   }
   const manual = PAGES.map(read).join('');
   for (const file of EXAMPLES) assert.ok(manual.includes(`${file})`), `no page links to ${file}`);
+});
+
+test("each framework's project has the recipe and the workers that the guide shows", () => {
+  for (const folder of ['next/lib', 'sveltekit/src/lib/server']) {
+    for (const file of ['store.ts', 'workers.ts']) {
+      assert.equal(read(`examples/frameworks/${folder}/${file}`), read(`examples/frameworks/node/${file}`), folder);
+    }
+  }
 });
 
 test('the examples print their documented output with an embedded member', async () => {

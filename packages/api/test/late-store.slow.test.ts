@@ -7,7 +7,12 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { open } from '@quorate/replica';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { transformSync } from 'rolldown/utils';
 import { userFolder } from './user-folder.js';
+
+const RECIPE_FILE = new URL('../../../../examples/frameworks/node/store.ts', import.meta.url);
+/** Defines getStore(), as the page on frameworks does. */
+const RECIPE = transformSync('store.ts', readFileSync(RECIPE_FILE, 'utf8')).code;
 
 function snippetOf(heading: string): string {
   const page = readFileSync(new URL('../../../../docs/guide/production.md', import.meta.url), 'utf8');
@@ -61,7 +66,7 @@ async function check(t: TestContext, cwd: string, program: string, bringStore: (
 test('getStore() and the adapters work once the previous process releases the data directory', async (t) => {
   const cwd = userFolder();
   const previous = await open({ dir: path.join(cwd, 'data') });
-  const program = `${snippetOf('Next.js')}
+  const program = `${RECIPE}
     const [source, calls] = [getStore, [getStore]];
     ${ADAPTERS}
     await (await getStore()).close();`;
