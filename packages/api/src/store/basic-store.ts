@@ -47,6 +47,8 @@ export class BasicStore {
   readonly defaultDeadlineMs: number;
   /** Callbacks with which close() waits for the adapters' writes. A method would fail in a Proxy. @internal */
   readonly flushes: Set<() => Promise<void>> = new Set();
+  /** Names of the running schedules. A process's shared stores of one directory have the same set. @internal */
+  scheduleNames: Set<string> = new Set();
   readonly #backend: Backend;
   readonly #writes: Writes;
   readonly #draining = new AbortController();

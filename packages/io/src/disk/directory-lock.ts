@@ -65,6 +65,8 @@ export class DirectoryInUse extends DiskError {
   readonly mayAttach: boolean;
   /** The mtime of the owner's lock file, which changes while the owner runs. */
   renewedMs: number | undefined;
+  /** True if the owner is a thread of this process. */
+  isThisProcess: boolean = false;
 
   constructor(directory: string, detail: string, mayAttach: boolean) {
     super('denied', 'lock', directory, detail);
@@ -255,5 +257,5 @@ function inUseError(
   const detail = isThisProcess
     ? `already open in this process (pid ${pid})`
     : `in use by the process with pid ${pid}${where}`;
-  return new DirectoryInUse(directory, detail, mayAttach);
+  return Object.assign(new DirectoryInUse(directory, detail, mayAttach), { isThisProcess });
 }

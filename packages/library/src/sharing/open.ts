@@ -11,6 +11,10 @@ import type { SharedOptions, SharedStore } from './types.js';
 
 const SHARING_ADVICE = '; pass `shared: true` to every open() that uses it, or choose another directory';
 const SERVER_ADVICE = '; run a server and use connect(), or choose another directory';
+/** After a hot reload, `shared: true` would silence the error, but leave the old code running jobs and schedules. */
+const RELOAD_ADVICE =
+  '; open it once, keep the store on globalThis, and abort the signal of the old workers and schedules at each reload, ' +
+  'as "Survive reloads" in docs/guide/frameworks.md shows. For worker threads, see docs/guide/sharing.md';
 const READING_ADVICE = '. To look at its data, run `quorate ls --offline DIRECTORY`';
 
 /**
@@ -37,6 +41,7 @@ async function openUnshared(own: ClusterOptions): Promise<MemberStore> {
   } catch (error) {
     const { cause } = error as Error;
     if (!(cause instanceof DirectoryInUse)) throw error;
+    if (cause.isThisProcess) throw unusableDirectoryError(cause, RELOAD_ADVICE);
     throw unusableDirectoryError(
       cause,
       (operatingSystem().hasSocketFiles ? SHARING_ADVICE : SERVER_ADVICE) + READING_ADVICE,

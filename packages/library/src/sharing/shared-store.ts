@@ -16,6 +16,9 @@ import type { SharedStore } from './types.js';
 /** The largest value that the client's settings allow. */
 const NO_LIMIT = 2 ** 31 - 1;
 
+/** Key of a global with each directory's running schedules. A hot reload may load this module again too. */
+const SCHEDULE_NAMES = Symbol.for('quorate.scheduleNames');
+
 class AttachedStore extends ClientStore implements SharedStore {
   readonly #attachment: Attachment;
 
@@ -60,5 +63,15 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
     backoffMs: 10,
     backoffMaxMs: 100,
   });
-  return new AttachedStore(client, attachment);
+
+  const store = new AttachedStore(client, attachment);
+  store.scheduleNames = scheduleNamesOf(options.dir);
+  return store;
+}
+
+function scheduleNamesOf(dir: string): Set<string> {
+  const directories = ((globalThis as { [SCHEDULE_NAMES]?: Map<string, Set<string>> })[SCHEDULE_NAMES] ??= new Map());
+  const names = directories.get(dir) ?? new Set<string>();
+  directories.set(dir, names);
+  return names;
 }

@@ -8,6 +8,7 @@ import { waitUntil } from '@quorate/testkit';
 import { WITHOUT_PROC } from '@quorate/testkit/common/capabilities';
 import { open } from '../../src/sharing/open.js';
 import { SocketFile } from '../../src/sharing/socket-file.js';
+import type { SharedStore } from '../../src/sharing/types.js';
 import { Scene, textAt } from './support.js';
 
 test('[D2] exactly one store becomes the host when many open the same empty directory at once', async (t) => {
@@ -38,11 +39,33 @@ test('a second open() without `shared: true` fails with a non-retryable error th
   const scene = new Scene(t);
   const alone = await open({ dir: scene.dir });
   const refusal = { name: 'QuorateError', code: 'data-folder', kind: 'invalid' };
-  await assert.rejects(open({ dir: scene.dir }), { ...refusal, message: /pid \d+.*pass `shared: true` to every open/ });
+  await assert.rejects(open({ dir: scene.dir }), { ...refusal, message: /^(?!.*shared: true).*"Survive reloads"/ });
   await assert.rejects(scene.open(), { ...refusal, message: /pid \d+.*does not share.*connect\(\) if .* server/ });
   await alone.close();
-  await scene.open();
+  await scene.run("console.log('open'); setInterval(() => {}, 1_000);");
   await assert.rejects(open({ dir: scene.dir }), { ...refusal, message: /pass `shared: true` to every open/ });
+});
+
+/** Opens another store, and waits until that store takes part in the schedule. */
+async function startReport(where: Scene): Promise<SharedStore> {
+  const store = await where.open();
+  const count = async (): Promise<number> => (await store.scheduled('report').status())?.processes.length ?? 0;
+  const before = await count();
+  void store.schedule('report', '0 3 1 1 *', () => {});
+  await waitUntil(async () => (await count()) > before);
+  return store;
+}
+
+test('two shared stores of one process and directory warn of a schedule that both run', async (t) => {
+  const [scene, elsewhere] = [new Scene(t), new Scene(t)];
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  await (await startReport(scene)).close();
+  await startReport(scene);
+  await startReport(elsewhere);
+  assert.equal(mock.callCount(), 0);
+
+  await startReport(scene);
+  assert.match(String(mock.calls[0]?.arguments[0]), /"report" is already running in this process/);
 });
 
 test('only the owner can access the socket directory, regardless of umask or earlier permissions', async (t) => {

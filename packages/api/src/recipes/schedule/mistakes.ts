@@ -5,7 +5,7 @@ import type { BasicStore } from '../../store/basic-store.js';
 
 const MISTAKES = {
   name:
-    'is already running in this store, and each run calls only one of its functions. ' +
+    'is already running in this process, and each run calls only one of its functions. ' +
     "Give each function its own name, or abort the earlier call's signal first",
   year:
     'has "?" as its hour or month: a six-field pattern starts with seconds and, unlike in AWS, has no year field. ' +
@@ -17,8 +17,8 @@ const MISTAKES = {
 
 type Mistake = keyof typeof MISTAKES;
 
-/** For each store, the names of its running schedules, and the mistakes that it has warned of. */
-const stores = new WeakMap<BasicStore, { readonly names: Set<string>; readonly warned: Set<Mistake> }>();
+/** For each store, the mistakes that it has warned of. */
+const warnings = new WeakMap<BasicStore, Set<Mistake>>();
 
 /** Warns once for each store and kind of mistake. The schedule counts as running until `stopping` is aborted. */
 export function checkSchedule(
@@ -27,8 +27,9 @@ export function checkSchedule(
   stopping: AbortSignal,
 ): void {
   if (stopping.aborted) return;
-  const { names, warned } = stores.get(store) ?? { names: new Set<string>(), warned: new Set<Mistake>() };
-  stores.set(store, { names, warned });
+  const names = store.scheduleNames;
+  const warned = warnings.get(store) ?? new Set<Mistake>();
+  warnings.set(store, warned);
 
   const warnOf = (mistake: Mistake): void => {
     if (warned.has(mistake)) return;
