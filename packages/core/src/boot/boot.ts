@@ -95,7 +95,7 @@ export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY
  */
 export function* boot(options: BootOptions, io: BootIo): BootSequence<BootResult> {
   const { segmentBytes, onSync, onWrite } = options;
-  const present = yield* readOrCreateIdentity(options.name, io);
+  const present = yield* readOrCreateIdentity(options, io);
   const isFresh = present.memberId === 0;
   const membership = isFresh ? yield* findMembership(options, io, present) : undefined;
   if (membership !== undefined) yield* initialise(io, membership, segmentBytes);
@@ -148,6 +148,16 @@ const RENAME_ADVICE =
 /** The member's name if `open()` is given none. */
 const DEFAULT_NAME = 'default';
 const EMBEDDED_ADVICE = 'To serve an embedded store, see docs/operating/growing.md';
+const ADDRESS_LIST_ADVICE =
+  'a `cluster` list names each member after its address, so a directory must keep its address. To grow a store that ' +
+  'has data, give it `peer` without `cluster`, and let the others `join` it from empty directories ' +
+  '(docs/operating/growing.md)';
+
+function adviceForOtherName(owner: string, { name, peerAddress, bootstrapMode }: BootOptions): string {
+  // With a list of addresses, open() would refuse the `name` option that RENAME_ADVICE suggests.
+  if (bootstrapMode.kind === 'listed' && name === peerAddress) return ADDRESS_LIST_ADVICE;
+  return owner === DEFAULT_NAME ? `${RENAME_ADVICE}. ${EMBEDDED_ADVICE}` : RENAME_ADVICE;
+}
 
 const ETCD_DATA_MESSAGE =
   "the data directory holds etcd's data (member/snap/db or member/wal): Quorate cannot start from it, and starting " +
@@ -169,7 +179,8 @@ function holdsEtcdData(disk: Disk): boolean {
  * Returns the data directory's identity. If the data directory is empty, creates an identity from the member's name and
  * a new instance id.
  */
-function* readOrCreateIdentity(name: string, { disk, platform, random }: BootIo): BootSequence<Identity> {
+function* readOrCreateIdentity(options: BootOptions, { disk, platform, random }: BootIo): BootSequence<Identity> {
+  const { name } = options;
   const present = readIdentity(disk, platform);
   if ((present?.memberId ?? 0) === 0 && holdsEtcdData(disk)) throw new StartRefused(ETCD_DATA_MESSAGE);
 
@@ -194,7 +205,7 @@ function* readOrCreateIdentity(name: string, { disk, platform, random }: BootIo)
   }
 
   if (present.name !== name) {
-    const advice = present.name === DEFAULT_NAME ? `${RENAME_ADVICE}. ${EMBEDDED_ADVICE}` : RENAME_ADVICE;
+    const advice = adviceForOtherName(present.name, options);
     const [deps, given] = [present.name, name].map((one) => JSON.stringify(one));
     throw new StartRefused(`the data directory belongs to member ${deps} and cannot be used by ${given}: ${advice}`);
   }
