@@ -198,6 +198,12 @@ export class Checks {
     return checked as Options;
   }
 
+  /** Refuses options in front of a function, which is the order of lock(). `usage` shows the right call. */
+  optionsComeLast(usage: string, callback: unknown, options: unknown): void {
+    if (typeof options !== 'function' || typeof callback === 'function') return;
+    throw this.#invalid(`the options come last, after the function: ${usage}`);
+  }
+
   /**
    * An object without unknown fields. Errors name a field by its path, which starts with the object's name unless that
    * is empty.

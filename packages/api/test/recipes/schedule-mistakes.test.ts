@@ -57,3 +57,22 @@ test('a question mark in a day field causes no warning', async (t) => {
   assert.deepEqual(warnings, []);
   await store.close();
 });
+
+test('schedule() and work() say that their options come last', async () => {
+  const store = testStore();
+  const swapped = [{}, () => {}] as unknown as [never, never];
+  await assert.rejects(store.schedule('a', DAILY, ...swapped), { kind: 'invalid', message: /last.*schedule\(name,/ });
+  await assert.rejects(store.queue('a').work(...swapped), { kind: 'invalid', message: /last.*work\(handler,/ });
+  await store.close();
+});
+
+test('the warning of a missed run has no stack', async (t) => {
+  const [store, stopping] = [testStore(), new AbortController()];
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  await start(store, 'a', DAILY, { signal: stopping.signal });
+  stopping.abort();
+  await store.clock.advance(86_400_000);
+  await start(store, 'a', DAILY);
+  assert.match(String(mock.calls[0]?.arguments[0]), /^.*missed its run.*$/);
+  await store.close();
+});

@@ -195,3 +195,7 @@ test('open() warns only if the data directory is inside a build output directory
     ['.next', 'dist'],
   );
 });
+
+test('open() with a bare path shows the right call', async () => {
+  await assert.rejects(open('./data' as never), { kind: 'invalid', message: /open\(\{ dir: "\.\/data" \}\)$/ });
+});

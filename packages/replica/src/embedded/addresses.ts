@@ -24,6 +24,10 @@ function isList(cluster: ClusterOptions['cluster']): cluster is readonly string[
  * also serves as the name.
  */
 export function memberOptions(options: ClusterOptions): OpenOptions {
+  if (typeof options === 'string') {
+    throw invalidArgument(`open() expects an options object, such as open({ dir: ${JSON.stringify(options)} })`);
+  }
+
   const { cluster, ...others } = options ?? {};
   if (!isList(cluster)) return options as OpenOptions;
   const { name, peer } = others;

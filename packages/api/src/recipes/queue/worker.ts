@@ -33,6 +33,7 @@ export async function work<Type>(
   given: JobHandler<Type>,
   options?: WorkOptions<Type>,
 ): Promise<void> {
+  checks.optionsComeLast('work(handler, options)', given, options);
   const taken = checks.optionsOf('work', options, WORK_CHECKS);
   const { parallel = 1, ttlMs = 10_000, graceMs = 0, signal, deadlineMs, onFailure } = taken;
   const handler = checks.callback<JobHandler<Type>>()('handler', given);

@@ -67,6 +67,11 @@ function encodeRunHistory(newest: EndedRun, { runs }: ScheduleState): string {
   return JSON.stringify([newest, ...runs].slice(0, RUNS_MAX));
 }
 
+/** Returns an error without stack frames. They would all be Quorate's, and make a mere restart look like a bug. */
+function noticeOf(message: string): Error {
+  return Object.assign(new Error(message), { stack: `Error: ${message}` });
+}
+
 export class Runner {
   readonly #participant: ScheduleParticipant;
   #current: LockedRun | undefined;
@@ -111,7 +116,7 @@ export class Runner {
     const run = { plannedAt, startedAt: untilMs, process: store.processName, attempt: 0, triggered: false };
     const runs = encodeRunHistory({ ...run, error: MISSED_MESSAGE }, state);
     if (await this.#commitRuns(state.unchanged, [op.put(keys.runs, runs)], runs, signal)) {
-      onError(new Error(`schedule ${name} missed its run at ${new Date(plannedAt).toISOString()}: ${MISSED_MESSAGE}`));
+      onError(noticeOf(`schedule ${name} missed its run at ${new Date(plannedAt).toISOString()}: ${MISSED_MESSAGE}`));
     }
   }
 
@@ -282,7 +287,7 @@ export class Runner {
     const record = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [], { signal });
     if ((await retryUntilAborted(store, signal, record, isRetryable))?.succeeded !== true) return;
     onError(
-      new Error(`schedule ${name} abandoned a run after ${pluralize(begun.attempt, 'attempt')}: ${CRASHED_MESSAGE}`),
+      noticeOf(`schedule ${name} abandoned a run after ${pluralize(begun.attempt, 'attempt')}: ${CRASHED_MESSAGE}`),
     );
   }
 

@@ -33,6 +33,7 @@ export async function schedule(
   work: (run: Run) => unknown,
   options?: ScheduleOptions,
 ): Promise<void> {
+  checks.optionsComeLast('schedule(name, pattern, work, options)', work, options);
   const {
     timeZone = 'UTC',
     signal,
