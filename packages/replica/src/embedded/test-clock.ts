@@ -8,6 +8,8 @@ import { nextIteration } from '@quorate/io/node';
 interface Timer {
   readonly atMs: number;
   readonly callback: () => void;
+  /** Whether the timer renews a lease, or checks it for expiry. */
+  readonly isForLease: boolean;
 }
 
 /** The store whose time the clock keeps. */
@@ -34,6 +36,11 @@ const IDLE_ITERATIONS = 4;
  * Without a limit, a program that reads a large range in a loop would stop the clock for ever.
  */
 const HELD_ITERATIONS_MAX = 2_000;
+/**
+ * Milliseconds of one advance after which a lease's renewal gets only one event loop iteration. Until then, the further
+ * iterations may let a handler's real I/O finish.
+ */
+const LONG_ADVANCE_MS = 600_000;
 
 /**
  * Lets at least a millisecond of real time pass. A timer would not do, because the test may have installed fake timers.
@@ -57,6 +64,8 @@ export class TestClock implements Clock {
   #holds = 0;
   /** Event loop iterations for which the current advance has waited for large reads. */
   #heldIterations = 0;
+  /** Number of timers that were set for leases. Each also counts as activity. */
+  #leaseTimers = 0;
   #advancing: Promise<void>;
 
   /**
@@ -79,7 +88,16 @@ export class TestClock implements Clock {
   }
 
   after(delayMs: number, callback: () => void): () => void {
-    const timer = { atMs: this.#nowMs + Math.max(0, delayMs), callback };
+    return this.#set(delayMs, callback, false);
+  }
+
+  afterForLease(delayMs: number, callback: () => void): () => void {
+    this.#leaseTimers += 1;
+    return this.#set(delayMs, callback, true);
+  }
+
+  #set(delayMs: number, callback: () => void, isForLease: boolean): () => void {
+    const timer = { atMs: this.#nowMs + Math.max(0, delayMs), callback, isForLease };
     this.#timers.add(timer);
     this.noteActivity();
     if (delayMs <= AUTO_FIRE_MS_MAX) {
@@ -107,6 +125,7 @@ export class TestClock implements Clock {
   }
 
   async #advance(endMs: number): Promise<void> {
+    const longFromMs = this.#nowMs + LONG_ADVANCE_MS;
     this.#heldIterations = 0;
     await this.#drain();
 
@@ -130,13 +149,25 @@ export class TestClock implements Clock {
       if (leaseMs <= this.#nowMs) this.#store.expire();
       else if (next !== undefined) {
         this.#timers.delete(next);
-        next.callback();
+        if (!next.isForLease || atMs < longFromMs) next.callback();
+        else if (await this.#onlyRearms(next)) continue;
       }
       this.noteActivity();
       await this.#drain();
     }
 
     this.#nowMs = Math.max(this.#nowMs, endMs);
+  }
+
+  /**
+   * Fires a lease's timer, and returns whether it did nothing but set the next one. The lease then goes on, so no code
+   * of the application has woken up. An idle worker has 40,000 such timers a day, and #drain() would double their cost.
+   */
+  async #onlyRearms({ callback }: Timer): Promise<boolean> {
+    const [activity, leaseTimers] = [this.#activity, this.#leaseTimers];
+    callback();
+    await nextIteration();
+    return this.#activity === activity + 1 && this.#leaseTimers === leaseTimers + 1;
   }
 
   /** Returns the timer that is due first. Ties go to the oldest timer. */

@@ -46,6 +46,8 @@ export interface ActivityClock extends MovableClock {
    * would otherwise look idle. The simulator's clock lacks this method, because its members need time to respond.
    */
   holdFor?(work: Promise<unknown>): void;
+  /** Like after(), for a timer that renews a lease or checks it for expiry. */
+  afterForLease?(delayMs: number, callback: () => void): () => void;
 }
 
 export class TestProcess implements Backend {
@@ -80,23 +82,14 @@ export class TestProcess implements Backend {
       nowMs: () => clock.nowMs(),
       dateMs: () => clock.dateMs(),
       advance: (byMs) => clock.advance(byMs),
-      after: (delayMs, callback) => {
-        let isCancelled = false;
-        const cancel = clock.after(delayMs, () => {
-          void this.#awake.then(() => {
-            if (!isCancelled) callback();
-          });
-        });
-        return () => {
-          isCancelled = true;
-          cancel();
-        };
-      },
+      after: this.#heldWhilePaused(clock.after.bind(clock)),
     };
 
     const newLeaseId = (): bigint => BigInt(Math.floor(random() * Number.MAX_SAFE_INTEGER)) | 1n;
+    const afterForLease = clock.afterForLease?.bind(clock) ?? clock.after.bind(clock);
     this.#backend = new MemberBackend(privilegedDoor(member.door), {
-      clock: this.clock,
+      // The backend gets no deadlines from this class, so all its timers are for leases.
+      clock: { ...this.clock, after: this.#heldWhilePaused(afterForLease) },
       name,
       random,
       newLeaseId,
@@ -169,6 +162,21 @@ export class TestProcess implements Backend {
       await this.#awake;
       yield batch;
     }
+  }
+
+  #heldWhilePaused(after: Clock['after']): Clock['after'] {
+    return (delayMs, callback) => {
+      let isCancelled = false;
+      const cancel = after(delayMs, () => {
+        void this.#awake.then(() => {
+          if (!isCancelled) callback();
+        });
+      });
+      return () => {
+        isCancelled = true;
+        cancel();
+      };
+    };
   }
 
   #holdingClock<Result>(work: Promise<Result>): Promise<Result> {
