@@ -102,7 +102,7 @@ calls: build ## call every public function 100,000 times with every kind of valu
 bench: build ## measure the key API (POST /key, GET /key/...), also beside etcd's JSON gateway; WRITE=1 updates the benchmarks page
 	@node bench/dist/key-api.js $(if $(WRITE),--write)
 
-bench-etcd: build ## measure Quorate beside etcd, in about 20 minutes; WRITE=1 updates the README and the benchmarks page
+bench-etcd: build ## measure Quorate beside etcd, in about 25 minutes; WRITE=1 updates the README and the benchmarks page
 	@node bench/dist/etcd/main.js $(if $(WRITE),--write)
 
 bench-jobs: build ## measure the client and the recipes beside Redis, in about 20 minutes; WRITE=1 updates the benchmarks page

@@ -4,7 +4,7 @@ import type { LoneFigures } from './lone-requests.js';
 import { CLIENTS, FAULTS, type Fault, type Loss, SUMMARY_CLIENT } from './member-loss.js';
 import { median, medianAndRange, shown } from './statistics.js';
 import { SYSTEMS, type SystemName } from './systems.js';
-import { type Figures, type Row, SUMMARY_ROWS } from './throughput.js';
+import { CEILING_ROWS, type Figures, type Row, SUMMARY_ROWS } from './throughput.js';
 
 export type Pair<T> = Readonly<Record<SystemName, T>>;
 
@@ -82,7 +82,7 @@ export function throughputTables(results: Results, rows: readonly Row[]): string
 function ceilingTable(results: Results): string {
   return table(
     ['Quorate', "CPU µs of the leader's main thread per request", 'estimated ceiling, requests per second'],
-    lines(results, Object.values(SUMMARY_ROWS), (rounds) => {
+    lines(results, CEILING_ROWS, (rounds) => {
       const micros = rounds.map(({ quorate }) => quorate.mainThreadMicros);
       return [medianAndRange(micros), shown(Number((1e6 / median(micros)).toPrecision(2)))];
     }),

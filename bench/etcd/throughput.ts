@@ -41,11 +41,19 @@ function rowOf(workload: Workload, inFlight: number, security: Row['security'] =
 /** The README's rows, by their names there. */
 export const SUMMARY_ROWS: Readonly<Record<string, Row>> = {
   'puts a second, 64 at once': rowOf(RANDOM_PUTS, 64),
+  'puts a second, 1,008 at once': rowOf(RANDOM_PUTS, 1_008),
   'linearizable reads a second, 64 at once': rowOf(RANDOM_READS, 64),
 };
 
+/** The requests of a turn share its fixed costs, so only a saturated member shows its least CPU time per request. */
+export const CEILING_ROWS: readonly Row[] = [rowOf(RANDOM_PUTS, 1_008), rowOf(RANDOM_READS, 1_008)];
+
 /** The rows of docs/reference/benchmarks.md. */
-const PUBLISHED_ROWS: readonly Row[] = [rowOf(RANDOM_PUTS, 1), ...Object.values(SUMMARY_ROWS)];
+const PUBLISHED_ROWS: readonly Row[] = [
+  ...IN_FLIGHT.map((inFlight) => rowOf(RANDOM_PUTS, inFlight)),
+  rowOf(RANDOM_READS, 64),
+  rowOf(RANDOM_READS, 1_008),
+];
 
 /** Returns all rows whose name matches the regular expression, or the published rows if there is none. */
 export function rowsOf(pattern: string | undefined): readonly Row[] {

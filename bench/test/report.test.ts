@@ -22,6 +22,10 @@ const RESULTS: Results = {
       { etcd: rate(2_000), quorate: rate(4_000) },
       { etcd: rate(4_000), quorate: rate(12_000) },
     ],
+    'put of random keys, 1,008 in flight': [8_000, 8_000, 24_000].map((perSecond) => ({
+      etcd: rate(4_000),
+      quorate: rate(perSecond),
+    })),
   },
   failover: {
     'leader killed': {
@@ -47,8 +51,9 @@ test('the README and the benchmarks page show the same median throughput', () =>
   assertLine('throughput', `| put of random keys, 64 in flight | ${rates} | 3.0 (2.0-4.0) | 3 |`);
 });
 
-test('the ceiling is the rate at which the median CPU time fills one thread', () => {
-  assertLine('ceiling', '| put of random keys, 64 in flight | 30 (10-30) | 33,000 |');
+test('the ceiling is the rate at which the median CPU time of a saturated member fills one thread', () => {
+  assertLine('ceiling', '| put of random keys, 1,008 in flight | 15 (5-15) | 67,000 |');
+  assertLine('summary', '| puts a second, 1,008 at once | 4,000 (4,000-4,000) | 8,000 (8,000-24,000) |');
 });
 
 test('the README compares failover times that were measured with the same client', () => {
