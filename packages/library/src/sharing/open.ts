@@ -2,6 +2,7 @@
  * The `open()` of the `quorate` package. The code for sharing, with its client and server, is loaded only if the caller
  * asks for it.
  */
+import { isMainThread } from 'node:worker_threads';
 import type { Store } from '@quorate/api';
 import { DirectoryInUse, operatingSystem } from '@quorate/io/node';
 import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
@@ -15,6 +16,10 @@ const SERVER_ADVICE = '; run a server and use connect(), or choose another direc
 const RELOAD_ADVICE =
   '; open it once, keep the store on globalThis, and abort the signal of the old workers and schedules at each reload, ' +
   'as "Survive reloads" in docs/guide/frameworks.md shows. For worker threads, see docs/guide/sharing.md';
+/** Nuxt starts a new thread at each reload, and ends the old one. The two have no globals in common. */
+const THREAD_ADVICE =
+  '; if another thread has it, as after a reload of Nuxt, pass `shared: true` to every open() that uses it. ' +
+  'Within one thread, open it once, as "Survive reloads" in docs/guide/frameworks.md shows';
 const READING_ADVICE = '. To look at its data, run `quorate ls --offline DIRECTORY`';
 
 /**
@@ -41,7 +46,7 @@ async function openUnshared(own: ClusterOptions): Promise<MemberStore> {
   } catch (error) {
     const { cause } = error as Error;
     if (!(cause instanceof DirectoryInUse)) throw error;
-    if (cause.isThisProcess) throw unusableDirectoryError(cause, RELOAD_ADVICE);
+    if (cause.isThisProcess) throw unusableDirectoryError(cause, isMainThread ? RELOAD_ADVICE : THREAD_ADVICE);
     throw unusableDirectoryError(
       cause,
       (operatingSystem().hasSocketFiles ? SHARING_ADVICE : SERVER_ADVICE) + READING_ADVICE,

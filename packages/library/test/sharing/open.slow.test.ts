@@ -1,8 +1,10 @@
 /** Tests how stores of one process open a shared data directory, and what they refuse. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
+import { Worker } from 'node:worker_threads';
 import { op } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { WITHOUT_PROC } from '@quorate/testkit/common/capabilities';
@@ -44,6 +46,17 @@ test('a second open() without `shared: true` fails with a non-retryable error th
   await alone.close();
   await scene.run("console.log('open'); setInterval(() => {}, 1_000);");
   await assert.rejects(open({ dir: scene.dir }), { ...refusal, message: /pass `shared: true` to every open/ });
+});
+
+test('a thread that finds the directory open is advised to share it, because it has globals of its own', async (t) => {
+  const { dir } = new Scene(t);
+  const alone = await open({ dir });
+  const program = `const { parentPort, workerData: { url, dir } } = require('node:worker_threads');
+    import(url).then(({ open }) => open({ dir })).catch(({ message }) => parentPort.postMessage(message));`;
+  const url = new URL('../../src/sharing/open.js', import.meta.url).href;
+  const [message] = await once(new Worker(program, { eval: true, workerData: { url, dir } }), 'message');
+  await alone.close();
+  assert.match(message, /already open in this process .*another thread .*`shared: true`/);
 });
 
 /** Opens another store, and waits until that store takes part in the schedule. */
