@@ -54,13 +54,12 @@ export class TestStore extends Store {
 
   /** Makes the clock wait for a handler and for the record of its result. @internal */
   override running<Result>(job: Promise<Result>): Promise<Result> {
-    const { handlers, clock } = this.#shared;
-    if (handlers === undefined) return super.running(job);
-    handlers.set(job, this.#process);
-    return super.running(job).finally(() => {
-      handlers.delete(job);
-      clock.noteActivity();
-    });
+    const { handlers, awaitHandlers, clock } = this.#shared;
+    const running = super.running(job);
+    const forget = (): void => void handlers?.delete(job);
+    handlers?.set(job, this.#process);
+    running.then(forget, forget);
+    return awaitHandlers === true ? running.finally(() => clock.noteActivity()) : running;
   }
 
   /** A paused or crashed process gets no responses and fires no timers, so its wait would never end. @internal */

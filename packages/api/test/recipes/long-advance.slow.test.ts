@@ -62,3 +62,15 @@ for (const fault of ['crash', 'pause'] as const) {
     assert.equal(await freedAt(fault, 1), await freedAt(fault, 60));
   });
 }
+
+test('a handler gets as many event loop iterations late in a long advance as at its start', async () => {
+  const store = testStore({ startDate: new Date('2030-01-01T00:00:01Z') });
+  let runs = 0;
+  void store.schedule('report', '* * * * *', async () => {
+    runs += 1;
+    for (let iteration = 0; iteration < 80; iteration += 1) await new Promise(setImmediate);
+  });
+  await store.clock.advance(3_600_000);
+  assert.equal(runs, 60);
+  await store.close();
+});

@@ -20,6 +20,8 @@ export interface TimedStore {
   expire(): void;
   /** Returns whether a watch is still reading the history. */
   isCatchingUp(): boolean;
+  /** Whether the handler of a job or a schedule is running. */
+  hasHandler(): boolean;
 }
 
 /**
@@ -37,8 +39,8 @@ const IDLE_ITERATIONS = 4;
  */
 const HELD_ITERATIONS_MAX = 2_000;
 /**
- * Milliseconds of one advance after which a lease's renewal gets only one event loop iteration. Until then, the further
- * iterations may let a handler's real I/O finish.
+ * Milliseconds of one advance after which a lease's renewal gets only one event loop iteration. Until then, and while a
+ * handler runs, the further iterations may let the program's real I/O finish.
  */
 const LONG_ADVANCE_MS = 600_000;
 
@@ -149,7 +151,7 @@ export class TestClock implements Clock {
       if (leaseMs <= this.#nowMs) this.#store.expire();
       else if (next !== undefined) {
         this.#timers.delete(next);
-        if (!next.isForLease || atMs < longFromMs) next.callback();
+        if (!next.isForLease || atMs < longFromMs || this.#store.hasHandler()) next.callback();
         else if (await this.#onlyRearms(next)) continue;
       }
       this.noteActivity();

@@ -24,8 +24,9 @@ export interface TestWorld {
   readonly clock: ActivityClock;
   readonly random: () => number;
   readonly network: TestNetwork;
-  /** The running handlers with their processes, if the clock waits for handlers. */
+  /** The running handlers with their processes. The simulator does not track them. */
   readonly handlers?: Map<Promise<unknown>, TestProcess> | undefined;
+  readonly awaitHandlers?: boolean | undefined;
   /** Number of simulated processes created so far. */
   processes: number;
 }
@@ -37,12 +38,14 @@ export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: Te
   // advancing until the import has finished.
   const loaded = import('@quorate/api/cron');
 
-  const handlers: TestWorld['handlers'] = awaitHandlers === true ? new Map() : undefined;
-  const isBusy = (): boolean => handlers !== undefined && [...handlers.values()].some(({ isRunning }) => isRunning);
+  const handlers = new Map<Promise<unknown>, TestProcess>();
+  const hasHandler = (): boolean => [...handlers.values()].some(({ isRunning }) => isRunning);
+  const isBusy = (): boolean => awaitHandlers === true && hasHandler();
   const store: TimedStore = {
     nextExpiryMs: () => member.store().nextLeaseDeadline() ?? Infinity,
     expire: () => member.expire(),
     isCatchingUp: () => member.hasWatchWork,
+    hasHandler,
   };
 
   const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, store, isBusy);
@@ -53,7 +56,7 @@ export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: Te
     () => clock.nowMs(),
     () => clock.dateMs(),
   );
-  return { member, clock, random: randomFrom(seed), network, handlers, processes: 0 };
+  return { member, clock, random: randomFrom(seed), network, handlers, awaitHandlers, processes: 0 };
 }
 
 function rethrow(error: unknown): never {

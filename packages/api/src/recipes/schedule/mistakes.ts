@@ -6,7 +6,7 @@ import type { BasicStore } from '../../store/basic-store.js';
 const MISTAKES = {
   name:
     'is already running in this process, and each run calls only one of its functions. ' +
-    "Give each function its own name, or abort the earlier call's signal first",
+    "If the functions differ, give each its own name, or abort the earlier call's signal first",
   year:
     'has "?" as its hour or month: a six-field pattern starts with seconds and, unlike in AWS, has no year field. ' +
     'Drop the year, and write weekdays as names, such as MON',

@@ -14,6 +14,7 @@ import type {
   MemberAddress,
   MemberInfo,
   MemberStatus,
+  QuorateError,
   ReadOptions,
   RemoveOptions,
 } from '../interface/api.js';
@@ -127,8 +128,14 @@ export class CheckedCluster implements Cluster {
   async remove(id: number, options?: RemoveOptions): Promise<void> {
     const checked = [memberId('id', id), removeOptions(options)] as const;
     // The member may stop before the call returns.
-    this.#isLeaving ||= id === this.#cluster.status().id;
-    await this.#cluster.remove(...checked);
+    const isOwn = id === this.#cluster.status().id;
+    this.#isLeaving ||= isOwn;
+    try {
+      await this.#cluster.remove(...checked);
+    } catch (error) {
+      if (isOwn && (error as QuorateError).outcome === 'rejected') this.#isLeaving = false;
+      throw error;
+    }
   }
 
   async transferLeadership(target?: number): Promise<void> {
