@@ -168,6 +168,20 @@ async function deletedPrefix(cluster: ExampleCluster, page: Page): Promise<void>
   assert.match(await cluster.run(check), /nothing to undo\n$/);
 }
 
+async function keysFromBackup(cluster: ExampleCluster, page: Page): Promise<void> {
+  await cluster.run('quorate snapshot save backup.db');
+  const moment = await quietMoment();
+  const step = (at: number): string => page.commands('Take keys out of a backup', at).replace('11:19', moment);
+
+  for (const source of ['backup.db', 'earlier']) {
+    await cluster.run('quorate del config/colour; quorate put config/limit damage');
+    await cluster.untilWhole();
+    if (source === 'earlier') await cluster.run(step(1));
+    assert.match(await cluster.run(step(2).replace('backup.db', source)), /imported 2 keys/);
+    await isAsExpected(cluster);
+  }
+}
+
 async function fullQuota(cluster: ExampleCluster, page: Page): Promise<void> {
   const fill = async (): Promise<void> => {
     let count = 0;
@@ -291,6 +305,7 @@ const YEAR = [
   ['a data disk is full', 'emergencies/full-quota', fullDisk],
   ['a copy is made for staging', 'restoring', stagingCopy],
   ['a deletion is undone', 'history', deletedPrefix],
+  ['keys are taken out of a backup', 'restoring', keysFromBackup],
   ['an earlier point in time is restored', 'restoring', earlierMoment],
   ['the majority is lost, and a member is forced to continue alone', 'emergencies/lost-majority', forcedMember],
   ['the majority is lost, and the backup is restored', 'emergencies/lost-majority', restoredMajority],
