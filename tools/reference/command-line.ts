@@ -137,7 +137,7 @@ function epilogueOf(epilogue: string): string {
 export function flagsReport(commands: readonly CommandHelp[]): string {
   const lines = commands.flatMap(({ path, command, ownHelp }) => [
     `${path}: ${['command', ...command.registeredArguments.map(termOf)].join(' ')}`,
-    ...command.options.flatMap(({ short, long, flags }) =>
+    ...optionsOf(command).flatMap(({ short, long, flags }) =>
       [short, long].flatMap((flag) => (flag === undefined ? [] : `${path} ${flag}: ${flags}`)),
     ),
     ...[...ownHelp.matchAll(/^ {2}(--[\w-]+)(?: \S+)?/gm)].map(([all, flag]) => `${path} ${flag}: ${all.trim()}`),

@@ -46,11 +46,11 @@ async function openUnshared(own: ClusterOptions): Promise<MemberStore> {
   } catch (error) {
     const { cause } = error as Error;
     if (!(cause instanceof DirectoryInUse)) throw error;
-    if (cause.isThisProcess) throw unusableDirectoryError(cause, isMainThread ? RELOAD_ADVICE : THREAD_ADVICE);
-    throw unusableDirectoryError(
-      cause,
-      (operatingSystem().hasSocketFiles ? SHARING_ADVICE : SERVER_ADVICE) + READING_ADVICE,
-    );
+    const { hasSocketFiles } = operatingSystem();
+    if (cause.isThisProcess) {
+      throw unusableDirectoryError(cause, isMainThread || !hasSocketFiles ? RELOAD_ADVICE : THREAD_ADVICE);
+    }
+    throw unusableDirectoryError(cause, (hasSocketFiles ? SHARING_ADVICE : SERVER_ADVICE) + READING_ADVICE);
   }
 }
 

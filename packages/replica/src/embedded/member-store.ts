@@ -73,7 +73,10 @@ export class MemberStore extends Store implements Member {
       isStopHandled = true;
       return stopped;
     };
-    Object.defineProperty(this, 'stopped', { get, set: (mock) => (stopped = mock), configurable: true });
+    const set = (mock: typeof stopped): void => {
+      stopped = mock;
+    };
+    Object.defineProperty(this, 'stopped', { get, set, configurable: true });
 
     member.door.onStop(() => {
       // A member may also fail during close(), but the program has then asked its tasks to end.

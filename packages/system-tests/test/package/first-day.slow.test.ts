@@ -10,12 +10,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { connect } from '@quorate/client';
 import type { open } from '@quorate/library/sharing/open';
 import { freePorts, ProcessCluster, waitUntil } from '@quorate/testkit';
-import {
-  WITHOUT_LITERAL_PERCENT,
-  WITHOUT_SHELL,
-  WITHOUT_SOCKET_FILES,
-  WITHOUT_TREE_KILL,
-} from '@quorate/testkit/common/capabilities';
+import { WITHOUT_LITERAL_PERCENT, WITHOUT_SHELL, WITHOUT_TREE_KILL } from '@quorate/testkit/common/capabilities';
 import { NodeProcess } from '../processes/node-process.js';
 import { installApplication } from './application.js';
 
@@ -67,10 +62,7 @@ async function embed(day: TestContext, library: { readonly open: typeof open }):
       // Only newer versions of Node.js open the file that they watch.
       if (file.isFile()) readFileSync(path.join(dir, file.name));
     }
-    await assert.rejects(
-      library.open({ dir }),
-      WITHOUT_SOCKET_FILES ? /already open.*connect\(\)/ : /already open.*shared: true/,
-    );
+    await assert.rejects(library.open({ dir }), /already open.*"Survive reloads"/);
   });
 
   await day.test('acknowledged writes survive a process kill followed by a backup and restore', async (t) => {
