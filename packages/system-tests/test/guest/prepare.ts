@@ -5,7 +5,7 @@ import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { unpack } from '@quorate/testkit/releases/frozen';
-import { ROOT } from '../deploy/tools.js';
+import { DEPLOY, ROOT } from '../deploy/tools.js';
 import { Page } from '../processes/example-cluster.js';
 import { SCRIPTS } from './steps.js';
 
@@ -47,6 +47,8 @@ export function prepareFiles(folder: string): void {
   const install = new Page('deploying').commands('systemd', 1);
   if (!install.includes('--prefix /usr/local')) throw new Error('The manual no longer installs into /usr/local.');
   run(install.replaceAll('/usr/local', 'installed'));
+  // The package has no Dockerfile, because the images are built in a clone.
+  cpSync(path.join(DEPLOY, 'Dockerfile'), path.join(folder, 'deploy', 'Dockerfile'));
   // The host also does the work of the Dockerfile's build stage.
   const installer = path.join(ROOT, 'tools', 'dist', 'install-locked.js');
   execFileSync(process.execPath, [installer, archive, 'build-stage'], { cwd: folder });
