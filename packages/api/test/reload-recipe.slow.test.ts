@@ -119,6 +119,7 @@ test('closeStore() waits for a running job', (t) =>
     async function handle(job, { signal }) {
       runs.push('started');
       await once(signal, 'abort');
+      // The job outlasts its signal, so it finishes only if closeStore() waits.
       await sleep(100);
       runs.push('finished');
     }

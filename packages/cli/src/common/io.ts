@@ -51,6 +51,11 @@ export class CliFailure extends Error {
   }
 }
 
+/** Returns the `onFault` of a server that runs inside a command. */
+export function faultPrinter(io: CliIo): (error: unknown) => void {
+  return (error) => io.err(`quorate: internal error: ${(error as Error).stack}\n`);
+}
+
 /** Prints a command's result: `value` with --json, otherwise `text`. */
 export function print(io: CliIo, { json }: { readonly json?: boolean }, value: unknown, text: string): void {
   io.out(json === true ? `${JSON.stringify(value)}\n` : text);

@@ -10,7 +10,7 @@ import { Standalone } from '@quorate/replica/serving';
 import { socketEndpoint } from '@quorate/server/common';
 import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint';
 import { TrustedHttpServer } from '@quorate/server/ui/trusted-http';
-import type { CliIo } from '../common/io.js';
+import { type CliIo, faultPrinter } from '../common/io.js';
 import type { ServedCopy } from '../connection/client-command.js';
 import type { LoadedCopy } from './load.js';
 
@@ -19,7 +19,7 @@ const SOCKET_NAME = 'offline';
 const ELECTION_MS = 1_000;
 
 export function serveCopy(io: CliIo, { state, about }: LoadedCopy): ServedCopy {
-  const onFault = (error: unknown): void => io.err(`quorate: internal error: ${(error as Error).stack}\n`);
+  const onFault = faultPrinter(io);
   const member = Standalone.readOnly(state, onFault);
   const grpc = new TrustedEndpoint(member, { electionMs: ELECTION_MS, onFault });
   let http: TrustedHttpServer | undefined;

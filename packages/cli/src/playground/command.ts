@@ -2,7 +2,7 @@
 import { realpathSync } from 'node:fs';
 import { type PageServer, startPageServer } from '@quorate/server/page';
 import { serverProblem } from '@quorate/server/runtime/node-version';
-import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { CliFailure, type CliIo, EXIT, faultPrinter } from '../common/io.js';
 import { onStopSignals } from '../common/signals.js';
 import { callsOf } from './calls.js';
 import { Playground } from './playground.js';
@@ -40,7 +40,7 @@ export async function runPlayground(io: CliIo, { members, port, electionTimeout 
       calls: callsOf(playground),
       // A removal waits for up to five election timeouts.
       timeoutMs: 30_000 + 5 * electionTimeout,
-      onFault: (error) => io.err(`quorate: internal error: ${(error as Error).stack}\n`),
+      onFault: faultPrinter(io),
     }).catch((cause: unknown) => fail(`--port ${port} cannot be used`, cause));
 
     io.out(`Starting ${members} members in ${playground.dir}\n`);

@@ -2,7 +2,7 @@
 import { printable } from '@quorate/server/common';
 import { CallError, type PageServerOptions, startPageServer } from '@quorate/server/page';
 import { withAdvice } from '../common/advice.js';
-import { CliFailure, EXIT } from '../common/io.js';
+import { CliFailure, EXIT, faultPrinter } from '../common/io.js';
 import { onStopSignals } from '../common/signals.js';
 import type { CommandContext } from '../connection/client-command.js';
 import { callSecurity } from '../connection/tls-options.js';
@@ -11,7 +11,7 @@ export async function serveUi(
   { io, addresses, tls, credentials, timeoutMs }: CommandContext,
   options: Pick<PageServerOptions, 'port' | 'isReadOnly' | 'copy'>,
 ): Promise<void> {
-  const onFault = (error: unknown): void => io.err(`quorate: internal error: ${(error as Error).stack}\n`);
+  const onFault = faultPrinter(io);
   const relay = { endpoints: () => addresses, security: await callSecurity(tls), credentials };
   const server = await startPageServer({ ...options, ...relay, timeoutMs, onFault }).catch((cause: Error) => {
     throw new CliFailure(EXIT.failed, `--port ${options.port} cannot be used: ${cause.message}`, { cause });

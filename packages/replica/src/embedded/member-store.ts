@@ -79,9 +79,9 @@ export class MemberStore extends Store implements Member {
     Object.defineProperty(this, 'stopped', { get, set, configurable: true });
 
     member.door.onStop(() => {
-      // A member may also fail during close(), but the program has then asked its tasks to end.
       const error = options.haltError?.();
       const hasLeft = (error as QuorateError | undefined)?.code === 'removed' && CheckedCluster.isLeaving(this.cluster);
+      // A program that has called close(), or has removed its own member, has asked its tasks to end.
       const cause = this.draining.aborted || hasLeft ? undefined : error;
       backend.unhandledStop = () => (cause === undefined || isStopHandled ? undefined : callError(stopping, cause));
       backend.end(cause && callError(stopping, cause));

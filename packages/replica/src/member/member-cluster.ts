@@ -3,7 +3,15 @@
 import { basename } from 'node:path';
 import { nearExpiryOf, type Validity } from '@quorate/api/tls-files';
 import type { ContinuousBackup } from '@quorate/backup';
-import type { AdminOperation, AdminResponse, CheckStatus, ListedMember, Replica, ReplicaOptions } from '@quorate/core';
+import {
+  type AdminOperation,
+  type AdminResponse,
+  type CheckStatus,
+  type ListedMember,
+  memberIdText,
+  type Replica,
+  type ReplicaOptions,
+} from '@quorate/core';
 import { isVoter } from '@quorate/raft';
 import { SINCE } from '@quorate/store/model/features';
 import { CheckedCluster } from './arguments/cluster.js';
@@ -69,7 +77,7 @@ export class MemberCluster implements Cluster {
     const { forces } = state.directory;
     const fileDamage = this.#sources.files?.damage;
     const slowSyncMs = this.#sources.times?.slowSyncMs;
-    const commitStall = this.#replica.commitStall.stall((one) => state.directory.get(one)?.name || one.toString(16));
+    const commitStall = this.#replica.commitStall.stall((one) => state.directory.get(one)?.name || memberIdText(one));
     const expiringCertificates = (this.#sources.certificates?.() ?? [])
       .flatMap((validity) => (validity && nearExpiryOf(validity)) ?? [])
       .filter(({ file }, at, all) => file !== all[at - 1]?.file)

@@ -19,6 +19,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { freePorts } from '@quorate/testkit';
+import { WITHOUT_LINKS } from '@quorate/testkit/common/capabilities';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import {
   type ClusterOptions,
@@ -128,7 +129,7 @@ test("a slow save keeps no copy of another member's newer backup", async (t) => 
   assert.deepEqual(readdirSync(folder), ['saved.db']);
 });
 
-test('a path with .. after a symbolic link harms no other file', { skip: process.platform === 'win32' }, async (t) => {
+test('a path with .. after a symbolic link harms no other file', { skip: WITHOUT_LINKS }, async (t) => {
   const { folder, file, start } = setUp(t);
   mkdirSync(path.join(folder, 'releases', '7'), { recursive: true });
   symlinkSync(path.join('releases', '7'), path.join(folder, 'current'));
