@@ -23,6 +23,7 @@ import { FrameWriter } from './format/frame-writer.js';
 import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYTES } from './format/record.js';
 import { fileBytesMax } from './format/sectors.js';
 import { encodeSegmentHeader, SEGMENT_BYTES_MAX, SEGMENT_HEADER_BYTES, WAL_DIRECTORY } from './format/segment.js';
+import type { NewestMarker } from './newest-marker.js';
 import { type PreparedSegment, SegmentPreparer } from './preparer.js';
 import { type SegmentInfo, segmentInfo, type WrittenSegment, writtenSegmentsOf } from './segment-info.js';
 import { SegmentRemover } from './segment-remover.js';
@@ -98,6 +99,7 @@ export interface WalState {
   readonly rewrite: { readonly offset: number; readonly bytes: Uint8Array };
   /** Path of a segment that was created but never used. */
   readonly unusedSegment: string | undefined;
+  readonly marker: NewestMarker;
   /**
    * The snapshot's position, at which the log must restart. Set only if the log ends before the snapshot or contradicts
    * it.
@@ -117,6 +119,7 @@ export class Wal {
   readonly #preparer: SegmentPreparer;
   readonly #validator: BatchValidator;
   readonly #remover: SegmentRemover;
+  readonly #marker: NewestMarker;
   readonly #sizeEstimator: LogSizeEstimator;
   readonly #segments: SegmentInfo[];
   #recoveredState: WalState | undefined;
@@ -165,6 +168,7 @@ export class Wal {
       this.#failure ??= error;
     });
 
+    this.#marker = state.marker;
     this.#sizeEstimator = state.sizeEstimator;
     this.#segments = state.segments;
     this.#recoveredState = state;
@@ -425,7 +429,9 @@ export class Wal {
       this.#chain = chain;
       this.#bytesWritten += bytes.length;
       this.#sizeEstimator.add(this.#last.index, bytes.length);
-      this.#succeed(batches);
+      if (offset === 0)
+        this.#marker.advance(sequence, (failure) => (failure ? this.#fail(batches, failure) : this.#succeed(batches)));
+      else this.#succeed(batches);
     };
 
     if (mustSync) this.#disk.writeSynced(path, offset, [bytes], written);
@@ -563,7 +569,7 @@ export class Wal {
   }
 
   #repairSteps(state: WalState): readonly DiskStep[] {
-    const { path } = this.#segment();
+    const { path, sequence } = this.#segment();
     const { rewrite, unusedSegment } = state;
     return [
       // Write the end of the log again before syncing. After a failed sync, the OS may treat the cached pages as
@@ -571,6 +577,7 @@ export class Wal {
       (next) => this.#disk.write(path, rewrite.offset, [rewrite.bytes], next),
       (next) => this.#disk.sync(path, next),
       ...(unusedSegment === undefined ? [] : [(next: DiskDone): void => this.#disk.remove(unusedSegment, next)]),
+      (next) => this.#marker.advance(sequence, next),
       (next) => this.#disk.syncDirectory(WAL_DIRECTORY, next),
       (next) => this.#disk.syncDirectory('', next),
     ];

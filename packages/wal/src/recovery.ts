@@ -33,6 +33,7 @@ import {
 } from './format/segment.js';
 import { firstNonZero } from './format/zeros.js';
 import { Wal, type WalOptions, type WalState } from './log.js';
+import { NewestMarker } from './newest-marker.js';
 import { PayloadMemory } from './payload-memory.js';
 import { READ_WINDOW_BYTES } from './read-window.js';
 import { Replay, type ReplayRefusal } from './replay.js';
@@ -132,7 +133,10 @@ class Recovery {
   }
 
   *run(): Generator<RecoveredBatch, RecoveredWal, ReleasedIndex> {
+    const marker = new NewestMarker(this.#disk);
     const headers = yield* this.#readHeaders();
+    marker.check(headers.at(-1)?.sequence ?? 0);
+
     for (const [position, header] of headers.entries()) yield* this.#readSegment(header, headers[position + 1]);
     if (!this.#replay.isHardStateKnown) {
       throw new WalError(
@@ -155,6 +159,7 @@ class Recovery {
       sizeEstimator: this.#sizeEstimator,
       rewrite: this.#rewrite,
       unusedSegment: this.#unusedSegment,
+      marker,
       reset: fresh ? undefined : reset,
       hasSnapshot: this.#snapshot.index > 0,
     };

@@ -105,7 +105,7 @@ test('a read ends the log where it ended when the read began, and starts again i
   const longer = await open({ dir, segmentBytes: SEGMENT_BYTES });
   for (let n = 0; n < 5; n += 1) await longer.kv.put('large', 'v'.repeat(100_000));
   await longer.close();
-  const later = readdirSync(join(dir, 'wal')).toSorted().slice(1);
+  const later = readdirSync(join(dir, 'wal')).filter((name) => `wal/${name}` !== log);
   const totals = new Set<number>();
   const state = readDirectoryState(dir, (_bytesRead, bytesTotal) => {
     for (const name of later.splice(0)) rmSync(join(dir, 'wal', name));
