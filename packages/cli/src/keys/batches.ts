@@ -39,6 +39,7 @@ export class BatchWriter {
     putOf: (entry) => entry,
   });
   #count = 0;
+  #hasUnknownOutcome = false;
   #firstFailure: { readonly error: unknown } | undefined;
 
   constructor(store: ClientStore) {
@@ -70,6 +71,12 @@ export class BatchWriter {
     return this.#count;
   }
 
+  /** After a failure, waits for the transactions in flight, and says whether any key may have been written. */
+  async mayHaveWritten(): Promise<boolean> {
+    await Promise.all(this.#inFlight);
+    return this.#count > 0 || this.#hasUnknownOutcome;
+  }
+
   async #flush(): Promise<void> {
     if (this.#packer.writes.length > 0) this.#send();
     await Promise.all(this.#inFlight);
@@ -93,6 +100,7 @@ export class BatchWriter {
         },
         (error: unknown) => {
           this.#firstFailure ??= { error };
+          this.#hasUnknownOutcome ||= error instanceof StoreError && error.kind === 'outcome-unknown';
         },
       )
       .finally(() => this.#inFlight.delete(writing));

@@ -28,6 +28,9 @@ export interface SkippedCounts {
   flagged: number;
 }
 
+/** The last line of an export that has failed. It is not JSON, so that other readers refuse the output too. */
+export const FAILED_EXPORT_LINE = 'the export has failed, so this output is incomplete';
+
 const FORMATS =
   'in a supported format ({"key":"…","value":"…"} from `quorate export`, or JSON from `etcdctl get` or `consul kv export`)';
 /** Longest JSON value, in characters. It is parsed in one piece. */
@@ -61,6 +64,8 @@ class JsonStreamParser {
   /** Returns the values that end in this line, each with the line in which it begins. */
   add(text: string): readonly { readonly value: unknown; readonly line: number }[] {
     this.#line += 1;
+    if (text.startsWith(FAILED_EXPORT_LINE)) throw importError(`line ${this.#line}`, `says that ${FAILED_EXPORT_LINE}`);
+
     const values = [];
     let from = 0;
     for (let at = 0; at < text.length; at += 1) {

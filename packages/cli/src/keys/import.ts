@@ -1,11 +1,12 @@
 /** `quorate import`: writes the keys of a file or of standard input. */
+import { StoreError } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
 import { printable } from '@quorate/server/common';
 import { decodeLines, TextFileError } from '@quorate/server/config';
 import { sizeOfFile, streamOfFile } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { withProgress } from '../common/progress.js';
-import { withStore } from '../connection/client.js';
+import { storeFailure, withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
 import { BatchWriter } from './batches.js';
 import { entriesOf, type SkippedCounts } from './import-formats.js';
@@ -19,6 +20,7 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
     const batches = new BatchWriter(store);
     const omissions: SkippedCounts = { leased: 0, flagged: 0 };
     let isBegun = false;
+    let count: number;
     const step = { label: 'importing', unit: 'bytes', total: isPiped ? undefined : sizeOfFile(file) };
 
     try {
@@ -31,19 +33,27 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
           if (progress.isShown) progress.rename(`importing key ${keys}`);
         }
       });
+      count = await batches.end();
     } catch (cause) {
+      if (cause instanceof StoreError && (await batches.mayHaveWritten())) throw partialFailure(cause);
       if (!(cause instanceof TextFileError)) throw cause;
       const outcome = isBegun ? 'earlier keys may have been imported' : 'nothing was imported';
       const message = `${isPiped ? 'standard input' : file} ${cause.message}; ${outcome}`;
       throw new CliFailure(EXIT.failed, printable(message), { cause });
     }
 
-    const count = await batches.end();
     io.out(
       options.json === true ? `${JSON.stringify({ imported: count })}\n` : `imported ${pluralize(count, 'key')}\n`,
     );
     warnAboutSkipped(io, omissions);
   });
+}
+
+function partialFailure(cause: StoreError): CliFailure {
+  const { exitCode, message } = storeFailure(cause);
+  // The exit code for an unreachable cluster promises that nothing was changed.
+  const code = exitCode === EXIT.unavailable ? EXIT.unknown : exitCode;
+  return new CliFailure(code, `${message}; a part of the keys may have been imported`, { cause });
 }
 
 function warnAboutSkipped(io: CliIo, { leased, flagged }: SkippedCounts): void {

@@ -11,6 +11,7 @@ import { withProgress } from '../common/progress.js';
 import { withStore } from '../connection/client.js';
 import { type ClientFlags, contextOf } from '../connection/client-command.js';
 import type { KeyToWrite } from './batches.js';
+import { FAILED_EXPORT_LINE } from './import-formats.js';
 import { jsonField } from './keys.js';
 import { resolveRevision } from './past.js';
 import type { PointInTimeOptions } from './past-options.js';
@@ -73,6 +74,16 @@ export async function watch(io: CliIo, name: string, options: WatchCommandOption
 
 /** Prints one JSON object for each key that starts with the prefix. All keys are read at the same revision. */
 export async function exportKeys(io: CliIo, prefix: string, options: ListOptions): Promise<void> {
+  try {
+    await printExport(io, prefix, options);
+  } catch (error) {
+    // The output ends at a whole line, and a pipe hides the exit code. So `import` would take a part for the whole.
+    io.out(`${FAILED_EXPORT_LINE}\n`);
+    throw error;
+  }
+}
+
+async function printExport(io: CliIo, prefix: string, options: ListOptions): Promise<void> {
   const selection = await selectionOf(io, prefix, options);
   const omitted = { count: 0 };
 
