@@ -139,7 +139,7 @@ function* initialise(
   trace.event('restored', restored.report);
 }
 
-const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and restore again';
+const RESTORE_ADVICE = 'if a restore was interrupted, move the directory aside and restore again';
 
 const RENAME_ADVICE =
   "if this is that member's only data directory, start with that member's name (QUORATE_NAME, quorate-etcd's " +

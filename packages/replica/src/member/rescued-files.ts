@@ -63,7 +63,9 @@ export async function findRescuedFile(dataDir: string, restoreFrom?: RestoreSour
 export async function warnOfRescuedFile(dataDir: string): Promise<void> {
   const { file } = (await findRescuedFile(dataDir)) ?? {};
   if (file === undefined) return;
-  const advice = 'delete it, or see "A removed directory" in docs/operating/emergencies/member-differs.md';
+  const advice =
+    'to get that data back, see "A removed directory" in docs/operating/emergencies/member-differs.md. ' +
+    'Delete the file only if you do not need the data';
   process.emitWarning(`this store is starting without its earlier data, which is in ${file}: ${advice}`, {
     code: 'QUORATE_DIRECTORY',
   });

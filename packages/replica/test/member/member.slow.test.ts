@@ -266,8 +266,20 @@ describe('data directory checks', () => {
     const dir = folder();
     await withMember({ dir }, ({ kv }) => kv.put('a', 'b'));
     rmSync(path.join(dir, 'wal'), { recursive: true });
-    const advice = /; nothing was changed: start this member with an empty directory, .* or restore a snapshot$/;
+    const advice =
+      /; nothing was changed: keep this directory\. Only if other members have the data, .* restore a snapshot$/;
     await assert.rejects(open({ dir }), { code: 'data-folder', message: advice });
+  });
+
+  it('[D4] the error for a stray copy of a log file says to move it, after which the store has its keys', async () => {
+    const dir = folder();
+    await withMember({ dir }, ({ kv }) => kv.put('a', 'b'));
+    const stray = path.join(dir, 'wal', '0000000000000001 (conflicted copy).log');
+    writeFileSync(stray, readFileSync(path.join(dir, 'wal', '0000000000000001.log')));
+    await assert.rejects(open({ dir }), { message: /stray copy, move it away.*keep this directory\. Only if other/ });
+
+    rmSync(stray);
+    await withMember({ dir }, async ({ kv }) => assert.equal((await kv.range({ prefix: 'a' })).count, 1));
   });
 
   it('[D4] the error for a damaged directory says where the damage is and how to recover', async () => {
@@ -278,8 +290,7 @@ describe('data directory checks', () => {
     const at = bytes.indexOf('b'.repeat(100));
     bytes[at] = 0;
     writeFileSync(segment, bytes);
-    const message =
-      /wal\/.* at byte \d+: frame checksum does not match; nothing was changed: .* or restore a snapshot$/;
+    const message = /wal\/.* at byte \d+: frame checksum does not match; nothing was changed: .* restore a snapshot$/;
     await assert.rejects(open({ dir }), { code: 'data-folder', message });
   });
 

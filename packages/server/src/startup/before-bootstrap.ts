@@ -16,7 +16,8 @@ const NEW_STORE_WARNING =
 const RESCUED_BACKUP_WARNING =
   'a rescued backup lies beside the data directory: if this member joins a cluster that has the data, delete that backup';
 const UNUSED_BACKUP_ADVICE =
-  'the member starts without that file: delete it, or see "A removed directory" in docs/operating/emergencies/member-differs.md';
+  'the member starts without that file: to get its data back, see "A removed directory" in docs/operating/emergencies/member-differs.md. ' +
+  'Delete the file only if you do not need the data';
 const JOIN_ADVICE = 'restart the member with the client addresses of the others in --join';
 const ETCD_JOIN_ADVICE =
   'remove and add the member with etcdctl, and restart it with all members in --initial-cluster and with --initial-cluster-state existing';

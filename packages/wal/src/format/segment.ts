@@ -48,7 +48,8 @@ export function segmentSequence(name: string): number | undefined {
   if (!name.endsWith('.log')) return undefined;
   const sequence = NAME.test(name) ? Number(name.slice(0, 16)) : 0;
   if (!Number.isSafeInteger(sequence) || sequence === 0) {
-    throw new WalError('corrupt', `${WAL_DIRECTORY}/${name}`, 0, 'invalid segment file name');
+    const detail = 'invalid segment file name (if the file is a stray copy, move it away, and start again)';
+    throw new WalError('corrupt', `${WAL_DIRECTORY}/${name}`, 0, detail);
   }
   return sequence;
 }

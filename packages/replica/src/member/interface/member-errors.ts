@@ -50,7 +50,8 @@ export function haltError(reason: HaltReason): QuorateError {
 }
 
 export const DAMAGE_ADVICE: string =
-  '; nothing was changed: start this member with an empty directory, so that it rejoins and gets its data from the other members, or restore a snapshot';
+  '; nothing was changed: keep this directory. Only if other members have the data, start this member with a new, ' +
+  'empty directory, so that it rejoins them. Otherwise, choose another directory, and restore a snapshot';
 
 /** Whether the error shows that stored bytes are lost. Files that are newer, foreign or forbidden are not damaged. */
 export function isDamage(error: unknown): error is WalError | DiskError {
