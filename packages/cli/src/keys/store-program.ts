@@ -57,7 +57,7 @@ function addListing(program: Command, io: CliIo): void {
     exported,
     'quorate export > everything.jsonl',
     'quorate export users/ | gzip > users.jsonl.gz',
-    'quorate export config/ --offline backup.db | quorate import',
+    'quorate export config/ --offline backup.db | less',
   );
   exported.addHelpText(
     'after',

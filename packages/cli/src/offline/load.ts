@@ -15,15 +15,16 @@ import { withProgress } from '../common/progress.js';
 import { formatLocalTime } from '../common/time-option.js';
 import { memoryGuard, OUT_OF_MEMORY } from './memory-guard.js';
 
-type State = ReturnType<typeof readDirectoryState>;
+type State = ReturnType<typeof readDirectoryState>['state'];
 
 export interface LoadedCopy {
   readonly state: State;
   readonly about: PageCopy;
+  /** The id of the cluster that wrote the data. Undefined for etcd's files, which do not record it. */
+  readonly clusterId: number | undefined;
 }
 
-interface Loaded {
-  readonly state: State;
+interface Loaded extends Omit<LoadedCopy, 'about'> {
   readonly kind: string;
   readonly caveat: string | undefined;
 }
@@ -32,7 +33,7 @@ const NO_DIGEST = 'The file has no SHA-256 checksum, so it is either cut short o
 
 export async function loadCopy(io: CliIo, path: string): Promise<LoadedCopy> {
   letSmallHeapGrow();
-  const { state, kind, caveat } = await load(io, path).catch((error: unknown) => {
+  const { state, kind, caveat, clusterId } = await load(io, path).catch((error: unknown) => {
     throw error instanceof CliFailure ? error : failureOf(path, error);
   });
 
@@ -41,7 +42,7 @@ export async function loadCopy(io: CliIo, path: string): Promise<LoadedCopy> {
   const source = `${kind} ${printable(path)}`;
   const time = writtenMs === undefined ? '' : `, last written at ${formatLocalTime(writtenMs)}`;
   io.err(`quorate: read ${source}: revision ${revision}${time}${caveat === undefined ? '' : `. ${caveat}`}\n`);
-  return { state, about: { source, revision, writtenMs, caveat } };
+  return { state, clusterId, about: { source, revision, writtenMs, caveat } };
 }
 
 async function load(io: CliIo, path: string): Promise<Loaded> {
@@ -53,7 +54,7 @@ async function load(io: CliIo, path: string): Promise<Loaded> {
   requireDataDirectory(dir);
 
   const checkMemory = memoryGuard(0);
-  const state = await withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) =>
+  const { state, clusterId } = await withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) =>
     readDirectoryState(dir, (bytesRead, bytesTotal) => {
       progress.set(bytesRead, bytesTotal);
       checkMemory();
@@ -63,16 +64,17 @@ async function load(io: CliIo, path: string): Promise<Loaded> {
   const { voters, learners } = state.config;
   const count = voters.length + learners.length;
   const caveat = `This is one of ${count} members, so it may lag, or end with writes that were never acknowledged.`;
-  return { state, kind: 'the data directory', caveat: count > 1 ? caveat : undefined };
+  return { state, clusterId, kind: 'the data directory', caveat: count > 1 ? caveat : undefined };
 }
 
 function loadBackup(io: CliIo, path: string, isDirectory: boolean): Promise<Loaded> {
   return withBackup(io, path, 'reading', async ({ format, pieces, bytes }) => {
     // Much of etcd's file may be free pages.
     const expected = format === 'etcd' ? 0 : bytes;
-    const { state, hasDigest } = await readBackupState(pieces, expected, memoryGuard(expected));
+    const { state, hasDigest, clusterId } = await readBackupState(pieces, expected, memoryGuard(expected));
     const kind = format === 'quorate' ? 'the backup' : isDirectory ? "etcd's data directory" : "etcd's snapshot";
-    return { state, kind, caveat: hasDigest ? undefined : NO_DIGEST };
+    const caveat = hasDigest ? undefined : NO_DIGEST;
+    return { state, kind, caveat, clusterId: format === 'quorate' ? clusterId : undefined };
   });
 }
 

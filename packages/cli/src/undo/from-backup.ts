@@ -46,7 +46,10 @@ export async function readBackup(
   const live = await statusOf(context);
   const timeline = live?.backup?.timeline;
   if (live === undefined || timeline === undefined) {
-    throw new CliFailure(EXIT.failed, `${historyProblem}, and this member has no continuous backup`);
+    throw new CliFailure(
+      EXIT.failed,
+      `${historyProblem}, and this member has no continuous backup; --from reads a backup file`,
+    );
   }
 
   const config = bucketSettings(io, flags);
@@ -94,7 +97,7 @@ export async function readBackup(
     const advice =
       read === timeline
         ? 'to revert to the end of the backup, pass that revision to --revision'
-        : 'use an earlier --at, or restore the latest backup into a separate cluster and export the keys';
+        : 'use an earlier --at, or restore the latest backup into a new directory and pass that to --from';
     throw new CliFailure(EXIT.failed, `the requested time is after the end of the backup (${end}); ${advice}`);
   }
 
@@ -139,7 +142,7 @@ async function requireOwnBackup(
     const problem =
       `${url} is not this cluster's current backup: it ends at entry ${lastIndex} and does not match the cluster's ` +
       `uploads up to entry ${uploadedIndex}. If this member is lagging, connect to the leader. If the backup is ` +
-      'outdated or incomplete, restore it into a separate cluster and export the keys';
+      'outdated or incomplete, restore it into a new directory and pass that to --from';
     throw new CliFailure(EXIT.failed, writes === undefined ? problem : `${problem}; ${writes}`);
   }
   if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same location`]);
@@ -151,9 +154,10 @@ export async function statusOf(context: CommandContext): Promise<MemberStatus | 
   return status === 200 ? (JSON.parse(body) as MemberStatus) : undefined;
 }
 
-async function* keysOf(store: Store, prefix: Buffer): OrderedKeys {
+/** Yields the keys under a prefix. Revision 0 is the latest. */
+export async function* keysOf(store: Store, prefix: Buffer, revision = 0): OrderedKeys {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(prefix.toString('latin1')));
-  const walk = store.walkRange(rangeOf(key || '\0', rangeEnd));
+  const walk = store.walkRange(rangeOf(key || '\0', rangeEnd, { revision }));
   if ('kind' in walk) throw new Error(`the backup's keys cannot be read: ${walk.code}`);
   // Nothing writes to this store, so the walk stays valid.
   for (let count = 1; !walk.isDone; count++) {

@@ -8,19 +8,21 @@ import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { type ProgressLine, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
-import { storeFailure, withStore } from '../connection/client.js';
+import { isSharedDirectory, storeFailure, withStore } from '../connection/client.js';
 import { type ClientFlags, type CommandContext, contextOf } from '../connection/client-command.js';
 import { printLines } from '../keys/listing.js';
 import { BeforeHistoryFailure, floorToSecond, resolveRevision } from '../keys/past.js';
 import type { PointInTimeOptions } from '../keys/past-options.js';
 import { jsonOf, keyText, lineOf, summaryOf } from './format-plan.js';
+import type { FileState } from './from-file.js';
 import { isWrite, type OrderedKeys, type UndoKind, UndoPlan, type UndoWrite } from './plan.js';
-import { type ClusterAndTerm, fetchClusterIdentity, missingWrites } from './same-cluster.js';
+import { type ClusterAndTerm, fetchClusterIdentity, missingWrites, sharedStoreIdentity } from './same-cluster.js';
 import { saveUnwritten } from './saving.js';
 import { PendingWrites, write } from './writing.js';
 
 export interface UndoOptions extends ClientFlags, PointInTimeOptions {
   readonly prefix: string;
+  readonly from?: string;
   readonly onlyMissing?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
@@ -45,11 +47,13 @@ interface UndoContext {
   readonly prefix: Buffer;
   /** The cluster's id and term before the undo was planned. */
   readonly identity: ClusterAndTerm;
+  /** The state that --from has read. */
+  readonly file: FileState | undefined;
 }
 
 interface Comparison {
   readonly plan: UndoPlan;
-  readonly source: 'history' | 'backup';
+  readonly source: 'history' | 'backup' | 'file';
   /** The revision to go back to. */
   readonly revision: number;
   /** The flag that selects the same state in a rerun. A relative time such as `10m ago` would not. */
@@ -63,8 +67,15 @@ interface Comparison {
 export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
   const context = contextOf(io, options);
   const prefix = bytesOfArgument(options.prefix);
+  // The file is read before the command connects, because a long load blocks the event loop.
+  const { from } = options;
+  const file =
+    from === undefined ? undefined : await (await import('./from-file.js')).readFileState(io, from, prefix, options);
+
   await withStore(io, options, async (store) => {
-    const run = { context, options, store, prefix, identity: await store.client.maintenance.status() };
+    const isShared = file !== undefined && isSharedDirectory(context);
+    const identity = await (isShared ? sharedStoreIdentity(store) : store.client.maintenance.status());
+    const run = { context, options, store, prefix, identity, file };
     await checkPermissions(run);
 
     const comparison = await withProgress(io, { label: 'comparing', unit: 'keys' }, (progress) =>
@@ -139,7 +150,8 @@ async function checkPermissions({ store, prefix, options }: UndoContext): Promis
   }
 }
 
-async function compare({ context, options, store, prefix }: UndoContext, progress: ProgressLine): Promise<Comparison> {
+async function compare(run: UndoContext, progress: ProgressLine): Promise<Comparison> {
+  const { context, options, store, prefix, identity, file } = run;
   const compareWith = async (
     source: Comparison['source'],
     revision: number,
@@ -158,6 +170,13 @@ async function compare({ context, options, store, prefix }: UndoContext, progres
       presentRevision,
     };
   };
+
+  if (file !== undefined) {
+    const comparison = await compareWith('file', file.revision, file.keys);
+    // Keys that only come back replace nothing, so even a wrong file loses no data.
+    const { change, delete: deletions } = comparison.plan.counts;
+    return { ...comparison, isSuspect: file.isSuspectFor(identity.clusterId) && change + deletions > 0 };
+  }
 
   const { checkRevision, checkCompetingTimelines: checkRivals, checkTime } = await import('./check-target.js');
   const flags = { envFile: options.envFile };
@@ -251,7 +270,7 @@ async function probeTargetRevision(
   { store, prefix }: UndoContext,
   { source, revision }: Comparison,
 ): Promise<RevisionAvailability> {
-  if (source === 'backup') return 'readable';
+  if (source !== 'history') return 'readable';
   try {
     await store.kv.range({ prefix, revision, limit: 1, keysOnly: true, deadlineMs: PROBE_TIMEOUT_MS });
     return 'readable';
@@ -270,7 +289,7 @@ function createRetryPolicy(run: UndoContext, comparison: Comparison, hasWritten:
   return async (error: unknown): Promise<boolean> => {
     if (!(error instanceof StoreError)) return false;
     const isFull = error.code === 'no-space';
-    if (isFull ? comparison.source === 'backup' : error.kind !== 'unavailable' && error.kind !== 'outcome-unknown') {
+    if (isFull ? comparison.source !== 'history' : error.kind !== 'unavailable' && error.kind !== 'outcome-unknown') {
       return false;
     }
 

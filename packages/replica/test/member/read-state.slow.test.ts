@@ -25,7 +25,7 @@ function folderOf(t: TestContext): string {
   return folder;
 }
 
-const revisionIn = (dir: string): number => readDirectoryState(dir, () => {}).store.revision;
+const revisionIn = (dir: string): number => readDirectoryState(dir, () => {}).state.store.revision;
 
 /** Returns a closed directory, and the revision of its last write. */
 async function written(t: TestContext): Promise<{ dir: string; revision: number }> {
@@ -107,7 +107,7 @@ test('a read ends the log where it ended when the read began, and starts again i
   await longer.close();
   const later = readdirSync(join(dir, 'wal')).filter((name) => `wal/${name}` !== log);
   const totals = new Set<number>();
-  const state = readDirectoryState(dir, (_bytesRead, bytesTotal) => {
+  const { state } = readDirectoryState(dir, (_bytesRead, bytesTotal) => {
     for (const name of later.splice(0)) rmSync(join(dir, 'wal', name));
     totals.add(bytesTotal);
   });

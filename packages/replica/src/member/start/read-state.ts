@@ -13,8 +13,13 @@ const READS_MAX = 20;
 /** Is called often during a load, and may throw to end it. */
 type OnProgress = (bytesRead: number, bytesTotal: number) => void;
 
+export interface StoredState {
+  readonly state: StateMachine;
+  readonly clusterId: number;
+}
+
 /** Returns the state after the whole log, as a member would have it if it were forced to go on alone. */
-export function readDirectoryState(dir: string, onProgress: OnProgress): StateMachine {
+export function readDirectoryState(dir: string, onProgress: OnProgress): StoredState {
   for (let reads = 1; ; reads += 1) {
     let disk: ReadOnlyDisk | undefined;
     try {
@@ -35,7 +40,7 @@ function hasChanged(dir: string, disk: ReadOnlyDisk | undefined): boolean {
   }
 }
 
-function readFrom(disk: ReadOnlyDisk, onProgress: OnProgress): StateMachine {
+function readFrom(disk: ReadOnlyDisk, onProgress: OnProgress): StoredState {
   const { clusterId = 0, memberId = 0 } = readIdentity(disk, nodePlatform) ?? {};
   if (memberId === 0) throw new Error('its member has not joined a cluster yet, so it has no data');
 
@@ -52,7 +57,7 @@ function readFrom(disk: ReadOnlyDisk, onProgress: OnProgress): StateMachine {
     if (index > state.appliedIndex) rest.push(index, term, type, data, 0, data.length);
   }
   state.replay(rest, 0, Number.POSITIVE_INFINITY);
-  return supported(state);
+  return { state: supported(state), clusterId };
 }
 
 /** `bytes` is the size that the backup is expected to have, or 0. */
@@ -60,7 +65,7 @@ export async function readBackupState(
   pieces: AsyncIterable<Uint8Array>,
   bytes: number,
   onPiece: () => void,
-): Promise<{ readonly state: StateMachine; readonly hasDigest: boolean }> {
+): Promise<StoredState & { readonly hasDigest: boolean }> {
   const loader = StateMachine.loader(nodePlatform);
   loader.expect(bytes);
   const reader = new BackupFileReader((block, checksum) => loader.push(block, checksum));
@@ -69,8 +74,8 @@ export async function readBackupState(
     onPiece();
   }
 
-  const { metadata, hasDigest } = reader.finish();
-  return { state: supported(loader.finish(metadata)), hasDigest };
+  const { metadata, ids, hasDigest } = reader.finish();
+  return { state: supported(loader.finish(metadata)), clusterId: ids.clusterId, hasDigest };
 }
 
 /** A newer release may have logged commands that this one would skip, and so show wrong data. */

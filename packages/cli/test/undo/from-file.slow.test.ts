@@ -1,0 +1,159 @@
+/** Tests `quorate undo --from` at a server, at a shared directory and at etcd. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
+import { type ClientStore, connect } from '@quorate/client';
+import { open, restore } from '@quorate/replica';
+import { EtcdServers, ProcessCluster, skipWithoutEtcd } from '@quorate/testkit';
+import { shortLived } from '@quorate/testkit/processes/programs';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { runEtcd } from '@quorate/testkit/servers/server';
+import type { CliIo } from '../../src/common/io.js';
+
+const SAVED = { 'app/deleted': 'saved', 'app/changed': 'saved' };
+const LATER = { 'app/changed': 'later', 'app/new': 'later', 'app/session': 'later' };
+
+function folder(t: TestContext): (name: string) => string {
+  const root = mkdtempSync(path.join(tmpdir(), 'quorate-undo-from-'));
+  t.after(() => rmSync(root, { recursive: true }));
+  return (name) => path.join(root, name);
+}
+
+async function contents(store: ClientStore): Promise<Record<string, string>> {
+  const { keyValues } = await store.kv.range({ prefix: '' });
+  return Object.fromEntries(keyValues.map(({ key, value }) => [String(key), String(value)]));
+}
+
+/** Saves SAVED and two more keys with `save`, and then changes the store to LATER, without a history. */
+async function damaged(t: TestContext, endpoint: string, save: (file: string) => Promise<unknown>) {
+  const at = folder(t);
+  const store = await connect(endpoint);
+  t.after(() => store.close());
+  for (const [key, value] of Object.entries({ ...SAVED, 'app/session': 'saved' })) await store.kv.put(key, value);
+  await store.kv.put('app/token', 'saved', { ttlMs: 600_000 });
+  await save(at('night.db'));
+
+  await store.kv.deleteRange({ prefix: 'app/' });
+  for (const key of ['app/changed', 'app/new']) await store.kv.put(key, 'later');
+  const { revision } = await store.kv.put('app/session', 'later', { ttlMs: 600_000 });
+  await store.kv.compact(revision);
+
+  const undo = (file: string, flags: readonly string[], io: Partial<CliIo> = {}) =>
+    quorate(['undo', '--prefix', 'app/', '--from', at(file), ...flags, '-e', endpoint], {}, io);
+  return { at, store, undo };
+}
+
+async function atQuorate(t: TestContext) {
+  const { address } = await runEtcd(t);
+  return await damaged(t, address, (file) => quorate(['snapshot', 'save', file, '-e', address]));
+}
+
+async function revertsInTwoSteps({ store, undo }: Awaited<ReturnType<typeof damaged>>): Promise<void> {
+  const missing = await undo('night.db', ['--only-missing', '--yes']);
+  assert.match(missing.out, /^! app\/token {2}skipped: has or had a lease\n.*read from the file.*\nput back 1 key;/m);
+  assert.deepEqual(await contents(store), { ...LATER, 'app/deleted': 'saved' });
+
+  assert.equal((await undo('night.db', ['--yes'])).code, 0);
+  assert.deepEqual(await contents(store), { ...SAVED, 'app/session': 'later' });
+  assert.match((await undo('night.db', ['--yes'])).out, /nothing to undo\n$/);
+}
+
+test('a backup file brings keys back, but none that has or had a lease', async (t) => {
+  await revertsInTwoSteps(await atQuorate(t));
+});
+
+test("etcd's snapshot brings keys back into etcd", { skip: skipWithoutEtcd() }, async (t) => {
+  const etcd = await EtcdServers.start({ command: ['etcd'] });
+  t.after(() => etcd.stop());
+  const endpoint = etcd.endpoints.join();
+  const env = { ...process.env, ETCDCTL_API: '3' };
+  const save = (file: string) =>
+    promisify(execFile)('etcdctl', ['--endpoints', endpoint, 'snapshot', 'save', file], { env });
+  await revertsInTwoSteps(await damaged(t, endpoint, save));
+});
+
+test('a key that changes during the confirmation keeps that change', async (t) => {
+  const { store, undo } = await atQuorate(t);
+  const ask = async (): Promise<string> => {
+    for (const key of Object.keys(SAVED)) await store.kv.put(key, 'theirs');
+    return 'y';
+  };
+
+  const { code, err } = await undo('night.db', [], { ask });
+  assert.equal(code, 1);
+  assert.match(err, /2 keys were changed concurrently/);
+  assert.deepEqual(await contents(store), { 'app/changed': 'theirs', 'app/deleted': 'theirs', 'app/session': 'later' });
+});
+
+test('--revision selects a moment inside the file', async (t) => {
+  const { store, undo } = await atQuorate(t);
+  assert.equal((await undo('night.db', ['--revision', '2', '--yes'])).code, 0);
+  assert.deepEqual(await contents(store), { 'app/deleted': 'saved', 'app/session': 'later' });
+});
+
+test('a missing, damaged or unrelated file, or a moment that it lacks, changes nothing', async (t) => {
+  const { at, store, undo } = await atQuorate(t);
+  const bytes = readFileSync(at('night.db'));
+  writeFileSync(at('cut.db'), bytes.subarray(0, bytes.length >> 1));
+  writeFileSync(at('notes.txt'), 'no backup\n');
+  const other = await open({ dir: at('other') });
+  await other.kv.put('unrelated', 'key');
+  await other.close();
+
+  for (const [file, flags, code, message] of [
+    ['nigth.db', [], 2, /nigth\.db does not exist/],
+    ['cut.db', [], 1, /cut\.db/],
+    ['notes.txt', [], 1, /notes\.txt/],
+    ['other', [], 1, /nothing was changed: .*other has no key under "app\/"/],
+    ['night.db', ['--revision', '99'], 1, /does not have the state of that revision; .* from 1 to 5\n/],
+    ['night.db', ['--at', '2020-01-01T00:00:00Z'], 1, /does not have the state of that time/],
+  ] as const) {
+    const result = await undo(file, [...flags, '--yes']);
+    assert.match(result.err, message);
+    assert.equal(result.code, code, result.err);
+  }
+  assert.deepEqual(await contents(store), LATER);
+});
+
+test("another cluster's data replaces or deletes keys only after a confirmation in a terminal", async (t) => {
+  const { at, store, undo } = await atQuorate(t);
+  await restore({ source: readFileSync(at('night.db')), dir: at('restored') });
+
+  const refused = await undo('restored', ['--yes']);
+  assert.match(refused.err, /has another cluster id[^]*nothing was changed/);
+  assert.deepEqual([refused.code, await contents(store)], [1, LATER]);
+
+  assert.equal((await undo('restored', ['--only-missing', '--yes'])).code, 0);
+  assert.deepEqual(await contents(store), { ...LATER, 'app/deleted': 'saved' });
+  assert.equal((await undo('restored', [], { ask: async () => 'y' })).code, 0);
+  assert.deepEqual(await contents(store), { ...SAVED, 'app/session': 'later' });
+});
+
+test('the directory of a member that may lag deletes no key without a terminal', async (t) => {
+  const cluster = await ProcessCluster.start({ size: 3, command: () => [...shortLived('quorate'), 'serve'] });
+  t.after(() => cluster.stop());
+  const endpoint = cluster.addresses().join();
+  const [member] = cluster.members;
+  assert.ok(member);
+  await quorate(['put', 'app/old', 'value', '-e', member.address]);
+  await member.kill('SIGTERM');
+  await quorate(['put', 'app/new', 'value', '-e', endpoint]);
+
+  const { code, err } = await quorate([
+    'undo',
+    '--prefix',
+    'app/',
+    '--from',
+    member.dataDirectory,
+    '-y',
+    '-e',
+    endpoint,
+  ]);
+  assert.match(err, /it may lag[^]*nothing was changed/);
+  assert.equal(code, 1);
+  assert.equal((await quorate(['get', 'app/new', '-e', endpoint])).out, 'value\n');
+});
