@@ -70,6 +70,7 @@ export const ALONE = [
   'test/member/arguments.',
   'integrations/test/socket.io/',
   'system-tests/test/endings/',
+  'library/test/keep-store.',
   // These files mock timers or Node.js functions, which would disturb members and clients that other test files have
   // started.
   'client/test/lease-terms.',

@@ -10,8 +10,8 @@ import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { transformSync } from 'rolldown/utils';
 import { userFolder } from './user-folder.js';
 
-const RECIPE_FILE = new URL('../../../../examples/frameworks/node/store.ts', import.meta.url);
-/** Defines getStore(), as the page on frameworks does. */
+const RECIPE_FILE = new URL('../../test/0.14.0/store.ts.txt', import.meta.url);
+/** Defines getStore(), as applications did before keepStore(). */
 const RECIPE = transformSync('store.ts', readFileSync(RECIPE_FILE, 'utf8')).code;
 
 function snippetOf(heading: string): string {

@@ -2,6 +2,7 @@
 import type { Bytes, PutResult, Store } from '@quorate/api';
 import { checks, type OptionChecks, TTL_MS_MAX } from '@quorate/api/arguments';
 import { withFallback } from '@quorate/api/common';
+import { fileLossOf, hasStoppedByItself, KEPT_STORE } from '@quorate/api/internal';
 import { KeyOrder } from './key-order.js';
 import { EXTENT } from './waiting-calls.js';
 
@@ -26,9 +27,18 @@ export class PrefixedStore {
   readonly order: KeyOrder = new KeyOrder(() => this.store);
   readonly #open: () => Store | PromiseLike<Store>;
   #store: Promise<Store> | undefined;
+  readonly #mayAskAgain: boolean;
+  /** The store that `#store` has resolved with. */
+  #opened: Store | undefined;
 
-  constructor(source: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), prefix: string) {
+  /** With `keepsFirstStore`, a function is not asked for another store once its first has ended. */
+  constructor(
+    source: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>),
+    prefix: string,
+    { keepsFirstStore = false }: { readonly keepsFirstStore?: boolean } = {},
+  ) {
     this.prefix = prefix;
+    this.#mayAskAgain = typeof source === 'function' && !keepsFirstStore;
     this.#open = typeof source === 'function' ? source : () => source;
     if (typeof source === 'function') return;
     const isPending = typeof (source as Partial<PromiseLike<Store>> | undefined)?.then === 'function';
@@ -37,16 +47,25 @@ export class PrefixedStore {
     else this.#store = Promise.resolve(checkStore('store', source));
   }
 
-  /** The store. Calls share one attempt to get it, and the first call after a failure makes another. */
+  /** The store. Calls share one attempt to get it, and the first call after a failure or a stop makes another. */
   get store(): Promise<Store> {
+    if (this.#needsAnotherStore()) this.#store = this.#opened = undefined;
     this.#store ??= Promise.resolve()
       .then(() => this.#open())
-      .then((store) => checkStore('store', store))
+      .then((store) => (this.#opened = checkStore('store', store)))
       .catch((error: unknown) => {
         this.#store = undefined;
         throw error;
       });
     return this.#store;
+  }
+
+  #needsAnotherStore(): boolean {
+    // A program's stand-in for a store may lack `closed`.
+    if (!this.#mayAskAgain || this.#opened?.closed?.aborted !== true) return false;
+    // keepStore() knows when to refuse. Another function would open the store again for a request that arrives after
+    // the shutdown, or open an empty store in place of a lost directory.
+    return KEPT_STORE in this.#open || (hasStoppedByItself(this.#opened) && fileLossOf(this.#opened) === undefined);
   }
 
   /**

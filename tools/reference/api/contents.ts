@@ -66,6 +66,11 @@ export const PAGES: readonly Page[] = [
     continuesPrevious: true,
   },
   {
+    name: 'keep-store',
+    entry: 'index',
+    sections: { "Keeping an application's store": ['keepStore', 'KeptStore', 'StoreTasks'] },
+  },
+  {
     name: 'member',
     entry: 'index',
     sections: {

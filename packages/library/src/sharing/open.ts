@@ -14,7 +14,7 @@ const SHARING_ADVICE = '; pass `shared: true` to every open() that uses it, or c
 const SERVER_ADVICE = '; run a server and use connect(), or choose another directory';
 /** After a hot reload, `shared: true` would silence the error, but leave the old code running jobs and schedules. */
 const RELOAD_ADVICE =
-  '; open it once, keep the store on globalThis, and abort the signal of the old workers and schedules at each reload, ' +
+  '; open it through keepStore(), which keeps one store and replaces the old workers and schedules at each reload, ' +
   'as "Survive reloads" in docs/guide/frameworks.md shows. For worker threads, see docs/guide/sharing.md';
 /** Nuxt starts a new thread at each reload, and ends the old one. The two have no globals in common. */
 const THREAD_ADVICE =

@@ -51,6 +51,8 @@ export class MemberStore extends Store implements Member {
   declare readonly stopped: Promise<Error | undefined>;
   /** Like `stopped`, for Quorate's own code, which must not count as the program's handler. @internal */
   readonly ended: Promise<Error | undefined>;
+  /** The error of a member that has stopped because its files were moved or removed. @internal */
+  declare fileLoss: Error | undefined;
   readonly #member: BareMember;
   #lastSave: Promise<unknown> = Promise.resolve();
   readonly #backend: MemberBackend;
@@ -83,6 +85,7 @@ export class MemberStore extends Store implements Member {
       const hasLeft = (error as QuorateError | undefined)?.code === 'removed' && CheckedCluster.isLeaving(this.cluster);
       // A program that has called close(), or has removed its own member, has asked its tasks to end.
       const cause = this.draining.aborted || hasLeft ? undefined : error;
+      this.fileLoss = servedDoor(member.door).fileLoss;
       backend.unhandledStop = () => (cause === undefined || isStopHandled ? undefined : callError(stopping, cause));
       backend.end(cause && callError(stopping, cause));
     });

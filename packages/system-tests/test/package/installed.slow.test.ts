@@ -202,9 +202,10 @@ test('every entry point resolves to the ES module for loaders that support requi
   }
 });
 
-test('importing the package does not load dependencies, the CLI or the etcd services', () => {
-  const at = path.dirname(program('user', 'index'));
-  const loaded = new Set(['./index.js']);
+/** Returns those of the names that an entry point defines, with all the modules that it imports statically. */
+function definedBy(entry: string, names: readonly string[]): string[] {
+  const at = path.dirname(program('user', entry));
+  const loaded = new Set([`./${entry}.js`]);
   let code = '';
   for (const name of loaded) {
     if (name.startsWith('node:')) continue;
@@ -215,8 +216,15 @@ test('importing the package does not load dependencies, the CLI or the etcd serv
       if (!statement.startsWith('import(')) loaded.add(imported);
     }
   }
-  const defines = (name: string): boolean => new RegExp(`\\b(?:var|class|function) ${name}\\b`).test(code);
-  assert.deepEqual(['MemberStore', 'EtcdEndpoint', 'programOf'].map(defines), [true, false, false]);
+  return names.filter((name) => new RegExp(`\\b(?:var|class|function) ${name}\\b`).test(code));
+}
+
+test('importing the package does not load dependencies, the CLI or the etcd services', () => {
+  assert.deepEqual(definedBy('index', ['MemberStore', 'EtcdEndpoint', 'programOf']), ['MemberStore']);
+});
+
+test("importing the client loads keepStore(), but none of a member's code", () => {
+  assert.deepEqual(definedBy('client', ['keepStore', 'MemberStore', 'RunningMember']), ['keepStore']);
 });
 
 test('the client and a three-member cluster work together when run from the installed package', async () => {

@@ -1,4 +1,4 @@
-/** Tests the recipe of docs/guide/frameworks.md without a framework. `make test-frameworks` tests it in real ones. */
+/** Tests the `store.ts` that the manual of 0.14.0 had applications copy. Those copies must keep working. */
 import { execFile } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -8,7 +8,7 @@ import { WITHOUT_NAMELESS_FILES } from '@quorate/testkit/common/capabilities';
 import { transformSync } from 'rolldown/utils';
 import { userFolder } from './user-folder.js';
 
-const RECIPE_FILE = new URL('../../../../examples/frameworks/node/store.ts', import.meta.url);
+const RECIPE_FILE = new URL('../../test/0.14.0/store.ts.txt', import.meta.url);
 
 const PRELUDE = `
   import assert from 'node:assert/strict';

@@ -1,0 +1,217 @@
+/** Keeps an application's one store and its background tasks, across reloads of the application's modules. */
+
+import { checks } from './arguments/store-checks.js';
+import { backoffMs } from './common/backoff.js';
+import { type Clock, pause, systemClock } from './common/clock.js';
+import { invalid, messageOf, STORE_CLOSED, StoreError } from './common/errors.js';
+import { linkSignals, onAbort } from './common/signals.js';
+import { warnOfMistake } from './common/warnings.js';
+import type { CloseOptions } from './store/basic-store.js';
+import { fileLossOf, hasStoppedByItself, KEPT_STORE } from './store/stops.js';
+import type { Store } from './store.js';
+
+/**
+ * Background tasks by name, such as workers and schedules. Each must end when its `signal` is aborted. A task that
+ * resolves is done until the store opens again. A task that fails starts again, after a pause of 1 to 30 seconds.
+ */
+export type StoreTasks<Kept extends Store = Store> = Readonly<
+  Record<string, (store: Kept, signal: AbortSignal) => unknown>
+>;
+
+/** The function that keepStore() returns. An adapter takes this function in place of a store. */
+export interface KeptStore<Kept extends Store = Store> {
+  /** Returns the store, and opens it if necessary. After a failure, the next call tries again. */
+  (): Promise<Kept>;
+  /** Opens the store and starts the tasks in the background. Failures become warnings. Safe to call twice. */
+  readonly start: () => void;
+  /**
+   * Lets running jobs finish, ends the tasks, and closes the store. If start() was called, later calls for the store
+   * reject until the next start(). Safe to call twice.
+   */
+  readonly close: (options?: CloseOptions) => Promise<void>;
+}
+
+/** Key of a global with the keepers by name. A framework may load this module several times too. */
+const KEEPERS = Symbol.for('quorate.keepers');
+const FIRST_PAUSE_MS = 1_000;
+const TASK_PAUSE_MS_MAX = 30_000;
+/** Longest pause between attempts to open the store. It is short, because all tasks wait for the store. */
+const OPEN_PAUSE_MS_MAX = 5_000;
+/** Time in milliseconds after which a running task's earlier failures are forgotten. */
+const HEALTHY_MS = 60_000;
+
+/**
+ * Returns a function that gives every module of a process the same store. `open` runs at the first use, and again after
+ * the store has stopped by itself, unless its data directory was lost. The `tasks` run from start() to close().
+ *
+ * A later call with the same `name` keeps an open store, and replaces `open` and any `tasks` that it is given. Running
+ * tasks then restart with the new code, unless `NODE_ENV` is `production`.
+ */
+export function keepStore<Kept extends Store>(
+  name: string,
+  open: () => Kept | PromiseLike<Kept>,
+  tasks?: StoreTasks<Kept>,
+): KeptStore<Kept> {
+  checks.name('name', name);
+  checks.callback()('open', open);
+  if (tasks !== undefined && (typeof tasks !== 'object' || tasks === null || Array.isArray(tasks))) {
+    throw invalid('tasks must be an object of functions, such as { mail: (store, signal) => ... }');
+  }
+  for (const [key, task] of Object.entries(tasks ?? {})) checks.callback()(`tasks.${key}`, task);
+
+  const keepers = ((globalThis as { [KEEPERS]?: Map<string, Keeper> })[KEEPERS] ??= new Map<string, Keeper>());
+  const keeper = keepers.get(name) ?? new Keeper(name);
+  keepers.set(name, keeper);
+  keeper.load(open, tasks as StoreTasks | undefined);
+
+  return Object.assign(() => keeper.get() as Promise<Kept>, {
+    start: () => keeper.start(),
+    close: (options?: CloseOptions) => keeper.close(options?.timeoutMs),
+    [KEPT_STORE]: true,
+  });
+}
+
+const checkStore = checks.kind<Store>(
+  'a store returned by open() or connect()',
+  (value) => typeof (value as Partial<Store> | undefined)?.txn === 'function',
+);
+
+class Keeper {
+  readonly #label: string;
+  #open: (() => unknown) | undefined;
+  #tasks: StoreTasks = {};
+  #store: Promise<Store> | undefined;
+  /** Resolves when the last store that stopped by itself has unlocked its directory. */
+  #released: Promise<unknown> | undefined;
+  #fileLoss: Error | undefined;
+  #closing: Promise<void> | undefined;
+  /** Created by start(), and aborted by close(). */
+  #started: AbortController | undefined;
+  /** Aborted when newer code replaces the running tasks. */
+  #replaced = new AbortController();
+
+  constructor(name: string) {
+    this.#label = `keepStore(${JSON.stringify(name)})`;
+  }
+
+  load(open: () => unknown, tasks: StoreTasks | undefined): void {
+    this.#open = open;
+    this.#tasks = tasks ?? this.#tasks;
+    // `next start` loads a module again for its first page. The code is the same, and a restart would cut off a job.
+    if (globalThis.process?.env['NODE_ENV'] === 'production') return;
+
+    // A test gets a new store, although the previous test has called start() and close().
+    if (this.#started?.signal.aborted) this.#started = undefined;
+    if (this.#started !== undefined && tasks !== undefined) this.#runTasks(this.#started.signal);
+  }
+
+  /** During close(), this still returns the store, because the jobs that are finishing need it. */
+  get(): Promise<Store> {
+    if (this.#store === undefined && this.#started?.signal.aborted) return Promise.reject(STORE_CLOSED);
+    return (this.#store ??= this.#openStore().catch((error: unknown) => {
+      this.#store = undefined;
+      throw error;
+    }));
+  }
+
+  start(): void {
+    if (this.#started?.signal.aborted === false) return;
+    this.#started = new AbortController();
+    this.#runTasks(this.#started.signal);
+  }
+
+  async close(timeoutMs?: number): Promise<void> {
+    checks.optional(checks.milliseconds(0))('timeoutMs', timeoutMs);
+    this.#started?.abort();
+    await (this.#closing ??= this.#closeStore(timeoutMs).finally(() => (this.#closing = undefined)));
+  }
+
+  async #closeStore(timeoutMs: number | undefined): Promise<void> {
+    const store = await this.#store?.catch(() => undefined);
+    await store?.close({ timeoutMs }).finally(() => (this.#store = undefined));
+    await this.#released;
+  }
+
+  async #openStore(): Promise<Store> {
+    await this.#released;
+    // A directory that was moved or removed would open as an empty store.
+    if (this.#fileLoss !== undefined) {
+      const message = `${this.#label} has lost its files, and stays closed until a restart: ${this.#fileLoss.message}`;
+      throw new StoreError('stopped', 'rejected', message, { cause: this.#fileLoss });
+    }
+    const store = checkStore(`the result of the function given to ${this.#label}`, await this.#open?.());
+
+    onAbort(store.draining, () => {
+      if (hasStoppedByItself(store)) {
+        this.#fileLoss = fileLossOf(store);
+        this.#released = store.close().catch(() => {});
+        this.#store = undefined;
+      } else if (this.#closing === undefined) {
+        // The program has called the store's own close(), and gets any error there.
+        this.close().catch(() => {});
+      }
+    });
+    return store;
+  }
+
+  #runTasks(started: AbortSignal): void {
+    this.#replaced.abort();
+    const { signal: replaced } = (this.#replaced = new AbortController());
+
+    const runOnStore = async (wanted: AbortSignal): Promise<void> => {
+      await this.#closing;
+      const store = wanted.aborted ? undefined : await this.get();
+      if (store === undefined || wanted.aborted) return;
+
+      for (const [name, task] of Object.entries(this.#tasks)) {
+        const what = `the task ${JSON.stringify(name)} of ${this.#label}`;
+        // close() drains the jobs before it aborts `closing`. An earlier abort would interrupt a schedule's run.
+        void repeat(what, store.clock, TASK_PAUSE_MS_MAX, [replaced, store.closing], async (signal) => {
+          if (store.draining.aborted) return;
+          await store.task(Promise.resolve(task(store, signal)));
+          // A task may resolve and leave a subscription behind, which needs its signal to stay connected.
+          await untilAborted(signal);
+        });
+      }
+      await untilAborted(wanted, store.closed);
+      throw store.closed.reason;
+    };
+    void repeat(`the store of ${this.#label}`, systemClock, OPEN_PAUSE_MS_MAX, [replaced, started], runOnStore);
+  }
+}
+
+/**
+ * Runs `attempt` until it resolves or one of `stops` is aborted. Each attempt's signal is aborted at its end, so that a
+ * worker which it had started does not run beside that of the next attempt.
+ */
+async function repeat(
+  what: string,
+  clock: Clock,
+  pauseMsMax: number,
+  stops: readonly AbortSignal[],
+  attempt: (signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const stop = linkSignals(...stops);
+  for (let failures = 0; !stop.signal.aborted; failures += 1) {
+    const [begunMs, current] = [clock.nowMs(), linkSignals(stop.signal)];
+    const failure = await attempt(current.signal).catch((error: unknown) => ({ error }));
+    current.abort();
+    current.end();
+    if (failure === undefined || stop.signal.aborted) break;
+
+    if (clock.nowMs() - begunMs >= HEALTHY_MS) failures = 0;
+    // Only the 1st, 2nd, 4th, 8th failure and so on are reported, so that a lasting fault does not flood the log.
+    if (Number.isInteger(Math.log2(failures + 1))) {
+      const count = failures === 0 ? '' : ` ${failures + 1} times`;
+      warnOfMistake('QUORATE_BACKGROUND', `${what} failed${count}: ${messageOf(failure.error)}`);
+    }
+    await pause(clock, backoffMs(failures, FIRST_PAUSE_MS, pauseMsMax), stop.signal);
+  }
+  stop.end();
+}
+
+async function untilAborted(...signals: readonly AbortSignal[]): Promise<void> {
+  const any = linkSignals(...signals);
+  await new Promise<void>((resolve) => onAbort(any.signal, resolve));
+  any.end();
+}
