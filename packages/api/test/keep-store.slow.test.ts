@@ -9,7 +9,14 @@ import { WITHOUT_NAMELESS_FILES, WITHOUT_SOCKET_FILES } from '@quorate/testkit/c
 import { userFolder } from './user-folder.js';
 
 /** Runs a command in a mount namespace of its own, with a disk of 200 MB at `disk`. */
-const ON_SMALL_DISK = ['unshare', '-rm', 'sh', '-c', 'mkdir disk && mount -t tmpfs -o size=200m tmpfs disk && exec "$@"', 'sh'];
+const ON_SMALL_DISK = [
+  'unshare',
+  '-rm',
+  'sh',
+  '-c',
+  'mkdir disk && mount -t tmpfs -o size=200m tmpfs disk && exec "$@"',
+  'sh',
+];
 const WITHOUT_MOUNTS =
   spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']).status !== 0 && 'needs a mount namespace';
 
@@ -89,10 +96,13 @@ for (const shared of [false, true]) {
   );
 }
 
-test("after a stop, an adapter asks a program's own function again, but Socket.IO's does not", { skip: WITHOUT_MOUNTS }, (t) =>
-  check(
-    t,
-    `let store = await open({ dir });
+test(
+  "after a stop, an adapter asks a program's own function again, but Socket.IO's does not",
+  { skip: WITHOUT_MOUNTS },
+  (t) =>
+    check(
+      t,
+      `let store = await open({ dir });
     const [login, emitter] = [loginAt(() => store), createEmitter(() => store)];
     await Promise.all([login('ada'), emitter.emit('news')]);
 
@@ -105,8 +115,8 @@ test("after a stop, an adapter asks a program's own function again, but Socket.I
     await login('bob');
     await assert.rejects(emitter.emit('news'), /the store has stopped/);
     await store.close();`,
-    ON_SMALL_DISK,
-  ),
+      ON_SMALL_DISK,
+    ),
 );
 
 test('a moved directory is not opened again as an empty store', { skip: WITHOUT_NAMELESS_FILES }, (t) =>
@@ -124,7 +134,8 @@ test('a moved directory is not opened again as an empty store', { skip: WITHOUT_
     await assert.rejects(login('bob'), { code: 'stopped' });
     assert.deepEqual([opens, existsSync(dir + '/wal')], [1, false]);
     await getStore.close();`,
-  ));
+  ),
+);
 
 test('the tasks start without a request, once the previous process releases the directory', (t) =>
   check(
@@ -155,7 +166,9 @@ test("after close(), an adapter follows keepStore() to the next test's store, bu
     await assert.rejects(kept('late'), { code: 'stopped' });`,
   ));
 
-test('a client and a shared store run the same tasks, and reopen after close()', { skip: WITHOUT_SOCKET_FILES }, async (t) => {
+test('a client and a shared store run the same tasks, and reopen after close()', {
+  skip: WITHOUT_SOCKET_FILES,
+}, async (t) => {
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   t.after(() => servers.stop());
   await check(
