@@ -28,7 +28,9 @@ const filesIn = (folder: string): string[] =>
 
 const PAGES = [
   'README.md',
-  ...['README', 'start', 'concepts', 'web-page', 'reference/tracing'].map((page) => `docs/${page}.md`),
+  ...['README', 'start', 'concepts', 'web-page', 'reference/tracing', 'reference/rare-cases'].map(
+    (page) => `docs/${page}.md`,
+  ),
   ...filesIn('docs/guide'),
 ];
 /** A block of JavaScript on a page, with the link to its file if there is one. */
@@ -55,6 +57,11 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
     const retryAfter = Number(third.headers.get('retry-after'));
     assert.ok(retryAfter > 0 && retryAfter <= 30, `retry-after is ${retryAfter}`);
   },
+  'examples/recipes/queue-server.mjs': async (url) => {
+    const add = async (): Promise<string> => (await fetch(`${url}/welcome/ada`, { method: 'POST' })).text();
+    assert.equal(await add(), '{"id":"welcome-ada","added":true}');
+    assert.equal(await add(), '{"id":"welcome-ada","added":false}');
+  },
   'examples/adapters/express.mjs': async (url) => {
     const first = await fetch(url);
     const headers = { cookie: first.headers.getSetCookie()[0]?.split(';')[0] ?? '' };
@@ -69,7 +76,11 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
     assert.deepEqual(await me.json(), { user: 'ada' });
   },
 };
-const SCRIPTS = EXAMPLES.filter((file) => ![...ENDLESS, NESTJS].includes(file) && WEB_SERVERS[file] === undefined);
+/** Node.js before 24 cannot parse `await using`. */
+const TOO_NEW = Number.parseInt(process.versions.node, 10) < 24 ? ['examples/recipes/try-lock.mjs'] : [];
+const SCRIPTS = EXAMPLES.filter(
+  (file) => ![...ENDLESS, NESTJS, ...TOO_NEW].includes(file) && WEB_SERVERS[file] === undefined,
+);
 
 /**
  * Runs the programs in the given directories one after the other, which is ten times faster than a process for each.
@@ -127,7 +138,9 @@ function connected(program: string, endpoint: string): string {
 /** Runs the programs, and compares their output with their comments. The process must end by itself. */
 async function checkOutput(files: readonly string[], adapt: (program: string) => string, store = ''): Promise<void> {
   assert.ok(files.length >= 10);
-  const cwds = files.map((file) => installed(withoutTypes(file, adapt(read(file)))));
+  const [port] = await freePorts(1);
+  const programOf = (file: string): string => adapt(read(file)).replaceAll(/\b3001\b/g, String(port));
+  const cwds = files.map((file) => installed(withoutTypes(file, programOf(file))));
   const { stdout, stderr } = await promisify(execFile)(
     process.execPath,
     ['--input-type=module', '-e', RUNNER, ...cwds],
@@ -160,6 +173,9 @@ async function checkWebServers(adapt: (program: string) => string): Promise<void
       // An HTTP request would count against the rate limit.
       await waitUntil(() => isListening(port));
       await request(`http://localhost:${port}`);
+      if (!read(file).includes('SIGINT') || process.platform === 'win32') continue;
+      child.kill('SIGINT');
+      assert.deepEqual(await exited, [0, null], `${file} does not shut down`);
     } finally {
       child.kill('SIGKILL');
       await exited;
