@@ -12,7 +12,7 @@ app.post('/welcome/:name', async (request, response) => {
 const server = app.listen(3000);
 
 for (const signal of ['SIGINT', 'SIGTERM']) {
-  process.on(signal, () => server.close(() => store.close().then(() => process.exit())));
+  process.on(signal, () => server.close(() => void store.close().then(() => process.exit())));
 }
 
 // This call comes last, because it returns only when the worker has stopped.
