@@ -1,13 +1,12 @@
 /** Keeps an application's one store and its background tasks, across reloads of the application's modules. */
 
 import { checks } from './arguments/store-checks.js';
-import { backoffMs } from './common/backoff.js';
-import { type Clock, pause, systemClock } from './common/clock.js';
-import { invalid, messageOf, STORE_CLOSED, StoreError } from './common/errors.js';
-import { linkSignals, onAbort } from './common/signals.js';
-import { warnOfMistake } from './common/warnings.js';
+import { systemClock } from './common/clock.js';
+import { invalid, STORE_CLOSED, StoreError } from './common/errors.js';
+import { repeat, untilAborted } from './common/repeat.js';
+import { onAbort } from './common/signals.js';
 import type { CloseOptions } from './store/basic-store.js';
-import { fileLossOf, hasStoppedByItself, KEPT_STORE } from './store/stops.js';
+import { clusterIdOf, fileLossOf, hasStoppedByItself, KEPT_STORE } from './store/stops.js';
 import type { Store } from './store.js';
 
 /**
@@ -33,12 +32,9 @@ export interface KeptStore<Kept extends Store = Store> {
 
 /** Key of a global with the keepers by name. A framework may load this module several times too. */
 const KEEPERS = Symbol.for('quorate.keepers');
-const FIRST_PAUSE_MS = 1_000;
 const TASK_PAUSE_MS_MAX = 30_000;
 /** Longest pause between attempts to open the store. It is short, because all tasks wait for the store. */
 const OPEN_PAUSE_MS_MAX = 5_000;
-/** Time in milliseconds after which a running task's earlier failures are forgotten. */
-const HEALTHY_MS = 60_000;
 
 /**
  * Returns a function that gives every module of a process the same store. `open` runs at the first use, and again after
@@ -81,9 +77,8 @@ class Keeper {
   #open: (() => unknown) | undefined;
   #tasks: StoreTasks = {};
   #store: Promise<Store> | undefined;
-  /** Resolves when the last store that stopped by itself has unlocked its directory. */
-  #released: Promise<unknown> | undefined;
-  #fileLoss: Error | undefined;
+  /** The store that has stopped by itself, until another takes its place. */
+  #stopped: Store | undefined;
   #closing: Promise<void> | undefined;
   /** Created by start(), and aborted by close(). */
   #started: AbortController | undefined;
@@ -129,22 +124,29 @@ class Keeper {
   async #closeStore(timeoutMs: number | undefined): Promise<void> {
     const store = await this.#store?.catch(() => undefined);
     await store?.close({ timeoutMs }).finally(() => (this.#store = undefined));
-    await this.#released;
+    await this.#stopped?.close();
   }
 
   async #openStore(): Promise<Store> {
-    await this.#released;
+    // A member that has stopped holds its directory's lock for a moment longer.
+    const stopped = this.#stopped;
+    await stopped?.close();
+
     // A directory that was moved or removed would open as an empty store.
-    if (this.#fileLoss !== undefined) {
-      const message = `${this.#label} has lost its files, and stays closed until a restart: ${this.#fileLoss.message}`;
-      throw new StoreError('stopped', 'rejected', message, { cause: this.#fileLoss });
-    }
+    const loss = stopped && fileLossOf(stopped);
+    if (loss !== undefined) throw this.#refusal(`has lost its files, and will not open empty: ${loss.message}`);
     const store = checkStore(`the result of the function given to ${this.#label}`, await this.#open?.());
+
+    // After a full disk has stopped the member, an operator may move the directory away, and no member notices.
+    if (stopped !== undefined && clusterIdOf(store) !== clusterIdOf(stopped)) {
+      await store.close();
+      throw this.#refusal('has found another store in its directory; bring the data back, or restart to use it');
+    }
+    this.#stopped = undefined;
 
     onAbort(store.draining, () => {
       if (hasStoppedByItself(store)) {
-        this.#fileLoss = fileLossOf(store);
-        this.#released = store.close().catch(() => {});
+        this.#stopped = store;
         this.#store = undefined;
       } else if (this.#closing === undefined) {
         // The program has called the store's own close(), and gets any error there.
@@ -152,6 +154,10 @@ class Keeper {
       }
     });
     return store;
+  }
+
+  #refusal(text: string): StoreError {
+    return new StoreError('stopped', 'rejected', `${this.#label} ${text}`);
   }
 
   #runTasks(started: AbortSignal): void {
@@ -178,40 +184,4 @@ class Keeper {
     };
     void repeat(`the store of ${this.#label}`, systemClock, OPEN_PAUSE_MS_MAX, [replaced, started], runOnStore);
   }
-}
-
-/**
- * Runs `attempt` until it resolves or one of `stops` is aborted. Each attempt's signal is aborted at its end, so that a
- * worker which it had started does not run beside that of the next attempt.
- */
-async function repeat(
-  what: string,
-  clock: Clock,
-  pauseMsMax: number,
-  stops: readonly AbortSignal[],
-  attempt: (signal: AbortSignal) => Promise<void>,
-): Promise<void> {
-  const stop = linkSignals(...stops);
-  for (let failures = 0; !stop.signal.aborted; failures += 1) {
-    const [begunMs, current] = [clock.nowMs(), linkSignals(stop.signal)];
-    const failure = await attempt(current.signal).catch((error: unknown) => ({ error }));
-    current.abort();
-    current.end();
-    if (failure === undefined || stop.signal.aborted) break;
-
-    if (clock.nowMs() - begunMs >= HEALTHY_MS) failures = 0;
-    // Only the 1st, 2nd, 4th, 8th failure and so on are reported, so that a lasting fault does not flood the log.
-    if (Number.isInteger(Math.log2(failures + 1))) {
-      const count = failures === 0 ? '' : ` ${failures + 1} times`;
-      warnOfMistake('QUORATE_BACKGROUND', `${what} failed${count}: ${messageOf(failure.error)}`);
-    }
-    await pause(clock, backoffMs(failures, FIRST_PAUSE_MS, pauseMsMax), stop.signal);
-  }
-  stop.end();
-}
-
-async function untilAborted(...signals: readonly AbortSignal[]): Promise<void> {
-  const any = linkSignals(...signals);
-  await new Promise<void>((resolve) => onAbort(any.signal, resolve));
-  any.end();
 }

@@ -69,7 +69,7 @@ async function check(t: TestContext, program: string, wrapper: readonly string[]
   t.after(() => rmSync(cwd, { recursive: true, force: true }));
   writeFileSync(path.join(cwd, 'program.mjs'), PRELUDE + program);
 
-  const [command = '', ...args] = [...wrapper, process.execPath, 'program.mjs'];
+  const [command, ...args] = [...wrapper, process.execPath, 'program.mjs'];
   await promisify(execFile)(command, args, { cwd, timeout: 90_000, killSignal: 'SIGKILL' });
 }
 
@@ -134,6 +134,55 @@ test('a moved directory is not opened again as an empty store', { skip: WITHOUT_
     await assert.rejects(login('bob'), { code: 'stopped' });
     assert.deepEqual([opens, existsSync(dir + '/wal')], [1, false]);
     await getStore.close();`,
+  ),
+);
+
+test('a directory that is moved after a full disk is not replaced by an empty store', { skip: WITHOUT_MOUNTS }, (t) =>
+  check(
+    t,
+    `const getStore = keepStore('shop', () => open({ dir }));
+    const first = await getStore();
+    await first.kv.put('slot', 'taken');
+    await fillDisk(first);
+    await first.stopped;
+
+    renameSync(dir, 'disk/moved');
+    rmSync('disk/filler');
+    await assert.rejects(getStore(), { code: 'stopped', message: /has found another store/ });
+
+    rmSync(dir, { recursive: true });
+    renameSync('disk/moved', dir);
+    assert.equal(String((await (await getStore()).kv.get('slot')).value), 'taken');
+    await getStore.close();`,
+    ON_SMALL_DISK,
+  ),
+);
+
+test('the mounted web page opens the store at its first request, and follows it', { skip: WITHOUT_MOUNTS }, (t) =>
+  check(
+    t,
+    `const { createServer } = await import('node:http');
+    const { expressPage } = await import('quorate/ui');
+    const getStore = keepStore('shop', () => open({ dir }));
+    const server = createServer(expressPage(getStore, { authorize: () => true })).listen(0, '127.0.0.1');
+    await until(() => server.listening);
+    assert.ok(!existsSync(dir));
+    const url = 'http://127.0.0.1:' + server.address().port + '/api/1/work/problems';
+    const headers = { 'content-type': 'application/json', 'quorate-ui': '1' };
+    const request = () => fetch(url, { method: 'POST', headers, body: '{}' });
+    assert.equal((await request()).status, 200);
+
+    const first = await getStore();
+    await fillDisk(first);
+    await first.stopped;
+    rmSync('disk/filler');
+    assert.equal((await request()).status, 200);
+
+    getStore.start();
+    await getStore.close();
+    assert.equal((await request()).status, 503);
+    server.close();`,
+    ON_SMALL_DISK,
   ),
 );
 

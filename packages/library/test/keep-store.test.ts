@@ -168,7 +168,7 @@ test('close() lets a job and a scheduled run finish, and both can still get the 
   await once(store.draining, 'abort');
   release.abort();
   await closed;
-  assert.deepEqual(finished.sort(), ['job', 'run']);
+  assert.deepEqual(new Set(finished), new Set(['job', 'run']));
 });
 
 test("close() waits for a task's last write", async (t) => {

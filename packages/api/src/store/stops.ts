@@ -14,3 +14,8 @@ export function hasStoppedByItself(store: BasicStore): boolean {
 export function fileLossOf(store: BasicStore): Error | undefined {
   return (store as { readonly fileLoss?: Error | undefined }).fileLoss;
 }
+
+/** Returns the id of an embedded member's cluster. A directory that starts empty gets a new id. */
+export function clusterIdOf(store: BasicStore): number | undefined {
+  return (store as { readonly cluster?: { status?(): { readonly clusterId: number } } }).cluster?.status?.().clusterId;
+}

@@ -1,9 +1,10 @@
 /** The entry point `quorate/ui`: the web page of an embedded member, in an application's own HTTP server. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Store } from '@quorate/api';
+import type { KeptStore, Store } from '@quorate/api';
 import { Checks, isObject, type OptionChecks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
+import { KEPT_STORE } from '@quorate/api/internal';
 import type { Member } from '@quorate/replica';
 import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
 import { hostList } from '../config/kinds.js';
@@ -13,8 +14,11 @@ import type { MountedPage, PageStore } from './mounted-page.js';
 
 export type { PageAccess, PageOptions } from './mount-options.js';
 
-/** A store from `open()`, with or without `shared`. */
-type Embedded = Pick<Member, 'door' | 'cluster'> | (Store & { readonly isHost: boolean });
+/** A store from `open()`, with or without `shared`, or a function from `keepStore()` that returns one. */
+type Embedded =
+  | Pick<Member, 'door' | 'cluster'>
+  | (Store & { readonly isHost: boolean })
+  | KeptStore<Store & (Pick<Member, 'door' | 'cluster'> | { readonly isHost: boolean })>;
 
 const checks = new Checks(invalid);
 const matching = (allowed: string, isValid: (text: string) => boolean): ReturnType<typeof checks.listOf<string>> =>
@@ -51,21 +55,39 @@ function mount<Request>(
   if (store instanceof Promise) {
     throw invalid(`${functionName} received a promise instead of a store: await open() first`);
   }
-  if (!isPageStore(store)) throw invalid(`${functionName} ${NO_MEMBER}`);
+  const checked = (found: unknown): PageStore => {
+    if (!isPageStore(found)) throw invalid(`${functionName} ${NO_MEMBER}`);
+    return found;
+  };
+  const getStore = typeof store === 'function' && KEPT_STORE in store ? store : undefined;
+  let pageStore = getStore === undefined ? checked(store) : undefined;
   const { onError = warn, ...options } = checks.optionsOf(functionName, given, OPTIONS) as PageOptions<Request>;
 
   let page: Promise<MountedPage<Request>> | undefined;
+  const close = (): void => void page?.then((loaded) => loaded.close(), onError);
+
+  async function currentPage(): Promise<MountedPage<Request>> {
+    const current = checked(getStore === undefined ? store : await getStore());
+    if (current !== pageStore) {
+      close();
+      [pageStore, page] = [current, undefined];
+    }
+    page ??= import('./mounted-page.js').then(({ MountedPage }) => new MountedPage(current, options, onError));
+    return await page;
+  }
+
   return {
     handle: (request, incoming, outgoing, path) => {
-      page ??= import('./mounted-page.js').then(({ MountedPage }) => new MountedPage(store, options, onError));
-      page
+      currentPage()
         .then((loaded) => loaded.handle(request, incoming, outgoing, path))
         .catch((error: unknown) => {
-          outgoing.destroy();
+          // The caller is not authorized yet, so only the application learns the cause.
+          if (outgoing.headersSent) outgoing.destroy();
+          else outgoing.writeHead(503, { 'content-type': 'text/plain' }).end('The store is unavailable');
           onError(error);
         });
     },
-    close: () => void page?.then((loaded) => loaded.close(), onError),
+    close,
   };
 }
 
