@@ -55,7 +55,7 @@ test-vendure: build package ## fail members and workers under Vendure, a shop wi
 	@[ -x .tools/node-24/bin/node ] || sh tools/install-test-tools.sh node 24
 	@.tools/node-24/bin/node --test-reporter=spec packages/system-tests/dist/test/vendure/drill.js
 
-test-frameworks: build ## build, run and edit the projects in examples/frameworks with the newest Next.js and SvelteKit
+test-frameworks: build ## build, run and edit the projects in examples/frameworks with the newest release of each framework
 	@[ -x .tools/node-24/bin/node ] || sh tools/install-test-tools.sh node 24
 	@PATH="$(CURDIR)/.tools/node-24/bin:$$PATH" node --test-reporter=spec packages/system-tests/dist/test/frameworks/drill.js
 

@@ -1,8 +1,9 @@
-import { createServer } from 'node:http';
-import { closeStore, startWorkers } from './store.ts';
-import { visit } from './visit.ts';
-import { workers } from './workers.ts';
+import { app } from './app.ts';
+import { getStore } from './store.ts';
 
-const server = createServer(visit).listen(Number(process.env.PORT ?? 3000), 'localhost');
-startWorkers(workers);
-process.once('SIGTERM', () => server.close(closeStore));
+const server = app.listen(Number(process.env.PORT ?? 3000), process.env.HOST ?? 'localhost');
+getStore.start();
+
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.on(signal, () => server.close(() => getStore.close().then(() => process.exit())));
+}

@@ -198,12 +198,20 @@ test('every program in the guide matches its file in examples/, and every file i
   for (const file of EXAMPLES) assert.ok(manual.includes(`${file})`), `no page links to ${file}`);
 });
 
-test("each framework's project has the recipe and the workers that the guide shows", () => {
-  for (const folder of ['next/lib', 'sveltekit/src/lib/server']) {
-    for (const file of ['store.ts', 'workers.ts']) {
-      assert.equal(read(`examples/frameworks/${folder}/${file}`), read(`examples/frameworks/node/${file}`), folder);
-    }
-  }
+test("each framework's project has the store.ts that the guide shows, but for an import's extension and `shared`", () => {
+  const files = filesIn('examples/frameworks').filter((file) => /^(?!.*plugins).*\/store(\.server)?\.ts$/.test(file));
+  assert.equal(files.length, 6);
+  assert.equal(new Set(files.map((file) => read(file).replace(/(?<=jobs)\.[jt]s|, shared: true/g, ''))).size, 1);
+});
+
+test('code in the manual that handles SIGTERM also handles SIGINT, which pm2 and Ctrl-C send, and vice versa', () => {
+  const pages = ['README.md', ...filesIn('docs'), ...filesIn('examples')].filter((file) => file.endsWith('.md'));
+  const blocks = pages.flatMap((page) => read(page).match(/```[jt]sx?\n[^]*?```/g) ?? []);
+  const programs = filesIn('examples').filter((file) => /\.m?[jt]sx?$/.test(file));
+
+  const handlers = [...blocks, ...programs.map(read)].filter((code) => /['"]SIG(?:INT|TERM)['"]/.test(code));
+  assert.ok(handlers.length >= 5);
+  for (const code of handlers) assert.ok(/['"]SIGINT['"]/.test(code) && /['"]SIGTERM['"]/.test(code), code);
 });
 
 test('the examples print their documented output with an embedded member', async () => {

@@ -1,7 +1,9 @@
-import { closeStore, startWorkers } from './store';
-import { workers } from './workers';
+import { getStore } from './store';
 
-startWorkers(workers);
+getStore.start();
+
 if (process.env.NEXT_MANUAL_SIG_HANDLE) {
-  process.once('SIGTERM', () => closeStore().then(() => process.exit()));
+  for (const signal of ['SIGINT', 'SIGTERM']) {
+    process.on(signal, () => getStore.close().then(() => process.exit()));
+  }
 }

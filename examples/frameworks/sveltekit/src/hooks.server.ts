@@ -1,6 +1,5 @@
 import { building, dev } from '$app/env';
-import { closeStore, startWorkers } from './lib/server/store';
-import { workers } from './lib/server/workers';
+import { getStore } from './lib/server/store';
 
-if (!building) startWorkers(workers);
-if (!dev) process.once('sveltekit:shutdown', closeStore);
+if (!building) getStore.start();
+if (!dev) process.once('sveltekit:shutdown', () => getStore.close().then(() => process.exit()));

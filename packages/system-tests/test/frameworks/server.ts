@@ -13,12 +13,16 @@ export class Server {
     this.process = process;
   }
 
-  /** Resolves when the server accepts connections. The server is stopped when the test ends. */
+  /**
+   * Resolves when the server accepts connections. The server is stopped when the test ends. `wrapper` is a
+   * command that runs Node.js.
+   */
   static async start(
     t: TestContext,
     folder: string,
     args: (port: number) => readonly string[],
     env: Readonly<Record<string, string>>,
+    wrapper: readonly string[] = [],
   ): Promise<Server> {
     const [port = 0] = await freePorts(1);
     const server = new Server(
@@ -27,7 +31,7 @@ export class Server {
         address: `localhost:${port}`,
         peerAddress: '',
         dataDirectory: '',
-        command: [process.execPath, ...args(port)],
+        command: [...wrapper, process.execPath, ...args(port)],
         workingFolder: folder,
         env: { ...env, HOST: 'localhost', PORT: String(port), NO_COLOR: '1' },
       }),
@@ -40,10 +44,10 @@ export class Server {
     return server;
   }
 
-  /** Sends SIGTERM, after which the process must end by itself. Resolves with its exit code. */
-  async stop(): Promise<number | null> {
+  /** Sends SIGTERM, after which the process must end by itself. */
+  async stop(): Promise<void> {
     void this.process.kill('SIGTERM');
-    return (await this.process.waitExit()).code;
+    await this.process.waitExit();
   }
 
   until<T>(what: string, condition: () => Promise<T | false | undefined> | T | false | undefined): Promise<T> {
@@ -51,13 +55,13 @@ export class Server {
   }
 
   /** Resolves with undefined if the connection fails. */
-  async get(path: string): Promise<{ status: number; body: string } | undefined> {
+  async get(path: string): Promise<{ status: number; body: string; cookies: string[] } | undefined> {
     try {
       const response = await fetch(`http://${this.process.address}${path}`, {
         headers: { connection: 'close' },
         signal: AbortSignal.timeout(TIMEOUT_MS),
       });
-      return { status: response.status, body: await response.text() };
+      return { status: response.status, body: await response.text(), cookies: response.headers.getSetCookie() };
     } catch {
       return undefined;
     }
@@ -74,6 +78,11 @@ export class Server {
   versions(handler: 'mail' | 'report', position: number): number[] {
     const pattern = new RegExp(`\\b${handler} v(\\d)`);
     return this.process.logLines(position).flatMap((line) => pattern.exec(line)?.slice(1).map(Number) ?? []);
+  }
+
+  /** Returns the lines of output that contain the text. */
+  linesWith(text: string): string[] {
+    return this.process.logLines().filter((line) => line.includes(text));
   }
 
   /** Checks that the output shows no warning of Quorate, no second open() and no leaked listener. */

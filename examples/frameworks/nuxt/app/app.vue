@@ -1,0 +1,3 @@
+<template>
+  <p>This page is prerendered.</p>
+</template>

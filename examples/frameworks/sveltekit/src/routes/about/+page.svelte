@@ -1,0 +1,1 @@
+<p>This page is prerendered.</p>
