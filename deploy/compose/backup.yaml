@@ -13,7 +13,8 @@ x-member: &member
   environment:
     <<: *backup
     # Members that are all empty restore the backup, and do not bootstrap an empty cluster.
-    QUORATE_RESTORE: if-empty
+    # After the first backup, set it to `required`: they then also wait while they find no backup.
+    QUORATE_RESTORE: ${QUORATE_RESTORE:-if-empty}
   secrets: [backup-keys, backup-credentials]
 
 services:

@@ -36,7 +36,7 @@ export async function rulesOfChart(namespace: string): Promise<string> {
 
 /** Returns the rules for the job `store` in the namespace `shop`. */
 export function rulesOfManual(): string {
-  const command = new Page('monitoring').commands('Alerts').replace(/>.*/, '');
+  const command = new Page('monitoring').commands('Alerts').replace(/>[^)]*/, '');
   return execFileSync('sh', ['-c', command], { cwd: FILES, encoding: 'utf8' });
 }
 

@@ -196,8 +196,48 @@ async function drains(t: TestContext): Promise<void> {
 
 async function restores(t: TestContext): Promise<void> {
   const space = await installed(t, 'persistence.size=2Gi,backup.enabled=true');
-  for (const step of [4, 5, 6]) await space.follow('In Kubernetes', step, 'restoring');
+  const follow = (step: number): Promise<string> => space.follow('In Kubernetes', step, 'restoring');
+  // Step 7 reads the pod's log, which needs a kubelet.
+  for (const step of [4, 5, 6, 8, 9]) await follow(step);
   assert.equal(await space.field('pvc/data-quorate-0', '.spec.resources.requests.storage'), '2Gi');
+
+  const volumes = await volumeIds(space);
+  await follow(5);
+  for (const step of [6, 8]) await assert.rejects(follow(step), /already exists|not found/);
+  assert.deepEqual(await volumeIds(space), volumes);
+}
+
+/** A claim that is being deleted has a further word. */
+async function volumeIds(space: Namespace): Promise<string[]> {
+  const fields = '.items[*].metadata.uid} {.items[*].metadata.deletionTimestamp';
+  return (await space.field('pvc/data-quorate-{0,1,2}', fields)).trim().split(' ');
+}
+
+async function forces(t: TestContext): Promise<void> {
+  const space = await installed(t);
+  const follow = (step: number): Promise<string> => space.follow('Force the survivor', step, 'restoring');
+  const args = (): Promise<string> => space.field('pod/quorate-2', '.spec.containers[0].args');
+  const before = await volumeIds(space);
+  space.broken.add('quorate-0').add('quorate-1').add('quorate-2');
+  await space.settle(0);
+
+  for (const step of [2, 3]) await follow(step);
+  await plane.until(async () => (await space.pods()).length === 3, 'the pods are back');
+  const after = await volumeIds(space);
+  assert.deepEqual(
+    after.map((id) => before.includes(id)),
+    [false, false, true],
+  );
+
+  await follow(4);
+  space.broken.clear();
+  await space.settle(3);
+  assert.match(await args(), /--force-new-cluster/);
+
+  for (const step of [5, 5, 3]) await follow(step);
+  await space.settle();
+  assert.equal(await args(), '["serve"]');
+  assert.deepEqual(await volumeIds(space), after);
 }
 
 async function servesAsDependency(t: TestContext): Promise<void> {
@@ -268,6 +308,7 @@ describe('Helm chart on Kubernetes', { skip, concurrency: 2 }, () => {
   describe('upgrades', upgrades);
   it('a node drain is blocked only if it would break quorum', drains);
   it('a backup is restored into a volume of the configured size', restores);
+  it('forcing a survivor keeps its volume, and repeated steps do not bring the flag back', forces);
   it('the chart works as a dependency of another chart', servesAsDependency);
   it('the chart supports the values that Helm charts commonly provide', takesUsualValues);
   it('no hook fails when the chart is uninstalled', uninstallsQuietly);

@@ -44,8 +44,8 @@ export function stepsOf(suite: Suite, part: string, pages: ReadonlyMap<string, P
     .map((name) => readFileSync(path.join(SCRIPTS, suite.folder, `${name}.sh`), 'utf8'))
     .join('')
     .replace(/^ *manual '(.+)' (\d)(?: (\S+))?$/gm, (_, heading: string, step: string, name: string = suite.page) =>
-      // `bash -e` overlooks a failure on the left of `&&`, so each line gets a check of its own.
-      (pages.get(name) ?? new Page(name)).commands(heading, Number(step)).replace(/&&.*[^\\\n]\n/g, '$&test $? = 0\n'),
+      // `bash -e` overlooks a failure on the left of `&&`, so each chain gets a check of its own.
+      (pages.get(name) ?? new Page(name)).commands(heading, Number(step)).replace(/&&\s[^]*?(?<![&|\\])\n/g, '$&test $? = 0\n'),
     )
     .split(/^## /m);
   return steps.map((text) => ({ title: text.slice(0, text.indexOf('\n')), script: `${preamble}# ${text}` }));

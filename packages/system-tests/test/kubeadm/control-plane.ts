@@ -19,7 +19,7 @@ const KUBELET_POLL_MS = 100;
 /** kubeadm refuses a loopback address, so its manifests name this one, which relocated() replaces. */
 const NODE_ADDRESS = '192.0.2.1';
 const ETCD_ADDRESSES = ['127.0.0.1:2379', '127.0.0.1:2381', `${NODE_ADDRESS}:2379`, `${NODE_ADDRESS}:2380`];
-const CRICTL = `[ "$1" != ps ] || ls "$(dirname "$0")/../running" | grep "$4"`;
+const CRICTL = `[ "$1" != ps ] || ls "$(dirname "$0")/../running" | grep "$4" || true`;
 
 const run = promisify(execFile);
 
@@ -71,7 +71,9 @@ export class ControlPlaneNode {
   async shell(commands: string): Promise<string> {
     const state = path.join(this.#root, 'shell');
     const keep = `{ export -p | grep '^declare -x '; declare -f; echo "cd '$PWD'"; } > '${state}'`;
-    const { stdout } = await run('bash', ['--norc', '-aec', `. '${state}'\n${this.relocated(commands)}\n${keep}`], {
+    // `bash -e` overlooks a failure on the left of `&&`.
+    const script = `. '${state}'\n${this.relocated(commands)}\ntest $? = 0\n${keep}`;
+    const { stdout } = await run('bash', ['--norc', '-aec', script], {
       cwd: this.#root,
       env: { PATH: `${path.join(this.#root, 'bin')}${path.delimiter}${process.env['PATH']}` },
       timeout: SLOW_STEP_MS,

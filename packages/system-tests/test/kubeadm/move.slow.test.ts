@@ -92,6 +92,8 @@ class Cluster {
       .split(/\n\d+\. /)
       .slice(1);
     const seconds = [];
+    // Each move needs an empty directory.
+    for (const node of this.nodes) await node.shell('rm -f /var/lib/etcd-move/*');
     for (const step of steps) {
       const begunMs = performance.now();
       const commands = commandsIn(step).replace(/TOOL=.*\n/, (line) => direction ?? line);

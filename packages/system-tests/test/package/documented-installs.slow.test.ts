@@ -24,7 +24,7 @@ const FEWER_REQUESTS = {
 
 /** Returns the page's `npm install` command that contains `part`, with `replacement` in that place. */
 function documented(page: string, part: string, replacement = part): string {
-  const commands = readFileSync(path.join(ROOT, page), 'utf8').match(/npm install [^`\n]+/g);
+  const commands = readFileSync(path.join(ROOT, page), 'utf8').match(/npm install [^`&\n]+/g);
   const command = commands?.find((one) => one.includes(part)) ?? assert.fail(`${page} has no install with ${part}`);
   return command.replace(part, replacement);
 }

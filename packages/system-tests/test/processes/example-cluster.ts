@@ -102,7 +102,9 @@ export class ExampleCluster {
       .replace(/\b88(?:88|89|90|91)\b/g, (port) => String(this.#ports[Number(port) - 8888]))
       .replace(/\b2100([1234])\b/g, (_, n: string) => String(this.#ports[3 + Number(n)]));
     this.#output = '';
-    this.#shell.stdin.write(`failed=0; trap 'failed=$?' ERR\n{\n${local}\n} 2>&1 </dev/null\necho "${END} $failed."\n`);
+    // The trap overlooks a failure on the left of `&&`, so the status of the last line counts too.
+    const report = `echo "${END} $(($? | failed))."`;
+    this.#shell.stdin.write(`failed=0; trap 'failed=$?' ERR\n{\n${local}\n} 2>&1 </dev/null\n${report}\n`);
     const ended = new RegExp(`^([^]*)${END} (\\d+)\\.`);
     const [, output = '', code] = await this.until(commands, () => ended.exec(this.#output) ?? undefined);
     assert.ok(mayFail || code === '0', `${commands} ended with ${code}\n${this.#evidence()}`);

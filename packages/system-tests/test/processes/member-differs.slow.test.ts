@@ -60,8 +60,10 @@ test('the runbook for a diverged member can be followed using only the quorate C
       assert.match(await alarmStep(3), /no majority agrees/);
       assert.equal((await alarmStep(5)).match(/^< .*flipped/gm)?.length, 2);
       await alarmStep(6);
+      assert.equal((await alarmStep(7)).match(/^renamed /gm)?.length, 2);
+      await alarmStep(8);
       await checkSays(2, 'has one member');
-      await alarmStep(7);
+      await alarmStep(9);
       await areSound();
       assert.equal((await cluster.ask(0, 'put', 'after', 'all')).code, 0);
     },

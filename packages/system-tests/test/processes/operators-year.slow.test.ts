@@ -97,7 +97,7 @@ async function oneToThree(cluster: ExampleCluster, page: Page): Promise<void> {
   await cluster.run(page.commands('From one server to three', 1));
   await cluster.untilWhole();
   expected.members = 3;
-  await cluster.run(page.commands('From one server to three', 3));
+  for (const step of [3, 4]) await cluster.run(page.commands('From one server to three', step));
 }
 
 async function tlsAndUsers(cluster: ExampleCluster, page: Page): Promise<void> {
@@ -201,13 +201,13 @@ async function fullQuota(cluster: ExampleCluster, page: Page): Promise<void> {
     /^"storeBytes":\d{6,}\n"historyBytes":\d+\n"quotaBytes":2000000\n/,
   );
   assert.match(await cluster.run(page.commands('Find what fills the store', 3)), /^ *\d\d cache\n/);
-  await cluster.run(page.commands('Make room', 1));
-  await cluster.run(page.commands('Make room', 2));
+  assert.match(await cluster.run(page.commands('Make room', 1)), /^ *\d\d cache\.jsonl$/m);
+  for (const step of [2, 3]) await cluster.run(page.commands('Make room', step));
   await check();
   await fill();
   for (const step of [1, 2]) await cluster.run(page.commands('Raise the quota', step));
   await check();
-  await cluster.run(page.commands('Make room', 1));
+  await cluster.run(page.commands('Make room', 2));
 }
 
 async function loseMajority(cluster: ExampleCluster, page: Page, value: string): Promise<number> {
@@ -226,7 +226,7 @@ async function checkMajority(cluster: ExampleCluster, page: Page): Promise<void>
 
 async function forcedMember(cluster: ExampleCluster, page: Page): Promise<void> {
   const revision = await loseMajority(cluster, page, 'forced');
-  await cluster.run(page.commands('Choose the member', 3));
+  assert.match(await cluster.run(page.commands('Choose the member', 3)), /read the data directory node3\.saved/);
   const compared = await cluster.run(page.commands('Choose the method'));
   assert.match(compared, new RegExp(`latest .*\\b${revision}\\b[^]*^"revision":${revision}$`, 'm'));
   assert.deepEqual(compared.match(/^"\w+"/gm), ['"lastIndex"', '"revision"']);
@@ -239,7 +239,7 @@ async function forcedMember(cluster: ExampleCluster, page: Page): Promise<void> 
 
 async function restoredMajority(cluster: ExampleCluster, page: Page): Promise<void> {
   await loseMajority(cluster, page, 'restored');
-  for (const step of [1, 2, 3]) await cluster.run(page.commands('Restore the continuous backup', step));
+  for (const step of [1, 2, 3, 4]) await cluster.run(page.commands('Restore the continuous backup', step));
   await checkMajority(cluster, page);
 }
 
@@ -251,7 +251,7 @@ async function savedSurvivor(cluster: ExampleCluster, page: Page): Promise<void>
   await cluster.run(restoring.commands('Before any restore', 1), { mayFail: true });
   await cluster.run(restoring.commands('Before any restore', 2));
   await cluster.run(renamed(restoring.commands('Restore a backup file')).replace('backup.db', 'survivor.db'));
-  await cluster.run(restoring.commands('Start the members'));
+  for (const at of [1, 2]) await cluster.run(restoring.commands('Start the members', at));
   await checkMajority(cluster, page);
 }
 
@@ -273,7 +273,7 @@ async function earlierMoment(cluster: ExampleCluster, page: Page): Promise<void>
   const step = (at: number): string => page.commands('Restore an earlier moment', at).replace('11:19', moment);
   assert.match(await cluster.run(step(1)), new RegExp(`^revision +${revision},`, 'm'));
   await cluster.run(step(2));
-  await cluster.run(page.commands('Start the members'));
+  for (const at of [1, 2]) await cluster.run(page.commands('Start the members', at));
   await checkRestore(cluster, page);
 }
 

@@ -21,6 +21,7 @@ writer_is_exact
 volume=$(field pvc/data-quorate-1 .spec.volumeName)
 manual 'Placement' 1 ../../deploy/helm/quorate/README
 manual 'Placement' 2 ../../deploy/helm/quorate/README
+manual 'Placement' 3 ../../deploy/helm/quorate/README
 settles_at 3
 [ "$(field pvc/data-quorate-1 .spec.volumeName)" != "$volume" ]
 writer_is_exact

@@ -6,6 +6,7 @@ is_installed || install_release
 count > before-loss
 kubectl delete pod writer
 manual 'Force the survivor' 2 restoring
+manual 'Force the survivor' 3 restoring
 kubectl delete pod quorate-2
 await prints '^true$' field pod/quorate-2 '.status.containerStatuses[0].started'
 prints 'etcd_server_has_leader 0' probe quorate-2 /metrics
@@ -13,9 +14,9 @@ prints 'etcd_server_has_leader 0' probe quorate-2 /metrics
 ## The survivor is copied and forced, and the empty pods join it
 manual 'Force the survivor' 1 restoring
 prints 'member/.*\.log' tar -tf survivor.tar
-manual 'Force the survivor' 3 restoring
-settles_at 3
 manual 'Force the survivor' 4 restoring
+settles_at 3
+manual 'Force the survivor' 5 restoring
 settles_at 3
 prints '^\["serve"\]$' field pod/quorate-2 '.spec.containers[0].args'
 start_writer

@@ -21,6 +21,11 @@ manual 'In Kubernetes' 1 restoring
 manual 'In Kubernetes' 4 restoring
 manual 'In Kubernetes' 5 restoring
 manual 'In Kubernetes' 6 restoring
+await prints 'Succeeded|Failed' field pod/quorate-restore .status.phase
+manual 'In Kubernetes' 7 restoring
+prints 'restored /backup/.* into /data/member' kubectl logs quorate-restore
+manual 'In Kubernetes' 8 restoring
+manual 'In Kubernetes' 9 restoring
 settles_at 3
 start_writer
 restored=$(($(head -n 1 counts) - 1))
