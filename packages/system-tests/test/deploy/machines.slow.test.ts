@@ -49,13 +49,21 @@ async function expectKept(cluster: ProcessCluster, name: string): Promise<void> 
   assert.equal(read.kind === 'answer' && read.body, '{ "a" : "kept" }');
 }
 
-test('the Compose files pass docker-compose validation', async (t) => {
+test('the Compose files pass docker-compose validation, and give the members QUORATE_RESTORE', async (t) => {
   const compose = toolFor(t, 'docker-compose');
   if (compose === undefined) return;
   await compose.run('-f', COMPOSE_FILE, 'config', '--quiet');
   const files = ['compose', 'backup', 'live-settings'].flatMap((name) => ['-f', `${DEPLOY}/compose/${name}.yaml`]);
   const shell = ['QUORATE_BACKUP_URL=s3://bucket/prefix', 'QUORATE_BACKUP_SECRETS=/secrets'];
   await new Tool('env').run(...shell, compose.file, ...files, '--profile', 'tools', 'config', '--quiet');
+
+  for (const [variables, expected] of [
+    [[], 'if-empty'],
+    [['QUORATE_RESTORE=required'], 'required'],
+  ] as const) {
+    const config = await new Tool('env').run(...shell, ...variables, compose.file, ...files, 'config');
+    assert.deepEqual(config.match(/(?<=QUORATE_RESTORE: ).*/g), [expected, expected, expected]);
+  }
 });
 
 const SHELLS: Readonly<Record<string, Env>> = {

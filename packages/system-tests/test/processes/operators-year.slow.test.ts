@@ -173,11 +173,16 @@ async function keysFromBackup(cluster: ExampleCluster, page: Page): Promise<void
   const moment = await quietMoment();
   const step = (at: number): string => page.commands('Take keys out of a backup', at).replace('11:19', moment);
 
-  for (const source of ['backup.db', 'earlier']) {
-    await cluster.run('quorate del config/colour; quorate put config/limit damage');
+  // The shell has no terminal, and `--yes` overwrites no key from the file of another cluster.
+  for (const [source, damage, flags] of [
+    ['backup.db', 'quorate put config/limit damage', '--yes'],
+    ['earlier', 'quorate del config/limit', '--yes --only-missing'],
+  ] as const) {
+    await cluster.run(`quorate del config/colour; ${damage}`);
     await cluster.untilWhole();
-    if (source === 'earlier') await cluster.run(step(1));
-    assert.match(await cluster.run(step(2).replace('backup.db', source)), /imported 2 keys/);
+    if (source === 'earlier') assert.match(await cluster.run(step(1)), /^restored into earlier/m);
+    assert.match(await cluster.run(`${step(2).replace('backup.db', source).trim()} ${flags}`), /^put back 2 keys/m);
+    assert.match(await cluster.run(step(3).replace('backup.db', source)), /nothing to undo/);
     await isAsExpected(cluster);
   }
 }
@@ -206,6 +211,7 @@ async function fullQuota(cluster: ExampleCluster, page: Page): Promise<void> {
   await check();
   await fill();
   for (const step of [1, 2]) await cluster.run(page.commands('Raise the quota', step));
+  assert.equal(await cluster.run(page.commands('Raise the quota', 3)), '"quotaBytes":4294967296\n'.repeat(3));
   await check();
   await cluster.run(page.commands('Make room', 2));
 }
