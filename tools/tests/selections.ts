@@ -74,6 +74,7 @@ export const ALONE = [
   // These files mock timers or Node.js functions, which would disturb members and clients that other test files have
   // started.
   'client/test/lease-terms.',
+  'client/test/outage-warning.',
   'client/test/watch.',
   'library/test/v8-flags.',
   '/other-systems.',

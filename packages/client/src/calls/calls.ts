@@ -26,6 +26,7 @@ import type { Connection, ConnectionDependencies, LeaseClock } from '../transpor
 import { Endpoints } from '../transport/endpoints.js';
 import { frameOf, withRequestId } from '../transport/framing.js';
 import { abandonCall, type GrpcCall, type GrpcRequest, type OnUnresponsive } from '../transport/grpc-call.js';
+import { OutageWarning } from '../transport/outage-warning.js';
 import { metadataOf } from '../transport/request-headers.js';
 import { LARGE_REQUEST_BYTES } from '../transport/unresponsive-detector.js';
 import { ConcurrencyLimiter } from './concurrency-limiter.js';
@@ -84,6 +85,7 @@ export class Calls {
   hasReachedVoter = false;
   hasAskedForFeatures = false;
   readonly #endpoints: Endpoints;
+  readonly #outageWarning: OutageWarning;
   readonly #hasSeveralEndpoints: boolean;
   readonly #tokens: TokenCache;
   readonly #pending = new PendingCalls();
@@ -102,8 +104,19 @@ export class Calls {
     this.user = (metadata) =>
       auth?.user ?? (metadata?.has('token') || metadata?.has('authorization') ? undefined : security.commonName);
 
-    const deps: ConnectionDependencies = { settings, security, leaseClock, probe: (one) => this.#probe(one) };
-    this.#endpoints = new Endpoints(origins, deps);
+    this.#outageWarning = new OutageWarning(settings);
+    const connected = (): void => this.#outageWarning.connected();
+    const deps: ConnectionDependencies = {
+      settings,
+      security,
+      leaseClock,
+      connected,
+      probe: (one) => this.#probe(one),
+    };
+    this.#endpoints = new Endpoints(origins, deps, (error) => {
+      // The code that knows an `outageReason` has warned already.
+      if (!this.#isClosed && this.outageReason?.() === undefined) this.#outageWarning.searchFailed(error);
+    });
     this.router = origins.length > 1 ? new WriteRouter(origins, deps, (one) => this.#statusForRoute(one)) : undefined;
     this.#limiter = new ConcurrencyLimiter(settings.callsMax);
     const advice = 'cover many channels with one subscription that has prefix: true';

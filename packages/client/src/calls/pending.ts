@@ -5,13 +5,12 @@
  * the same signal share one listener. A call that succeeds in time therefore costs no timer, and no listener unless it
  * has a signal of its own.
  */
-import { setMaxListeners } from 'node:events';
 import { type OnProgress, onlyNewProgress } from '@quorate/api/common';
 import { GRPC_CODES } from '@quorate/proto';
 import { DURATION_MAX_MS } from '../arguments/client-options.js';
 import type { CallFailure } from '../common/errors.js';
 import type { Backoff } from '../transport/backoff.js';
-import { cancelMessageOf } from '../transport/cancellation.js';
+import { allowManyListeners, cancelMessageOf } from '../transport/cancellation.js';
 import type { CallLimits, Interruptible } from '../transport/grpc-call.js';
 import { afterPolling } from '../transport/timers.js';
 
@@ -166,8 +165,7 @@ export class PendingCalls {
     const listener = (): void => {
       for (const call of calls) call.abort(signal.reason);
     };
-    // Many clients may share a signal, so disable Node.js's leak warning for more than 10 listeners.
-    setMaxListeners(0, signal);
+    allowManyListeners(signal);
     signal.addEventListener('abort', listener);
     const subscription = { calls, listener };
     this.#subscriptions.set(signal, subscription);

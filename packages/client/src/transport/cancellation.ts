@@ -13,6 +13,15 @@ export function cancelMessageOf(reason: unknown): string {
   return `canceled by the client: ${text}`;
 }
 
+/** Disables Node.js's leak warning for more than 10 listeners, because many calls and clients may share a signal. */
+export function allowManyListeners(signal: AbortSignal): void {
+  try {
+    setMaxListeners(0, signal);
+  } catch {
+    // Node.js refuses the signal of a polyfill or a DOM library, and never warns of its listeners.
+  }
+}
+
 export class Cancellation {
   readonly #signals: readonly AbortSignal[];
 
@@ -46,8 +55,7 @@ export class Cancellation {
     };
 
     for (const signal of this.#signals) {
-      // Many calls may share a signal, so disable Node.js's leak warning for more than 10 listeners.
-      setMaxListeners(0, signal);
+      allowManyListeners(signal);
       signal.addEventListener('abort', once);
     }
 

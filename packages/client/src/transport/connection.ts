@@ -77,6 +77,8 @@ export interface ConnectionDependencies {
   readonly leaseClock: LeaseClock;
   /** Sends a small request, which sets the connection's `memberId`. Resolves with whether the member takes requests. */
   probe(connection: Connection): Promise<boolean>;
+  /** Called whenever a connection to any endpoint has opened. */
+  connected?(): void;
   /** Number of calls after which a new connection takes over. Tests lower it. */
   readonly connectionCallsMax?: number;
 }

@@ -142,6 +142,7 @@ export class Endpoint {
 
     await connection.ready;
     this.#dialsSinceSuccess = 0;
+    this.#deps.connected?.();
     return connection;
   }
 

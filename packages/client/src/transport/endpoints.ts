@@ -18,11 +18,13 @@ export class Endpoints {
   readonly #extraEndpoints = new Map<string, Endpoint>();
   /** Whether failover is possible. It is not with a single Unix socket, which always leads to the same process. */
   readonly #canFailOver: boolean;
+  readonly #onSearchFailed: ((error: unknown) => void) | undefined;
   #current: Endpoint;
   #search: Promise<Connection> | undefined;
 
-  constructor(origins: readonly string[], deps: ConnectionDependencies) {
+  constructor(origins: readonly string[], deps: ConnectionDependencies, onSearchFailed?: (error: unknown) => void) {
     this.#deps = deps;
+    this.#onSearchFailed = onSearchFailed;
     this.#canFailOver = origins.length > 1 || socketPathOf(origins[0] ?? '') === undefined;
     this.#configuredEndpoints = origins.map((origin) => {
       const onUnresponsive = (): void => void this.#failOver(endpoint);
@@ -112,7 +114,10 @@ export class Endpoints {
     const candidates = this.#inFailoverOrder().toSorted(
       (one, other) => Number(one.isUnresponsive) - Number(other.isUnresponsive),
     );
-    const { endpoint, connection } = await firstOpen(candidates);
+    const { endpoint, connection } = await firstOpen(candidates).catch((error: unknown) => {
+      this.#onSearchFailed?.(error);
+      throw error;
+    });
     this.#current = endpoint;
     return connection;
   }

@@ -7,6 +7,7 @@
  *     ends       the promise resolves, or the loop ends     rejects CODE   the promise rejects, or the loop throws
  *     signal     the call's own signal is aborted           warns          a process warning names the call
  *     onError    the hook is called, as is onGap            works          the call is shown to work afterwards
+ *     reported   the call waits, and a process warning says that its store has no connection
  */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -21,12 +22,15 @@ type Cells = Readonly<Record<CallName, string>>;
 interface Scene extends Way {
   readonly nameOf: (call: CallName) => string;
   readonly abort: () => void;
+  /** Resolves when a warning has named the store and the reason. */
+  readonly untilReported: (reason: RegExp) => Promise<void>;
   /** Runs `work` while the program's loops and listeners do not return. */
   readonly withSlowReaders: (work: () => Promise<void>) => Promise<void>;
 }
 
 /** A way has its cells, or the reason why the ending cannot occur there. */
 interface Ending extends Readonly<Record<WayName, Cells | string>> {
+  readonly hasCertificates?: boolean;
   provoke(scene: Scene): unknown;
 }
 
@@ -124,10 +128,35 @@ const OTHER_DATA: Cells = {
   election: 'signal lock-lost, works',
 };
 
+const REPORTED = Object.fromEntries(Object.keys(WORKS).map((call) => [call, 'reported, works'])) as Cells;
+/** The adapter's heartbeats time out before the store warns. */
+const CUT_OFF: Cells = { ...REPORTED, 'Socket.IO': 'reported, warns, works' };
+
+/** A client warns after a minute. The rest is for a busy machine. */
+const REPORT_TIMEOUT_MS = 90_000;
+
+const HAS_NO_SERVER = 'the program is its own server';
+const HAS_NO_CERTIFICATE = 'a process that opens the directory shows no certificate';
 const HAS_NO_STOPPED = 'the store outlives its member, and has no `stopped`';
 const HAS_NO_USER = 'a process that opens the directory has every permission';
 
 const ENDINGS: Readonly<Record<string, Ending>> = {
+  // The outages come first, so that the other endings run during their minute.
+  'a server that stays down': {
+    provoke: ({ withoutMember, untilReported }) =>
+      withoutMember?.(() => untilReported(/has no host|no connection for a minute.*no endpoint can be reached/)),
+    embedded: HAS_NO_SERVER,
+    shared: REPORTED,
+    client: CUT_OFF,
+  },
+  'a certificate that is no longer accepted': {
+    hasCertificates: true,
+    provoke: ({ withRefusedCertificate, untilReported }) =>
+      withRefusedCertificate?.(() => untilReported(/no connection for a minute.*certificate/)),
+    embedded: HAS_NO_CERTIFICATE,
+    shared: HAS_NO_CERTIFICATE,
+    client: CUT_OFF,
+  },
   'close()': { provoke: ({ store }) => store.close(), embedded: CLOSED, shared: CLOSED, client: CLOSED },
   'an abort': { provoke: ({ abort }) => abort(), embedded: ABORTED, shared: ABORTED, client: ABORTED },
   'a member that stops by itself': {
@@ -203,7 +232,10 @@ async function check(t: TestContext, way: WayName, ending: Ending, cells: Cells)
     for (const cleanUp of cleanUps) await cleanUp();
   });
 
-  const opened = await WAYS[way](after, cells === DENIED);
+  const opened = await WAYS[way](after, {
+    hasUsers: cells === DENIED,
+    hasCertificates: ending.hasCertificates === true,
+  });
   const { store, other } = opened;
   const prefix = `app/${sceneCount++}/`;
   const nameOf = (call: CallName): string => prefix + call;
@@ -212,7 +244,9 @@ async function check(t: TestContext, way: WayName, ending: Ending, cells: Cells)
 
   const calls = Object.keys(CALLS) as CallName[];
   const news = new Map(calls.map((call) => [call, new Set<string>()]));
+  const ofStore: string[] = [];
   const onWarning = ({ message }: Error): void => {
+    if (opened.location !== undefined && message.includes(opened.location)) ofStore.push(message);
     for (const call of calls) if (message.includes(nameOf(call))) news.get(call)?.add('warns');
   };
   process.on('warning', onWarning);
@@ -233,7 +267,12 @@ async function check(t: TestContext, way: WayName, ending: Ending, cells: Cells)
     Object.fromEntries(Array.from(news, ([call, all]) => [call, [...all].toSorted().join(', ')]));
   assert.deepEqual(Object.values(learned()).filter(Boolean), [], 'a call has ended too early');
   const withSlowReaders = (work: () => Promise<void>): Promise<void> => (readers = work());
-  await ending.provoke({ ...opened, nameOf, abort: () => asked.abort(), withSlowReaders });
+  const untilReported = async (reason: RegExp): Promise<void> => {
+    const options = { timeoutMs: REPORT_TIMEOUT_MS, evidence: () => ofStore.join('\n') };
+    await waitUntil(() => ofStore.some((message) => reason.test(message)), 'the store warns', options);
+    for (const all of news.values()) all.add('reported');
+  };
+  await ending.provoke({ ...opened, untilReported, nameOf, abort: () => asked.abort(), withSlowReaders });
 
   // The probes come last, because their writes would refill an empty store. A timeout shows in the comparison.
   const hasLearned = (call: CallName): boolean => learned()[call] === cells[call].replace(/(, )?works$/, '');
@@ -245,9 +284,14 @@ async function check(t: TestContext, way: WayName, ending: Ending, cells: Cells)
   const working = calls.filter((call) => cells[call].endsWith('works'));
   await Promise.allSettled(working.map(probe));
   assert.deepEqual(learned(), cells);
+  if (way === 'client')
+    assert.equal(
+      ofStore.filter((one) => one.includes('for a minute')).length,
+      cells.watch.includes('reported') ? 1 : 0,
+    );
 }
 
-describe('a program learns of the end of a long-running call', { concurrency: 4 }, () => {
+describe('a program learns of the end of a long-running call', { concurrency: 6 }, () => {
   for (const [name, ending] of Object.entries(ENDINGS)) {
     for (const way of Object.keys(WAYS) as WayName[]) {
       const cells = ending[way];

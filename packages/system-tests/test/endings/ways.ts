@@ -13,10 +13,16 @@ import {
   restore,
   startServer,
 } from '@quorate/library';
-import { freePorts, waitUntil } from '@quorate/testkit';
+import { freePorts, TestCa, waitUntil } from '@quorate/testkit';
 import { Link } from '@quorate/testkit/servers/link';
 
 type After = (cleanUp: () => unknown) => void;
+
+/** What an ending needs of a server. */
+export interface Needs {
+  readonly hasUsers: boolean;
+  readonly hasCertificates: boolean;
+}
 
 export interface Way {
   readonly store: Store;
@@ -27,6 +33,12 @@ export interface Way {
   /** Runs `work` on the data while no change reaches the program's store, unless that store is the member itself. */
   unnoticed(work: (other: Store) => Promise<void>): Promise<void>;
   readonly revokePermission?: () => Promise<void>;
+  /** Keeps the member down until `work` has ended. */
+  readonly withoutMember?: (work: () => Promise<void>) => Promise<void>;
+  /** Gives the program a certificate that the server does not accept, until `work` has ended. */
+  readonly withRefusedCertificate?: (work: () => Promise<void>) => Promise<void>;
+  /** The directory or address by which a warning names the program's store. */
+  readonly location?: string;
 }
 
 /** A data directory, and its possible replacements. */
@@ -97,6 +109,11 @@ async function shared(after: After): Promise<Way> {
   return {
     store,
     other: host,
+    location: dir,
+    async withoutMember(work) {
+      await Promise.all([stop(), work()]);
+      await directories.bringBack();
+    },
     async stopMember(data) {
       await stop();
       await directories.bringBack(data);
@@ -124,11 +141,23 @@ async function addUsers({ client: { auth } }: ClientStore): Promise<void> {
   await auth.enable();
 }
 
-async function client(after: After, hasUsers: boolean): Promise<Way> {
+/** The server's flags for mutual TLS, and the files of each client. */
+function certificatesOf(ca: TestCa) {
+  const { certFile: tlsCertFile, keyFile: tlsKeyFile } = ca.issue('server', 'server');
+  const flags = { tlsCertFile, tlsKeyFile, tlsCaFile: ca.caFile, tlsClientCertAuth: 'true' };
+  const filesOf = (user: string) => {
+    const { certFile, keyFile } = ca.issue(user, 'client');
+    return { caFile: ca.caFile, certFile, keyFile };
+  };
+  return { ca, flags, filesOf };
+}
+
+async function client(after: After, { hasUsers, hasCertificates }: Needs): Promise<Way> {
   const directories = new Directories(after);
+  const tls = hasCertificates ? certificatesOf(new TestCa({ after })) : undefined;
   const [serverAddress = '', raftAddress = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const place = { serverAddress, raftAddress, raftNodeId: 'a', raftStoreDir: directories.dir };
-  const flags = { ...place, raftLeader: 'true', logLevel: 'silent' };
+  const flags = { ...place, ...tls?.flags, raftLeader: 'true', logLevel: 'silent' };
   const parsed = parseConfig({ flags, env: {}, readFile: () => undefined });
   if (!parsed.ok) throw new Error(parsed.errors.join('; '));
 
@@ -143,13 +172,36 @@ async function client(after: After, hasUsers: boolean): Promise<Way> {
     await using anonymous = await connect(serverAddress);
     await addUsers(anonymous);
   }
-  const as = (user: string) => ({ backoffMaxMs: 200, ...(hasUsers && { auth: { user, password: PASSWORD } }) });
-  const [root, store] = [await connect(serverAddress, as('root')), await connect(link.endpoint, as('app'))];
+  const as = (user: string) => ({
+    backoffMaxMs: 200,
+    ...(hasUsers && { auth: { user, password: PASSWORD } }),
+    ...(tls && { tls: tls.filesOf(user) }),
+  });
+  const location = link.endpoint.replace('http://', '');
+  const scheme = tls ? 'https://' : '';
+  const [root, store] = [
+    await connect(scheme + serverAddress, as('root')),
+    await connect(scheme + location, as('app')),
+  ];
   after(() => Promise.all([store.close(), root.close()]));
 
   return {
     store,
     other: root,
+    location,
+    async withoutMember(work) {
+      await server.close();
+      await work();
+      server = await startServer(parsed.config);
+    },
+    async withRefusedCertificate(work) {
+      const { cert, key } = new TestCa({ after }, 'former CA').issue('app', 'client');
+      tls?.ca.write('app.crt', cert);
+      tls?.ca.write('app.key', key);
+      link.cut();
+      await work();
+      tls?.filesOf('app');
+    },
     async stopMember(data) {
       directories.moveAway();
       await server.stopped;
@@ -168,9 +220,6 @@ async function client(after: After, hasUsers: boolean): Promise<Way> {
   };
 }
 
-export const WAYS = { embedded, shared, client } satisfies Record<
-  string,
-  (after: After, hasUsers: boolean) => Promise<Way>
->;
+export const WAYS = { embedded, shared, client } satisfies Record<string, (after: After, needs: Needs) => Promise<Way>>;
 
 export type WayName = keyof typeof WAYS;
