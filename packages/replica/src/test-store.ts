@@ -50,6 +50,7 @@ export class TestStore extends Store {
   /** Kills this simulated process, like `kill -9`. Its calls get no response, and its leases end. */
   crash(): void {
     this.#process.crash();
+    if (this.draining.aborted) this.#process.end();
   }
 
   /** Makes the clock wait for a handler and for the record of its result. @internal */
@@ -69,6 +70,8 @@ export class TestStore extends Store {
 
   /** Shuts this simulated process down gracefully. The data remains available to the other processes. */
   override async close(options?: CloseOptions): Promise<void> {
+    // A crashed process gets no responses and fires no timers, so a wait for its calls or jobs would never end.
+    if (this.#process.hasCrashed) this.#process.end();
     await this.leave(STORE_CLOSED, options?.timeoutMs ?? CLOSE_TIMEOUT_MS);
     this.#process.end();
   }

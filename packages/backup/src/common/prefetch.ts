@@ -16,7 +16,11 @@ export async function* prefetch<Item, Result>(
 ): AsyncGenerator<[Item, Result]> {
   const requests = new AbortController();
   const abort = (): void => requests.abort(signal?.reason);
-  setMaxListeners(0, requests.signal);
+  try {
+    setMaxListeners(0, requests.signal);
+  } catch {
+    // A DOM library has replaced AbortController. Node.js refuses its signals, and never warns of their listeners.
+  }
   signal?.addEventListener('abort', abort);
 
   const running: Promise<Result>[] = [];

@@ -106,6 +106,10 @@ export class TestProcess implements Backend {
     return !this.#isPaused && !this.#hasCrashed && !this.closed.aborted;
   }
 
+  get hasCrashed(): boolean {
+    return this.#hasCrashed;
+  }
+
   end(): void {
     this.#backend.end();
   }

@@ -22,3 +22,25 @@ test('close() of a paused store lets a job finish within timeoutMs', async () =>
 
   assert.equal((await store.another().kv.get('finished'))?.value.toString(), 'yes');
 });
+
+for (const order of ['before', 'during'] as const) {
+  test(`a crash ${order} close() does not make close() wait for a message, a lock or a job`, async () => {
+    const store = testStore({ delayMs: 10 });
+    await store.lock('held');
+    await store.queue('jobs').add('a');
+    await new Promise((onBegun) => void store.queue('jobs').work((job) => new Promise(() => onBegun(job))));
+
+    if (order === 'before') store.crash();
+    store
+      .channel('news')
+      .publish('')
+      .catch(() => {});
+    const closed = store.close();
+    if (order === 'during') store.crash();
+
+    let isClosed = false;
+    void closed.then(() => (isClosed = true));
+    await store.another().clock.advance(1_000);
+    assert.ok(isClosed);
+  });
+}

@@ -258,3 +258,11 @@ test('a full disk leaves the earlier file as it was', { skip: !MAY_MOUNT && 'nee
   const output = execFileSync('unshare', ['-rm', 'sh', '-c', script, process.execPath, program], options);
   assert.equal(output, 'disk ENOSPC saved.db true\n4\n');
 });
+
+test('a path may lead through a missing folder and back', async (t) => {
+  const { folder, start } = setUp(t);
+  const store = await start('a');
+  await store.saveSnapshot(`${folder}/missing/../x.db`);
+  assert.deepEqual(readdirSync(folder), ['x.db']);
+  await assert.rejects(store.saveSnapshot(`${folder}/missing/../gone/x.db`), /gone does not exist/);
+});

@@ -1,7 +1,7 @@
 /** Saves the state of a member in this process as a backup file. */
 import { createReadStream } from 'node:fs';
 import { link, realpath, rename, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { nextIteration, nodePlatform } from '@quorate/io/node';
@@ -19,6 +19,8 @@ export async function saveSnapshot(door: MemberDoor, file: string, latestIndex: 
   const present = await stat(file).catch(() => undefined);
   if (present?.isFile() === false) throw invalidArgument(`cannot save the snapshot: ${file} is not a regular file`);
   if ((await stat(dirname(file)).catch((error: NodeJS.ErrnoException) => error.code)) === 'ENOENT') {
+    // The system cannot follow `missing/../x.db`. A missing folder is no link, so the path can be shortened as text.
+    if (resolve(file) !== file) return await saveSnapshot(door, resolve(file), latestIndex);
     throw invalidArgument(`cannot save the snapshot: the directory ${dirname(file)} does not exist`);
   }
 

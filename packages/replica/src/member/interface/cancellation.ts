@@ -1,5 +1,5 @@
 /** Cancellation of calls through an AbortSignal. */
-import { setMaxListeners } from 'node:events';
+import { onAbort } from '@quorate/api/common';
 import { type Outcome, QuorateError } from './api.js';
 
 /**
@@ -15,13 +15,8 @@ export function abortable<T>(
   if (signal.aborted) return Promise.reject(cancelled(signal, 'rejected'));
 
   return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(cancelled(signal, outcomeOnAbort));
-    // Many calls may share a signal, so disable Node.js's leak warning for more than 10 listeners.
-    setMaxListeners(0, signal);
-    signal.addEventListener('abort', onAbort, { once: true });
-    void work()
-      .then(resolve, reject)
-      .finally(() => signal.removeEventListener('abort', onAbort));
+    const forget = onAbort(signal, () => reject(cancelled(signal, outcomeOnAbort)));
+    void work().then(resolve, reject).finally(forget);
   });
 }
 

@@ -62,10 +62,15 @@ export class Server implements RunningServer {
     this.address = address;
 
     // A program that takes the server's `stopped` handles a stop of the member too, so the member must see that.
-    const finished = this.#finish();
-    let stopped: RunningServer['stopped'] | undefined;
-    const take = (): RunningServer['stopped'] => (stopped ??= member.stopped.then(() => finished));
-    Object.defineProperty(this, 'stopped', { get: take, enumerable: true });
+    let stopped = this.#finish();
+    const get = (): typeof stopped => {
+      void member.stopped;
+      return stopped;
+    };
+    const set = (mock: typeof stopped): void => {
+      stopped = mock;
+    };
+    Object.defineProperty(this, 'stopped', { get, set, enumerable: true, configurable: true });
   }
 
   close(): Promise<void> {
