@@ -30,6 +30,8 @@ export interface ClientPorts {
   readonly addresses: readonly string[];
   /** True if no client gets in without a certificate. */
   readonly requireCertificates: boolean;
+  /** True if the program is `quorate-etcd`, which takes etcd's flags instead of Quorate's variables for security. */
+  readonly isEtcdCommand?: boolean;
 }
 
 /**
@@ -59,10 +61,13 @@ export async function secureStart(member: Member, config: Config, ports: ClientP
   }
 }
 
-function warnIfOpen({ addresses, requireCertificates }: ClientPorts, log: Log): void {
+function warnIfOpen({ addresses, requireCertificates, isEtcdCommand }: ClientPorts, log: Log): void {
   const open = requireCertificates ? [] : addresses.filter((address) => !isLoopback(address));
   if (open.length === 0) return;
-  const advice = 'set QUORATE_ROOT_PASSWORD or QUORATE_TLS_DIR (docs/operating/security.md), or listen on localhost';
+  const remedy = isEtcdCommand
+    ? 'run `etcdctl auth enable`, or serve https with --client-cert-auth and --trusted-ca-file (docs/reference/quorate-etcd.md)'
+    : 'set QUORATE_ROOT_PASSWORD or QUORATE_TLS_DIR (docs/operating/security.md)';
+  const advice = `${remedy}, or listen on localhost`;
   log.warn({ addresses: open, advice }, 'anybody who reaches this port can read and write all keys');
 }
 

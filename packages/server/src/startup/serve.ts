@@ -15,7 +15,7 @@ import { endOf } from './member-end.js';
 import { openTls, type PortSecurity } from './open-tls.js';
 import { openUsers, type ServerUsers } from './open-users.js';
 import { warnIfPeerPortIsOpen } from './peer-port-warning.js';
-import { secureStart } from './secure-start.js';
+import { type ClientPorts, secureStart } from './secure-start.js';
 import { assemble, type MemberRef, type ServerPrerequisites } from './server/assemble.js';
 import { mayBootstrapAlone, openMember, type ServerModules } from './server/open-member.js';
 import { closeHttp, type RunningServer, Server } from './server/running-server.js';
@@ -97,7 +97,8 @@ async function startWith(
     etcdOptions === undefined && mayBootstrapAlone(config) && config.raftJoinAddresses.length === 0;
   etcd.attach(member);
   if (live !== undefined) reloadable.attach(member);
-  announceReady(member, secure(member, config, { api, tls, users, log }, addresses), log, startedAtMs);
+  const ports = { addresses, isEtcdCommand: etcdOptions !== undefined };
+  announceReady(member, secure(member, config, { api, tls, users, log }, ports), log, startedAtMs);
 
   const access = { security: tls.calls, token: config.joinToken };
   const detector = startSplitBrainDetector(member, config, { api, tls, callers, access, log });
@@ -127,12 +128,12 @@ function secure(
   member: Member,
   config: Config,
   { api, tls, users, log }: ServerComponents & { readonly users: ServerUsers },
-  addresses: readonly string[],
+  ports: Omit<ClientPorts, 'gate' | 'requireCertificates'>,
 ): Promise<void> {
   const gate = users.callers.gateOf(member.door as ServedDoor);
   api.health.awaitsAuth = () => gate.awaitsAuth;
   const requireCertificates = tls.isRequired && tls.clients?.requiresCertificate === true;
-  const secured = secureStart(member, config, { gate, addresses, requireCertificates }, log);
+  const secured = secureStart(member, config, { ...ports, gate, requireCertificates }, log);
   void secured.then(() => warnIfPeerPortIsOpen(member, config, tls, log));
   return secured;
 }

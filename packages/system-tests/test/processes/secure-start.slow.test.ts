@@ -111,3 +111,14 @@ for (const [whose, identity, commonName, outcome] of [
     assert.match(out + err, outcome);
   });
 }
+
+it("quorate-etcd advises etcd's ways to secure an open port", async () => {
+  let advice = '';
+  const door = { rights: () => ({ auth: { isEnabled: false } }) };
+  const member = { stopped: new Promise(() => {}), ready: () => Promise.resolve(), door };
+  const ports = { gate: { awaitsAuth: false }, addresses: [':2379'], requireCertificates: false, isEtcdCommand: true };
+  const log = { warn: (fields: { advice: string }) => ({ advice } = fields) };
+  await secureStart(member as never, {} as never, ports, log as never);
+  assert.match(advice, /etcdctl auth enable.*--client-cert-auth/);
+  assert.doesNotMatch(advice, /QUORATE_/);
+});
