@@ -9,6 +9,7 @@ import {
   hexError,
   hexOf,
   indentJson,
+  printableOf,
 } from '../src/pages/keys/formats.js';
 import { problemOf } from '../src/pages/work/job-value.js';
 
@@ -58,4 +59,10 @@ test('multi-line JSON keeps its original line endings and indentation', () => {
 test('a job value is rejected if it contains a number that would lose precision', () => {
   for (const json of ['{"id":9007199254740993}', '[-1e999]']) assert.match(problemOf(json) ?? '', /lose precision/);
   assert.equal(problemOf('[9007199254740991, 0.1, "9007199254740993"]'), undefined);
+});
+
+test('the text inside a binary value is shown line by line', () => {
+  const envelope = 'k8s\0\n\x0f\x12\tConfigMap\x12\xab\x12\x12postgres://db/shop\x1a\0"\0';
+  assert.equal(printableOf(envelope), 'ConfigMap\npostgres://db/shop');
+  assert.equal(printableOf('\0\x80ab\xff'), '');
 });

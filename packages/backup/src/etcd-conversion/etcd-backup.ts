@@ -23,6 +23,8 @@ export interface EtcdBackup {
   readonly header: SnapshotHeader;
   /** Whether the source is known to be complete: a snapshot with a valid SHA-256, or a data directory. */
   readonly isWhole: boolean;
+  /** Whether the database may lack writes of etcd's log. Only a caller that passes `viewing` gets such a database. */
+  readonly mayLag: boolean;
   /** Yields the backup, once. It ends with a SHA-256 if `isWhole` is true. */
   pieces(): AsyncGenerator<Uint8Array>;
   /** Like pieces(), but yields only the serialised state, for a reader in this process. */
@@ -32,6 +34,12 @@ export interface EtcdBackup {
   close(): Promise<void>;
 }
 
+/** For a caller that only shows the data. It gets the database of a crashed etcd too, which a restore must refuse. */
+export interface Viewing {
+  /** Called often while the database is indexed, and may throw to end the work. */
+  readonly onStep: () => void;
+}
+
 /** Returns the path of the database in etcd's data directory, or undefined if there is none. */
 export function etcdDatabaseIn(dir: string): string | undefined {
   const file = path.join(dir, ...DATABASE_PATH);
@@ -39,11 +47,11 @@ export function etcdDatabaseIn(dir: string): string | undefined {
 }
 
 /** Rejects with an EtcdFileError, or an error of the system. */
-export async function openEtcdBackup(source: string): Promise<EtcdBackup> {
+export async function openEtcdBackup(source: string, viewing?: Viewing): Promise<EtcdBackup> {
   const inDirectory = etcdDatabaseIn(source);
   const file = inDirectory ?? source;
   const log = path.join(file, '..', '..', 'wal');
-  if (inDirectory !== undefined && !existsSync(log)) {
+  if (inDirectory !== undefined && viewing === undefined && !existsSync(log)) {
     throw new EtcdFileError(
       `etcd's log was not found in ${log}, so the database may lack acknowledged writes: ${LOG_ADVICE}`,
     );
@@ -51,7 +59,7 @@ export async function openEtcdBackup(source: string): Promise<EtcdBackup> {
   // The path may name the database file inside a data directory. etcd's WAL may be ahead of that file, so it is checked
   // then too.
   const hasLog = path.resolve(file).endsWith(path.join(path.sep, ...DATABASE_PATH)) && existsSync(log);
-  return await read(await open(file, 'r'), hasLog ? log : undefined);
+  return await read(await open(file, 'r'), hasLog || inDirectory !== undefined ? log : undefined, viewing);
 }
 
 /** Copies a stream to an unlinked temporary file, because a database is read at many positions. */
@@ -68,7 +76,7 @@ export async function spoolEtcdBackup(pieces: AsyncIterable<Uint8Array>): Promis
   return await read(handle, undefined);
 }
 
-async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBackup> {
+async function read(handle: FileHandle, log: string | undefined, viewing?: Viewing): Promise<EtcdBackup> {
   try {
     const before = await handle.stat();
     if (log !== undefined) requireStopped(before);
@@ -76,11 +84,21 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
     const hasDigest = hasDigestSize(before.size);
     const digest = hasDigest ? await checkedDigest(handle, before.size - DIGEST_BYTES) : undefined;
     const database = new EtcdDatabase(new FileWindow(handle.fd, before.size - (hasDigest ? DIGEST_BYTES : 0)));
-    if (log !== undefined) requireApplied(log, database.applied);
+    let mayLag = false;
+    try {
+      if (log !== undefined) requireApplied(log, database.applied);
+    } catch (error) {
+      // The database is consistent by itself, even if the log is ahead, torn or missing.
+      if (viewing === undefined) throw error;
+      mayLag = true;
+    }
 
     const indexing = database.index(digest ?? (await digestOf(handle, database.usedBytes)));
     let step = indexing.next();
-    for (; step.done !== true; step = indexing.next()) await setImmediate();
+    for (; step.done !== true; step = indexing.next()) {
+      viewing?.onStep();
+      await setImmediate();
+    }
 
     async function* withEventLoopYields(pieces: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for (const piece of pieces) {
@@ -96,6 +114,7 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
     return {
       header: step.value,
       isWhole,
+      mayLag,
       pieces: () =>
         isWhole ? withDigestTrailer(withEventLoopYields(database.pieces())) : withEventLoopYields(database.pieces()),
       state: () => withEventLoopYields(database.state()),

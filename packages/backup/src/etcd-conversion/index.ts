@@ -1,5 +1,5 @@
 /** Converts between etcd's snapshots and Quorate's backups. */
 
 export { convertToEtcd } from './convert.js';
-export { type EtcdBackup, etcdDatabaseIn, openEtcdBackup, spoolEtcdBackup } from './etcd-backup.js';
+export { type EtcdBackup, etcdDatabaseIn, openEtcdBackup, spoolEtcdBackup, type Viewing } from './etcd-backup.js';
 export { etcdDatabaseOf } from './to-etcd.js';

@@ -3,7 +3,7 @@
  * etcd.
  */
 import { stat } from 'node:fs/promises';
-import { etcdDatabaseIn, openEtcdBackup } from '@quorate/backup/etcd';
+import { etcdDatabaseIn, openEtcdBackup, type Viewing } from '@quorate/backup/etcd';
 import { nodePlatform } from '@quorate/io/node';
 import {
   inspectSnapshot,
@@ -25,6 +25,8 @@ export interface OpenedBackup {
   readonly header: SnapshotHeader;
   /** Size of the file. */
   readonly bytes: number;
+  /** Whether etcd's database may lack writes of its log. */
+  readonly mayLag?: boolean;
   /** Yields the content as a Quorate backup, once. */
   readonly pieces: AsyncIterable<Uint8Array>;
   /** Restores the backup into a data directory. Use either this or `pieces`, not both. */
@@ -40,6 +42,7 @@ export function withBackup<T>(
   source: string,
   label: string,
   use: (backup: OpenedBackup, progress: ProgressLine) => Promise<T>,
+  viewing?: Viewing,
 ): Promise<T> {
   const work = withProgress(io, { label: 'checking the backup' }, async (progress) => {
     const file = etcdDatabaseIn(source) ?? source;
@@ -52,13 +55,14 @@ export function withBackup<T>(
       return await use({ format: 'quorate', header, bytes, pieces, restore: restoreFile }, progress);
     }
 
-    const backup = await openEtcdBackup(source);
+    const backup = await openEtcdBackup(source, viewing);
     try {
       progress.begin({ label, unit: 'bytes' });
       const pieces = progress.trackBytes(backup.pieces());
       const convert: OpenedBackup['restore'] = (options) =>
         restoreConverted({ ...options, source: progress.trackBytes(backup.state()) }, backup);
-      const result = await use({ format: 'etcd', header: backup.header, bytes, pieces, restore: convert }, progress);
+      const { header, mayLag } = backup;
+      const result = await use({ format: 'etcd', header, bytes, mayLag, pieces, restore: convert }, progress);
       for (const warning of backup.warnings()) io.err(`quorate: warning: ${warning}\n`);
       return result;
     } finally {

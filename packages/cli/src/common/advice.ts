@@ -8,7 +8,10 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
     'requests are limited to 1572864 bytes (or --max-request-bytes for quorate-etcd): split larger values into parts',
   ],
   ['mvcc: database space exceeded', `the store has reached its quota: ${QUOTA_REMEDY}`],
-  ['mvcc: required revision has been compacted', 'QUORATE_HISTORY_KEEP controls how long revisions stay readable'],
+  [
+    'mvcc: required revision has been compacted',
+    'QUORATE_HISTORY_KEEP controls how long revisions stay readable (in etcd, --auto-compaction-retention)',
+  ],
   ['rpc not supported for learner', 'this member is a learner: connect to another member'],
 ]);
 

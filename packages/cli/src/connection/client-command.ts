@@ -40,6 +40,8 @@ export interface ConnectionSettings {
 export interface CommandContext extends ConnectionSettings {
   readonly io: CliIo;
   readonly json: boolean;
+  /** True if the command reads a copy with `--offline`. */
+  readonly isOffline?: boolean;
 }
 
 /** `timeout` is the default of --timeout, for a command that takes longer than others. */
@@ -81,7 +83,13 @@ export function contextOf(io: CliIo, options: ClientFlags): CommandContext {
   if (shared !== undefined) {
     if (options.user !== undefined) throw new CliFailure(EXIT.usage, USER_NOT_ALLOWED);
     // The certificates and the password in the environment are meant for a server.
-    return { ...rest, addresses: [shared], tls: undefined, credentials: undefined };
+    return {
+      ...rest,
+      addresses: [shared],
+      tls: undefined,
+      credentials: undefined,
+      isOffline: options.copy !== undefined,
+    };
   }
 
   const addresses = endpointsFrom(options.endpoint, variable);

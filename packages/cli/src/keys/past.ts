@@ -46,6 +46,12 @@ export async function resolveRevision(
       `the history does not go back to ${moment}: it begins at ${formatLocalTime(earliestMs)}`,
     );
   }
+  if (error === 'no-dates' && context.isOffline) {
+    throw new CliFailure(
+      EXIT.failed,
+      "this copy records no times, and neither do any of etcd's files: use --revision instead of --at",
+    );
+  }
   if (error === 'forced') throw new BeforeHistoryFailure(EXIT.failed, errorTextOf(response));
 
   // Status 403 may also mean an older release, which requires root for every unknown route.

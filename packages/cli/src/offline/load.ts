@@ -9,7 +9,7 @@ import { printable } from '@quorate/server/common';
 import { letSmallHeapGrow } from '@quorate/server/runtime/heap-growth';
 import type { PageCopy } from '@quorate/ui/protocol/session';
 import { IDENTITY_FILE, WAL_DIRECTORY, WalError } from '@quorate/wal';
-import { withBackup } from '../backup/opened-backup.js';
+import { type OpenedBackup, withBackup } from '../backup/opened-backup.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { withProgress } from '../common/progress.js';
 import { formatLocalTime } from '../common/time-option.js';
@@ -30,6 +30,10 @@ interface Loaded extends Omit<LoadedCopy, 'about'> {
 }
 
 const NO_DIGEST = 'The file has no SHA-256 checksum, so it is either cut short or taken from a data directory.';
+const ETCD_MAY_LAG =
+  "etcd's log is ahead of its database or cannot be read, as after a crash, so the last writes may be missing.";
+const NOT_LISTED =
+  'This member has only just joined its cluster, or has left it, so its data may be missing or incomplete.';
 
 export async function loadCopy(io: CliIo, path: string): Promise<LoadedCopy> {
   letSmallHeapGrow();
@@ -54,7 +58,7 @@ async function load(io: CliIo, path: string): Promise<Loaded> {
   requireDataDirectory(dir);
 
   const checkMemory = memoryGuard(0);
-  const { state, clusterId } = await withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) =>
+  const { state, clusterId, memberId } = await withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) =>
     readDirectoryState(dir, (bytesRead, bytesTotal) => {
       progress.set(bytesRead, bytesTotal);
       checkMemory();
@@ -64,24 +68,29 @@ async function load(io: CliIo, path: string): Promise<Loaded> {
   const { voters, learners } = state.config;
   const count = voters.length + learners.length;
   const caveat = `This is one of ${count} members, so it may lag, or end with writes that were never acknowledged.`;
-  return { state, clusterId, kind: 'the data directory', caveat: count > 1 ? caveat : undefined };
+  // Until a new member has received the entry that adds it, its log may look like that of a lone store.
+  const alone = voters.includes(memberId) ? undefined : NOT_LISTED;
+  return { state, clusterId, kind: 'the data directory', caveat: count > 1 ? caveat : alone };
 }
 
 function loadBackup(io: CliIo, path: string, isDirectory: boolean): Promise<Loaded> {
-  return withBackup(io, path, 'reading', async ({ format, pieces, bytes }) => {
+  const read = async ({ format, pieces, bytes, mayLag }: OpenedBackup): Promise<Loaded> => {
     // Much of etcd's file may be free pages.
     const expected = format === 'etcd' ? 0 : bytes;
     const { state, hasDigest, clusterId } = await readBackupState(pieces, expected, memoryGuard(expected));
     const kind = format === 'quorate' ? 'the backup' : isDirectory ? "etcd's data directory" : "etcd's snapshot";
-    const caveat = hasDigest ? undefined : NO_DIGEST;
+    const caveat = mayLag ? ETCD_MAY_LAG : hasDigest ? undefined : NO_DIGEST;
     return { state, kind, caveat, clusterId: format === 'quorate' ? clusterId : undefined };
-  });
+  };
+  return withBackup(io, path, 'reading', read, { onStep: memoryGuard(0) });
 }
 
 function requireDataDirectory(path: string): void {
   const names = readdirSync(path).filter((name) => !isFileManagerFile(name));
   if (names.includes(IDENTITY_FILE)) return;
   if (names.length === 0) throw new Error('the directory is empty');
+  if (names.includes('snap'))
+    throw new Error("it looks like the folder `member` of etcd's data directory: name its parent");
   if (names.includes(WAL_DIRECTORY)) throw new Error(`the directory has a log, but no ${IDENTITY_FILE}`);
   if (names.some((name) => `${name}/` === TIMELINES_FOLDER)) {
     throw new Error('it is a continuous backup. Restore it with `quorate backup restore`, and read the new directory');

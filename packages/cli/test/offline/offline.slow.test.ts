@@ -23,7 +23,7 @@ import { pathToFileURL } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { connect } from '@quorate/client';
 import { open } from '@quorate/replica';
-import { EtcdServers, ProcessCluster, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
+import { EtcdServers, freePorts, ProcessCluster, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { shortLived } from '@quorate/testkit/processes/programs';
 import { frozenVersions, unpack } from '@quorate/testkit/releases/frozen';
@@ -308,4 +308,62 @@ test("etcd's snapshot is read with its history, and a running etcd's directory g
 
   writeFileSync(at('etcd-cut.db'), readFileSync(at('etcd.db')).subarray(0, 10_000));
   assert.equal((await quorate('ls --offline etcd-cut.db')).code, 1);
+});
+
+test("a crashed etcd's directory is read with a warning, and gets advice that fits etcd", {
+  skip: skipWithoutEtcd(),
+}, async (t) => {
+  // The long interval keeps the last write out of the database.
+  const flags = { 'heartbeat-interval': '20', 'election-timeout': '200', 'backend-batch-interval': '1h' };
+  const etcd = await EtcdServers.start({ command: ['etcd'], flags });
+  t.after(() => etcd.stop());
+  const member = etcd.member(0);
+  const dir = member.dataDirectory;
+  const put = async (key: string): Promise<void> => {
+    await using store = await connect(etcd.endpoints);
+    await waitUntil(() => store.kv.put(key, 'x'));
+  };
+  await put('old');
+  await member.kill('SIGTERM');
+  assert.match((await quorate(`ls --offline ${dir}`)).err, /revision \d+\n$/);
+  member.start();
+  await put('late');
+  await member.kill('SIGKILL');
+
+  const { code, out, err } = await quorate(`get old --offline ${dir}`);
+  assert.deepEqual([code, out], [0, 'x\n']);
+  assert.match(err, /the last writes may be missing/);
+  assert.match((await quorate(`snapshot restore ${dir} --data-dir strict`)).err, /log is ahead of its database/);
+  assert.match((await quorate(`ls --offline ${dir}/member`)).err, /`member` of etcd's data directory: name its parent/);
+  assert.match((await quorate(`get old --at 2020-01-01T00:00Z --offline ${dir}`)).err, /etcd's files: use --revision/);
+
+  rmSync(path.join(dir, 'member', 'wal'), { recursive: true });
+  assert.match((await quorate(`get old --offline ${dir}`)).err, /the last writes may be missing/);
+});
+
+test('a member that has joined but has no data does not pass for an empty store', async () => {
+  const [one, other] = (await freePorts(2)).map((port) => ({ listen: `127.0.0.1:${port}` }));
+  const first = await open({ dir: at('first'), name: 'a', peer: one as { listen: string } });
+  const second = await open({
+    dir: at('joined'),
+    name: 'b',
+    peer: other as { listen: string },
+    join: (request) => first.cluster.join(request).finally(() => first.close()),
+  });
+  await second.close();
+  assert.match((await quorate('export --offline joined')).err, /its data may be missing or incomplete/);
+});
+
+test("etcd's snapshot with more keys than the heap holds ends with a message", async () => {
+  const store = await open({ dir: at('many') });
+  for (let n = 0; n < 100_000; n += 1_000) {
+    await Promise.all(Array.from({ length: 1_000 }, (_, i) => store.kv.put(`${n + i}/${'k'.repeat(500)}`, '')));
+  }
+  await store.saveSnapshot(at('many.db'));
+  await store.close();
+  assert.equal((await quorate('snapshot convert many.db many-etcd.db')).code, 0);
+
+  const small = { NODE_OPTIONS: '--max-old-space-size=48 --max-semi-space-size=1' };
+  const { code, err } = await quorate('get a --offline many-etcd.db', small);
+  assert.deepEqual([code, /its keys exceed the JavaScript heap/.test(err)], [1, true], err);
 });

@@ -190,6 +190,12 @@ browserTest('the web UI can create and delete a binary key, and edit a 1 MB valu
   await holds(store, 'large/text', undefined);
 });
 
+browserTest('the text inside a binary value can be read', async ({ store, open }) => {
+  await store.kv.put('envelope', Buffer.from('k8s\0\xab\x12postgres://db/shop\0', 'latin1'));
+  const page = await open('keys?key=envelope');
+  assert.equal(await page.getByLabel('Printable characters').inputValue(), 'postgres://db/shop');
+});
+
 browserTest(
   'restoring deleted keys can be cancelled midway or undone afterwards',
   async ({ store, open }) => {

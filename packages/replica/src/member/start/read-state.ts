@@ -18,8 +18,12 @@ export interface StoredState {
   readonly clusterId: number;
 }
 
+export interface DirectoryState extends StoredState {
+  readonly memberId: number;
+}
+
 /** Returns the state after the whole log, as a member would have it if it were forced to go on alone. */
-export function readDirectoryState(dir: string, onProgress: OnProgress): StoredState {
+export function readDirectoryState(dir: string, onProgress: OnProgress): DirectoryState {
   for (let reads = 1; ; reads += 1) {
     let disk: ReadOnlyDisk | undefined;
     try {
@@ -40,7 +44,7 @@ function hasChanged(dir: string, disk: ReadOnlyDisk | undefined): boolean {
   }
 }
 
-function readFrom(disk: ReadOnlyDisk, onProgress: OnProgress): StoredState {
+function readFrom(disk: ReadOnlyDisk, onProgress: OnProgress): DirectoryState {
   const { clusterId = 0, memberId = 0 } = readIdentity(disk, nodePlatform) ?? {};
   if (memberId === 0) throw new Error('its member has not joined a cluster yet, so it has no data');
 
@@ -57,7 +61,7 @@ function readFrom(disk: ReadOnlyDisk, onProgress: OnProgress): StoredState {
     if (index > state.appliedIndex) rest.push(index, term, type, data, 0, data.length);
   }
   state.replay(rest, 0, Number.POSITIVE_INFINITY);
-  return { state: supported(state), clusterId };
+  return { state: supported(state), clusterId, memberId };
 }
 
 /** `bytes` is the size that the backup is expected to have, or 0. */

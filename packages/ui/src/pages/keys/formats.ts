@@ -53,6 +53,14 @@ export function hexOf(bytes: Uint8Array): string {
     .trimEnd();
 }
 
+/** Shows the text inside a binary value, as `strings` does: each run of four or more printable ASCII characters. */
+export function printableOf(raw: string): string {
+  return (raw.slice(0, LARGE_VALUE_LENGTH).match(/[\t\n -~]{4,}/g) ?? [])
+    .map((run) => run.trim())
+    .join('\n')
+    .trim();
+}
+
 export function hexError(text: string): string | undefined {
   const digits = text.replaceAll(/\s/g, '');
   return digits.length % 2 === 0 && !/[^\da-f]/i.test(digits)

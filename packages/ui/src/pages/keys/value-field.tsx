@@ -3,7 +3,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useId, useMemo, useRef, useState } from 'preact/hooks';
 import { Button, Segmented, toast } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import { ofBytes, ofText } from './bytes.js';
+import { ofBytes, ofText, rawOf } from './bytes.js';
 import {
   bytesOfHex,
   compactJson,
@@ -12,6 +12,7 @@ import {
   formatsOf,
   formatValue,
   LARGE_VALUE_LENGTH,
+  printableOf,
 } from './formats.js';
 
 const LABELS = { text: 'Text', json: 'JSON', hex: 'Hex' } as const;
@@ -128,13 +129,15 @@ export function ValueField(props: {
     const value = error === undefined ? valueOf(edit) : format === 'json' ? ofText(text) : undefined;
     if (value === undefined) toast(error ?? '', { isError: true });
     else if (next !== 'hex' && value.text === undefined) {
-      toast('This value is not valid UTF-8, so it can only be shown as hex.', { isError: true });
+      toast('This value is not valid UTF-8, so it can only be edited as hex.', { isError: true });
     } else onEdit(editOf(value, next));
   };
 
   const isLarge = edit.source.base64.length > (4 / 3) * LARGE_VALUE_LENGTH;
   const formats = isLarge ? (['text', 'hex'] as const) : (['text', 'json', 'hex'] as const);
   const part = usePart(text);
+  const { source } = edit;
+  const printable = useMemo(() => (source.text === undefined ? printableOf(rawOf(source)) : ''), [source]);
   const note =
     error ??
     (wouldChange && !isReadOnly
@@ -166,6 +169,12 @@ export function ValueField(props: {
         onInput={(event) => onEdit({ ...edit, text: part.replace(event.currentTarget.value) })}
       />
       {part.count > 1 && <Parts part={part} />}
+      {printable !== '' && text === shown && (
+        <>
+          <p class="label">Printable characters{isLarge && ' of the first 100 kB'}</p>
+          <textarea aria-label="Printable characters" rows={8} readOnly value={printable} />
+        </>
+      )}
       {note && (
         <p id={id} class={error ? 'label toned bad' : 'label'}>
           {note}
