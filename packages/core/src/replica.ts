@@ -31,6 +31,7 @@ import type { MemberChecks } from './checks/checks.js';
 import type { Quarantine } from './checks/quarantine.js';
 import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
 import { FORWARD_ID_BOUND, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
+import { memberIdText } from './common/member-id.js';
 import { type ReplicaOptions, resultsMaxOf, type StoreLimits } from './common/options.js';
 import type { HistoryRoom } from './compaction/history.js';
 import { LogWindow } from './compaction/log-window.js';
@@ -64,6 +65,7 @@ import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
 import { handleFailureHint } from './timing/leader-gone.js';
 import { LeaderlessTimer } from './timing/leaderless.js';
+import { StuckFollowerDetector } from './timing/stuck-followers.js';
 import { TurnMeter } from './turn-meter.js';
 import { EarlyCommands } from './versions/early-commands.js';
 import {
@@ -110,6 +112,7 @@ export class Replica implements NetworkInput {
   readonly time: ClusterTime;
   readonly turns: TurnMeter;
   readonly commitStall: CommitStallDetector;
+  readonly stuckFollowers: StuckFollowerDetector;
   readonly checks: MemberChecks;
   readonly quarantine: Quarantine;
   readonly directoryIds: DirectoryIdTracker;
@@ -163,7 +166,9 @@ export class Replica implements NetworkInput {
     this.#peers = new Peers(options.memberId, io, options.initialPeers, options.electionTicks);
     this.#leaderless = new LeaderlessTimer(options);
     this.#idle = new IdleDetector(options);
-    this.commitStall = new CommitStallDetector(this.#raft, options);
+    this.commitStall = new CommitStallDetector(this.#raft, options, io.trace);
+    const nameOf = (id: MemberId): string => this.#state.directory.get(id)?.name || memberIdText(id);
+    this.stuckFollowers = new StuckFollowerDetector(this.#raft, options, io.trace, nameOf);
     this.#earlyCommands = new EarlyCommands(options.requestTimeoutTicks, {
       awaitsClusterVersion: (data) => this.#storeTasks.awaitsClusterVersion(data),
       knowsAllVersions: () => this.#storeTasks.knowsAllVersions,
@@ -368,6 +373,7 @@ export class Replica implements NetworkInput {
     if (peer === this.#raft.leader) this.#leaderless.unreachableLeader.disconnected(peer);
     this.#raft.reportUnreachable(peer);
     this.commitStall.connectionFailed(peer);
+    this.stuckFollowers.connectionFailed(peer);
     // A peer does not respond to a removed member. So if this member has been removed, fail the commands that it
     // forwarded to the peer. Otherwise keep them pending: this member will ask the peer for their status.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
@@ -440,6 +446,7 @@ export class Replica implements NetworkInput {
     this.#gracefulStop.tick(this.#nowTick);
     this.#raft.tick();
     this.commitStall.tick();
+    this.stuckFollowers.tick();
 
     const isDue = !this.quarantine.isActive && this.#firstElection.isDue(this.#raft, this.#state, this.#nowTick);
     if (isDue && this.#raft.campaign()) this.#firstElection.end();

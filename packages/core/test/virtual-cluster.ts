@@ -43,6 +43,8 @@ export function randomOf(seed: number): Random {
 }
 
 export class VirtualCluster {
+  /** The trace of all running members. */
+  readonly trace: DriverIo['trace'] = { event: () => {} };
   readonly members: readonly VirtualMember[];
   readonly network: MemoryNetwork;
   readonly random: Random;
@@ -320,7 +322,7 @@ export class VirtualMember {
       loop: this.#loop(life),
       network: endpoint,
       random: cluster.random,
-      trace: noTrace,
+      trace: cluster.trace,
       platform: nodePlatform,
     };
     const { driver, input } = wireDriver(this.#options(address), seams, recovered, {

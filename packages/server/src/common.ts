@@ -3,7 +3,7 @@
  * data directory.
  */
 
-export { backupProblems, backupSummary, isFirstStart } from './common/backup-problems.js';
+export { backupProblems, backupSummary, endedBackupProblems, isFirstStart } from './common/backup-problems.js';
 export { checkProblems } from './common/check-problems.js';
 export { errorFields } from './common/error-fields.js';
 export { memberIdText } from './common/member-id.js';
@@ -23,6 +23,7 @@ export {
   quorumOf,
   slowDiskProblems,
   splitBrainProblems,
+  stuckMemberProblems,
   survivorAdvice,
 } from './common/problems.js';
 export { CLOCK_AHEAD_MS_MAX, revisionAtTime } from './common/revision-at-time.js';

@@ -92,3 +92,6 @@ export interface BackupStatus {
   /** Times that this member had to skip entries that were no longer in its memory. */
   readonly gaps: number;
 }
+
+/** The file in the data directory of a member that has had a backup. See upload/progress-file.ts. */
+export const BACKUP_PROGRESS_FILE: string = 'backup-place';

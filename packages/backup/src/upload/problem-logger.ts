@@ -1,8 +1,10 @@
 /**
- * Reports the backup's problems as trace events: each when it begins and when it ends, and not at every failed attempt.
+ * Reports the backup's problems as trace events: each when it begins, once a day while it lasts, and when it ends.
  */
 import type { Clock, Tracer } from '@quorate/io';
 import type { UploadProgress } from './progress.js';
+
+const REPEAT_MS = 24 * 3_600_000;
 
 export class ProblemLogger {
   readonly #clock: Clock;
@@ -10,6 +12,7 @@ export class ProblemLogger {
   readonly #recoveryMs: number;
   /** The state that was last reported with a problem, unless the problem has ended. */
   #reportedState: UploadProgress['state'] | undefined;
+  #reportedAtMs = 0;
   #lastProblemAtMs = 0;
   #lastWarning: string | undefined;
 
@@ -28,7 +31,10 @@ export class ProblemLogger {
     if (warning !== undefined && warning !== this.#lastWarning) this.#trace.event('backup-warning', { warning });
     this.#lastWarning = warning;
     if (problem !== undefined) {
-      if (state !== this.#reportedState) this.#trace.event('backup-stalled', { state, problem });
+      if (state !== this.#reportedState || nowMs - this.#reportedAtMs >= REPEAT_MS) {
+        this.#reportedAtMs = nowMs;
+        this.#trace.event('backup-stalled', { state, problem });
+      }
       this.#reportedState = state;
       this.#lastProblemAtMs = nowMs;
     } else if (this.#reportedState !== undefined && nowMs - this.#lastProblemAtMs >= this.#recoveryMs) {

@@ -7,9 +7,8 @@ import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { isInteger, isText, type JsonShape, parseWithShape } from '@quorate/core';
+import { BACKUP_PROGRESS_FILE } from '../common/options.js';
 import type { UploadPosition } from '../read/ownership.js';
-
-const FILE_NAME = 'backup-place';
 
 export interface SavedProgress {
   /**
@@ -46,7 +45,7 @@ export class ProgressFile {
   #pendingWrite: Promise<void> = Promise.resolve();
 
   constructor(dataDirectory: string, url: string) {
-    this.#file = path.join(dataDirectory, FILE_NAME);
+    this.#file = path.join(dataDirectory, BACKUP_PROGRESS_FILE);
     this.#content = { url: url.replace(/\/+$/, '') };
     try {
       const stored = parseWithShape(readFileSync(this.#file), CONTENT_SHAPE);

@@ -9,6 +9,7 @@ import {
   certificateProblems,
   checkProblems,
   commitProblems,
+  endedBackupProblems,
   fileProblems,
   isFirstStart,
   lagOf,
@@ -19,6 +20,7 @@ import {
   quorumOf,
   slowDiskProblems,
   splitBrainProblems,
+  stuckMemberProblems,
   survivorAdvice,
 } from '@quorate/server/common';
 import { CliFailure, EXIT, table } from '../common/io.js';
@@ -44,6 +46,7 @@ interface StatusResponse extends MemberStatus {
   /** Set if the member has stopped serving in favour of a second cluster (split brain): the reason. */
   readonly givesWay?: string;
   readonly lacksJoinAddress?: boolean;
+  readonly diskHang?: { readonly operation: string; readonly milliseconds: number };
   /** Ids of the members to whose peer port this member has a connection. */
   readonly connectedTo?: readonly number[];
 }
@@ -189,6 +192,7 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   const nameOf = (id: number): string => rows.find((one) => one.id === id)?.name ?? memberIdText(id);
   const remarks = [
     ...commitProblems(views),
+    ...stuckMemberProblems(views),
     ...alarmProblems(views, nameOf),
     ...fileProblems(views),
     ...certificateProblems(views, true),
@@ -223,6 +227,7 @@ function warningsOf(rows: readonly MemberRow[]): readonly string[] {
     )
     .concat(
       backupProblems(statusesOf(rows)).filter(isFirstStart).map(formatProblem),
+      endedBackupProblems(statusesOf(rows)).map(formatProblem),
       certificateProblems(statusesOf(rows), false).map(formatProblem),
       slowDiskProblems(statusesOf(rows)).map(formatProblem),
     );

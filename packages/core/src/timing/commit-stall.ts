@@ -5,11 +5,14 @@
  * Scenario: the leader's link drops large packets, as with a wrong MTU. Heartbeats are small and pass, so the leader
  * stays. No follower receives the first large entry, and all later writes wait for that entry.
  */
+import type { Tracer } from '@quorate/io';
 import { isVoter, type MemberId, type Raft } from '@quorate/raft';
 
 const STALL_TIMEOUTS = 10;
 /** Least wait before a report. The transport takes up to 7 s to close a silent connection, which reveals the cause. */
 const STALL_MS_MIN = 8_000;
+/** Wait before the trace event. A member that the majority needs may catch up for longer than STALL_MS_MIN. */
+const EVENT_MS = 60_000;
 
 /** An entry that the leader has been unable to commit, although a majority responds. */
 interface CommitStall {
@@ -23,6 +26,7 @@ interface CommitStall {
 
 export class CommitStallDetector {
   readonly #raft: Raft;
+  readonly #trace: Tracer;
   readonly #tickMs: number;
   readonly #limitMs: number;
   #commit = 0;
@@ -30,8 +34,13 @@ export class CommitStallDetector {
   /** The match index of each follower at the time when a connection to it failed during this wait. */
   readonly #failedAt = new Map<MemberId, number>();
 
-  constructor(raft: Raft, { electionTicks, tickMs }: { readonly electionTicks: number; readonly tickMs: number }) {
+  constructor(
+    raft: Raft,
+    { electionTicks, tickMs }: { readonly electionTicks: number; readonly tickMs: number },
+    trace: Tracer,
+  ) {
     this.#raft = raft;
+    this.#trace = trace;
     this.#tickMs = tickMs;
     this.#limitMs = Math.max(STALL_MS_MIN, STALL_TIMEOUTS * electionTicks * tickMs);
   }
@@ -40,6 +49,8 @@ export class CommitStallDetector {
     const { core, commit } = this.#raft;
     this.#waitedMs = this.#isWaiting ? this.#waitedMs + this.#tickMs : 0;
     this.#commit = commit;
+    const isDue = this.#waitedMs >= EVENT_MS && this.#waitedMs - this.#tickMs < EVENT_MS;
+    if (isDue) this.#trace.event('commit-stalled', { waitedMs: this.#waitedMs });
 
     // A failed connection says nothing about the link if the follower was down, or has received entries since.
     for (const [id, match] of this.#failedAt) {
@@ -55,9 +66,11 @@ export class CommitStallDetector {
   stall(nameOf: (id: MemberId) => string): CommitStall | undefined {
     if (!this.#isWaiting || this.#waitedMs < this.#limitMs) return undefined;
 
-    const { core, commit, config } = this.#raft;
+    // A new leader commits nothing before an entry of its own term, so a voter with only older entries lacks that one.
+    const { core, commit, config, term } = this.#raft;
+    const lacksEntry = (match: number): boolean => match <= commit || core.log.termAt(match) !== term;
     const lacking = [core.id, ...core.peers.filter((id) => core.isResponsive(id))].filter(
-      (id) => isVoter(config, id) && core.matchOf(id) <= commit,
+      (id) => isVoter(config, id) && lacksEntry(core.matchOf(id)),
     );
     const hasLostConnection = lacking.some((id) => this.#failedAt.has(id));
     return { waitedMs: this.#waitedMs, lacking: lacking.map(nameOf), hasLostConnection };

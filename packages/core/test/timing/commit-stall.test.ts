@@ -65,3 +65,32 @@ test('a leader that always has uncommitted entries reports nothing while it comm
     assert.equal(stallAt(leader), undefined);
   }
 });
+
+test('a stall of a minute raises one event', (t) => {
+  const cluster = stalledCluster();
+  const event = t.mock.method(cluster.trace, 'event');
+  const count = (): number => event.mock.calls.filter((call) => call.arguments[0] === 'commit-stalled').length;
+  cluster.run(59_000);
+  assert.equal(count(), 0);
+  cluster.run(120_000);
+  assert.equal(count(), 1);
+});
+
+test("a new leader names the voters that have the former leader's entry, but not its own", () => {
+  const cluster = new VirtualCluster(3);
+  cluster.catchUp();
+  const { theLeader: former, followers } = cluster;
+  const { commit = 0 } = former.replica?.raft ?? {};
+  former.execute(PUT);
+  cluster.until(() => followers.every(({ replica }) => (replica?.raft.lastIndex ?? 0) > commit));
+  former.kill();
+  cluster.network.setFaults('append', { drop: 1, duplicate: 0 });
+  cluster.until(() => followers.some(stallAt));
+
+  // On a real link, a small probe passes and shows the leader how far the follower's log matches.
+  const leader = followers.find(stallAt) as VirtualMember;
+  const other = followers.find((one) => one !== leader) as VirtualMember;
+  assert.equal(leader.replica?.raft.commit, commit);
+  Object.assign(leader.replica?.raft.core.progress.get(other.id) ?? {}, { match: commit + 1 });
+  assert.deepEqual(stallAt(leader)?.lacking, [String(other.id)]);
+});

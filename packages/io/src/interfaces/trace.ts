@@ -25,6 +25,10 @@ export interface TraceEvents {
    * election timeout.
    */
   'leader-gone': { leader: number; term: number };
+  /** This leader has committed no entry for a minute, although a majority responds. */
+  'commit-stalled': { waitedMs: number };
+  /** The follower `name` responds to this leader, but stores no entry, because its connections keep failing. */
+  'follower-stuck': { name: string };
   configuration: { index: number; config: object };
   'cluster-version': { from: number; to: number };
   'member-added': NewMember;

@@ -33,6 +33,7 @@ import type { UserDoor } from './user-door.js';
 /** The parts beside the replica that add to a member's status. */
 interface StatusSources {
   readonly backup?: Pick<ContinuousBackup, 'status'> | undefined;
+  readonly hasBackupEnded?: boolean;
   readonly files?: Pick<FileCheck, 'damage'>;
   readonly certificates?: () => readonly (Validity | undefined)[];
   readonly times?: { readonly slowSyncMs: number | undefined };
@@ -78,6 +79,7 @@ export class MemberCluster implements Cluster {
     const fileDamage = this.#sources.files?.damage;
     const slowSyncMs = this.#sources.times?.slowSyncMs;
     const commitStall = this.#replica.commitStall.stall((one) => state.directory.get(one)?.name || memberIdText(one));
+    const stuckFollowers = this.#replica.stuckFollowers.names;
     const expiringCertificates = (this.#sources.certificates?.() ?? [])
       .flatMap((validity) => (validity && nearExpiryOf(validity)) ?? [])
       .filter(({ file }, at, all) => file !== all[at - 1]?.file)
@@ -113,6 +115,7 @@ export class MemberCluster implements Cluster {
       ...(fileDamage !== undefined && { fileDamage }),
       ...(slowSyncMs !== undefined && { slowSyncMs }),
       ...(commitStall && { commitStall }),
+      ...(stuckFollowers.length > 0 && { stuckFollowers }),
       ...(expiringCertificates.length > 0 && { expiringCertificates }),
       members: this.#members(state.directory.list()),
       clusterVersion: state.store.clusterVersion,
@@ -121,6 +124,7 @@ export class MemberCluster implements Cluster {
       reachedAt: this.#replica.reachedAt,
       matchIndex: Object.fromEntries(status.progress.map((progress) => [progress.member, progress.match])),
       ...(this.#sources.backup && { backup: this.#sources.backup.status() }),
+      ...(this.#sources.hasBackupEnded && { hasBackupEnded: true }),
     };
   }
 

@@ -13,6 +13,7 @@ const REPEAT_MS = 23 * 3_600_000;
 /** Milliseconds for which a member may be down without a warning, as during a deploy. */
 const ABSENT_MS = 300_000;
 const SEE_DIFFERS = 'see docs/operating/emergencies/member-differs.md';
+const CHECK_LINKS = "check the members' disks, and the MTU and firewalls between the members";
 const CLEANUP_ADVICE =
   'The store is rewriting its data from memory. Exclude its data directory from cleanups and builds. To erase a store, await close() first';
 
@@ -37,6 +38,11 @@ export function warningTrace(clock: Clock): Tracer {
       reason === removedFailure.message || warn(hasLostFiles ? 'DIRECTORY' : 'MEMBER', 'halt', reason),
     'disk-hangs': () =>
       warn('DIRECTORY', 'hang', "the data directory's disk is not responding, so this member cannot store anything"),
+    'commit-stalled': () =>
+      warn('MEMBER', 'commit', `no write has committed for a minute, although a majority responds: ${CHECK_LINKS}`),
+    'follower-stuck': ({ name }) =>
+      warn('MEMBER', `stuck ${name}`, `the member ${name} responds, but stores no writes: ${CHECK_LINKS}`),
+    'backup-warning': ({ warning }) => warn('BACKUP', 'backup', warning),
     'file-check-failed': ({ reason }) =>
       warn('DIRECTORY', 'files', `a snapshot or a file integrity check failed: ${reason}`),
     'repair-begun': ({ reason }) =>

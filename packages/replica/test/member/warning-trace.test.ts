@@ -41,3 +41,17 @@ test('open() warns about an emergency backup next to the data directory only whe
   for (let start = 0; start < 2; start++) await (await open({ dir: path.join(root, 'data') })).close();
   assert.equal(mock.calls.filter((call) => String(call.arguments[0]).includes('data.rescued-1-1.db')).length, 1);
 });
+
+test('a leader warns of a stall and of a follower that stores nothing', (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  const trace = warningTrace({ nowMs: () => 0 });
+  trace.event('commit-stalled', { waitedMs: 60_000 });
+  for (let again = 0; again < 2; again++) trace.event('follower-stuck', { name: 'b' });
+  assert.deepEqual(
+    mock.calls.map((call) => String(call.arguments[0]).split(':')[0]),
+    [
+      'no write has committed for a minute, although a majority responds',
+      'the member b responds, but stores no writes',
+    ],
+  );
+});

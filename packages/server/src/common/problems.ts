@@ -2,6 +2,7 @@
  * The problems that members' statuses reveal, with their remedies. `quorate status` and the web page both report these.
  */
 import type { MemberStatus } from '@quorate/replica';
+import type { MemberReport } from '@quorate/replica/serving';
 
 export interface Problem {
   readonly title: string;
@@ -141,6 +142,22 @@ export function slowDiskProblems(views: readonly MemberStatus[]): readonly Probl
     }));
 }
 
+/** Reports the members that store nothing, although they respond. One more failure may then stop all writes. */
+export function stuckMemberProblems(
+  views: readonly (Pick<MemberStatus, 'name' | 'stuckFollowers'> & Pick<MemberReport, 'diskHang'>)[],
+): readonly Problem[] {
+  return views.flatMap(({ name, diskHang, stuckFollowers = [] }) => {
+    const problems = stuckFollowers.map((follower) => ({
+      title: `${follower} responds, but stores no writes`,
+      remedy: `heartbeats arrive, but connections with entries fail. Check the MTU and firewalls between ${name} and ${follower}`,
+    }));
+    if (diskHang === undefined) return problems;
+
+    const remedy = `a ${diskHang.operation} began ${Math.round(diskHang.milliseconds / 1000)} s ago, and the member cannot store data until it completes. Check the volume, or replace it (docs/operating/monitoring.md, "A disk that hangs")`;
+    return [{ title: `the disk on ${name} is stalled`, remedy }, ...problems];
+  });
+}
+
 /** Reports a leader that cannot commit. The advice to stop the leader needs a sign that its link is at fault. */
 export function commitProblems(views: readonly Pick<MemberStatus, 'name' | 'commitStall'>[]): readonly Problem[] {
   return views.flatMap(({ name, commitStall }) => {
@@ -152,7 +169,7 @@ export function commitProblems(views: readonly Pick<MemberStatus, 'name' | 'comm
       : 'Look for a slow disk or a narrow link there. A member that is catching up, as from a snapshot, only needs time';
     return {
       title: `the leader ${name} has committed no write for ${Math.round(waitedMs / 1000)} s`,
-      remedy: `the next entry is not stored at ${lacking.join(', ')}. ${advice} (docs/operating/alerts.md#no-write-commits)`,
+      remedy: `the next entry is not stored at ${lacking.join(', ') || 'a majority of the members'}. ${advice} (docs/operating/alerts.md#no-write-commits)`,
     };
   });
 }

@@ -100,6 +100,7 @@ export class ClusterRoutes {
       ...this.#cluster.status(),
       release: QUORATE_VERSION,
       ...(connectedTo !== undefined && connectedTo.length > 0 && { connectedTo }),
+      ...(peers?.diskHang && { diskHang: peers.diskHang }),
       ...(givesWay !== undefined && { givesWay }),
       ...(lacksJoinAddress && { lacksJoinAddress }),
     };

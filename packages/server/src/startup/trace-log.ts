@@ -21,6 +21,7 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['configuration', 'debug'],
   ['cluster-version', 'info'],
   ['leader-gone', 'info'],
+  ['follower-stuck', 'warn'],
   ['priority-handover', 'info'],
   ['priority-waits', 'warn'],
   ['member-added', 'info'],

@@ -275,6 +275,8 @@ export interface MemberStatus {
   readonly matchIndex: Readonly<Record<number, number>>;
   /** The state of continuous backup. Absent if this member has no backup settings. */
   readonly backup?: BackupStatus;
+  /** True if this member has no backup settings, although its data directory was backed up before. */
+  readonly hasBackupEnded?: boolean;
   /** The latest damage to this member's files. Absent if there was none since its start, or for a day. */
   readonly fileDamage?: FileDamage;
   /** Milliseconds of the last sync of the log. Absent unless the last three have each taken 250 ms or more. */
@@ -289,6 +291,11 @@ export interface MemberStatus {
     readonly lacking: readonly string[];
     readonly hasLostConnection: boolean;
   };
+  /**
+   * Names of the followers that respond, but store no entry because their connections keep failing. Only the leader
+   * reports them. Absent if there is none.
+   */
+  readonly stuckFollowers?: readonly string[];
   /**
    * For each port, the certificate or CA that ends first, if it does so within 14 days. `isUrgent` says that under a
    * quarter of its validity is left. Absent if there is none.

@@ -156,6 +156,7 @@ const STATUS_SHAPE: JsonShape<ReportedStatus> = {
         hasLostConnection: isFlag,
       }),
   ],
+  stuckFollowers: [(names) => Array.isArray(names) && names.every(isText)],
   expiringCertificates: [
     listOf<NonNullable<MemberStatus['expiringCertificates']>[number]>({
       file: isText,
@@ -170,6 +171,7 @@ const STATUS_SHAPE: JsonShape<ReportedStatus> = {
   forces: [listOf<{ timeMs: number; revision: number }>({ timeMs: isInteger, revision: isInteger })],
   matchIndex: areNumbers,
   backup: [isObject],
+  hasBackupEnded: [isFlag],
 };
 
 const FILES_SHAPE: JsonShape<ReportedFiles> = {

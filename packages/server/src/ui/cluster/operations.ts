@@ -6,10 +6,10 @@ import type { BackupStatus, CheckStatus } from '@quorate/replica';
 import type { SlowRequest } from '@quorate/replica/serving';
 import type { Problem } from '@quorate/ui/protocol/cluster';
 import type { BackupView, CheckView, Phase, SlowRequestView } from '@quorate/ui/protocol/operations';
-import { backupProblems } from '../../common/backup-problems.js';
+import { backupProblems, endedBackupProblems } from '../../common/backup-problems.js';
 import { checkProblems } from '../../common/check-problems.js';
 import { memberIdText } from '../../common/member-id.js';
-import { fileProblems, MEMBER_DIFFERS_PAGE } from '../../common/problems.js';
+import { fileProblems, MEMBER_DIFFERS_PAGE, stuckMemberProblems } from '../../common/problems.js';
 import type { PollRound } from './report-poller.js';
 
 const SLOW_REQUESTS_MAX = 100;
@@ -112,11 +112,7 @@ export function dataProblems({ status, members }: PollRound): readonly Problem[]
   }
 
   for (const { status: own, diskHang, files } of reports) {
-    if (diskHang !== undefined) {
-      const title = `the disk on ${own.name} is stalled`;
-      const remedy = `a ${diskHang.operation} began ${Math.round(diskHang.milliseconds / 1000)} s ago, and the member cannot store data until it completes. Check the volume, or replace it (docs/operating/monitoring.md, "A disk that hangs")`;
-      problems.push({ level: 'bad', title, remedy });
-    }
+    for (const one of stuckMemberProblems([{ ...own, diskHang }])) problems.push({ ...one, level: 'bad' });
     if (files !== undefined && files.damaged > 0) {
       const remedy = `the member is replacing the file with a new snapshot. If this message persists, check its log (${MEMBER_DIFFERS_PAGE})`;
       problems.push({ level: 'warn', title: `${own.name} has a damaged file`, remedy, page: 'checks' });
@@ -132,6 +128,9 @@ export function advisories({ status, members }: PollRound, dateMs: number = Date
   if (status.check?.result === 'not-checked' && status.members.length > 1) {
     problems.push(...checkProblems(status.check).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));
   }
+
+  const ended = endedBackupProblems(members.flatMap(({ report }) => report?.status ?? []));
+  problems.push(...ended.map((one): Problem => ({ ...one, level: 'warn', page: 'backups' })));
 
   if (dateMs - (status.backup?.verifiedMs ?? status.backup?.earliestMs ?? dateMs) > UNVERIFIED_WARNING_MS) {
     const title = 'no test restore has succeeded in the last two days';
