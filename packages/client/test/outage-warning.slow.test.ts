@@ -12,9 +12,9 @@ interface Scene {
   readonly store: ClientStore;
   readonly warnings: readonly string[];
   /** Lets time jump, as for a process that was frozen. */
-  jump(ms: number): void;
+  readonly jump: (ms: number) => void;
   /** Lets time pass in steps, with a failed call after each. */
-  failFor(ms: number): Promise<void>;
+  readonly failFor: (ms: number) => Promise<void>;
 }
 
 async function setUp(t: TestContext, size: number, workers: number): Promise<Scene> {
@@ -99,7 +99,7 @@ test('neither short outages nor the sleep of a laptop add up to a warning', asyn
 
 test('an outage keeps no process alive', async () => {
   const [port] = await freePorts(1);
-  const program = `const { Client } = await import('${new URL('../src/index.js', import.meta.url)}');
+  const program = `const { Client } = await import('${new URL('../src/index.js', import.meta.url).href}');
     const client = new Client({ endpoints: ['127.0.0.1:${port}'] });
     await client.kv.get('a', { deadlineMs: 300 }).catch(({ code }) => console.log(code));`;
   const ended = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], {

@@ -429,13 +429,20 @@ export class Wal {
       this.#chain = chain;
       this.#bytesWritten += bytes.length;
       this.#sizeEstimator.add(this.#last.index, bytes.length);
-      if (offset === 0)
-        this.#marker.advance(sequence, (failure) => (failure ? this.#fail(batches, failure) : this.#succeed(batches)));
+      if (offset === 0) this.#markNewest(batches);
       else this.#succeed(batches);
     };
 
     if (mustSync) this.#disk.writeSynced(path, offset, [bytes], written);
     else this.#disk.write(path, offset, [bytes], written);
+  }
+
+  /** Ends a segment's first write. The log stays busy meanwhile, so close() waits for the marker too. */
+  #markNewest(batches: readonly PendingBatch[]): void {
+    this.#marker.advance(this.#segment().sequence, (error) => {
+      if (error === undefined) this.#succeed(batches);
+      else this.#fail(batches, error);
+    });
   }
 
   #encode(batch: WalBatch): void {

@@ -67,7 +67,7 @@ test('a log whose marker was deleted goes on, and makes a new one', () => {
 
 test('a power cut at any step of three changes of segments refuses no start', () => {
   for (let seed = 1; seed <= 3; seed += 1) {
-    for (let steps = 0, isDone = false; !isDone; steps += 1) {
+    for (let steps = 0; ; steps += 1) {
       const world = new World(seed * 1000 + steps);
       const { wal } = world.open(SMALL);
       let acknowledged = 0;
@@ -75,13 +75,13 @@ test('a power cut at any step of three changes of segments refuses no start', ()
         wal.append(makeBatch({ entries: entries(index, index, 1, 200), hardState: hardState(1, 1, index) }), () => {
           acknowledged = index;
           if (wal.segmentCount < 4) append(index + 1);
-          else isDone = true;
         });
       append(1);
 
       world.scheduler.steps(steps);
       world.disk = world.disk.crash();
       assert.ok(world.open(SMALL).lastIndex >= acknowledged);
+      if (wal.segmentCount === 4 && wal.pendingBytes === 0) break;
     }
   }
 });

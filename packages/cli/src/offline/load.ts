@@ -89,8 +89,9 @@ function requireDataDirectory(path: string): void {
   const names = readdirSync(path).filter((name) => !isFileManagerFile(name));
   if (names.includes(IDENTITY_FILE)) return;
   if (names.length === 0) throw new Error('the directory is empty');
-  if (names.includes('snap'))
+  if (names.includes('snap')) {
     throw new Error("it looks like the folder `member` of etcd's data directory: name its parent");
+  }
   if (names.includes(WAL_DIRECTORY)) throw new Error(`the directory has a log, but no ${IDENTITY_FILE}`);
   if (names.some((name) => `${name}/` === TIMELINES_FOLDER)) {
     throw new Error('it is a continuous backup. Restore it with `quorate backup restore`, and read the new directory');

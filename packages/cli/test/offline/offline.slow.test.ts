@@ -343,12 +343,16 @@ test("a crashed etcd's directory is read with a warning, and gets advice that fi
 
 test('a member that has joined but has no data does not pass for an empty store', async () => {
   const [one, other] = (await freePorts(2)).map((port) => ({ listen: `127.0.0.1:${port}` }));
-  const first = await open({ dir: at('first'), name: 'a', peer: one as { listen: string } });
+  const first = await open({ dir: at('first'), name: 'a', peer: one });
   const second = await open({
     dir: at('joined'),
     name: 'b',
-    peer: other as { listen: string },
-    join: (request) => first.cluster.join(request).finally(() => first.close()),
+    peer: other,
+    async join(request) {
+      const response = await first.cluster.join(request);
+      await first.close();
+      return response;
+    },
   });
   await second.close();
   assert.match((await quorate('export --offline joined')).err, /its data may be missing or incomplete/);

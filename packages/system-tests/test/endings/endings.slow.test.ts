@@ -284,11 +284,8 @@ async function check(t: TestContext, way: WayName, ending: Ending, cells: Cells)
   const working = calls.filter((call) => cells[call].endsWith('works'));
   await Promise.allSettled(working.map(probe));
   assert.deepEqual(learned(), cells);
-  if (way === 'client')
-    assert.equal(
-      ofStore.filter((one) => one.includes('for a minute')).length,
-      cells.watch.includes('reported') ? 1 : 0,
-    );
+  const outages = ofStore.filter((one) => one.includes('for a minute')).length;
+  if (way === 'client') assert.equal(outages, cells === CUT_OFF ? 1 : 0);
 }
 
 describe('a program learns of the end of a long-running call', { concurrency: 6 }, () => {
