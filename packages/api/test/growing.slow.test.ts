@@ -3,13 +3,14 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
+import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { userFolder } from './user-folder.js';
 
 const PAGE = readFileSync(new URL('../../../../docs/operating/growing.md', import.meta.url), 'utf8');
-const [FIRST = '', SECOND = ''] = Array.from(PAGE.matchAll(/```js\n([^]*?)```/g), ([, code]) => code);
+const [FIRST = '', SECOND = '', FINAL = ''] = Array.from(PAGE.matchAll(/```js\n([^]*?)```/g), ([, code]) => code);
 const THIRD = SECOND.replace('data-2', 'data-3').replace('node2', 'node3').replace(':21002', ':21003');
 
 /** Prints the value of each expression that arrives on the standard input. */
@@ -22,12 +23,13 @@ const COUNT_VOTERS = 'store.cluster.members().then((members) => members.filter((
 
 interface Program {
   evaluate(expression: string): Promise<unknown>;
-  kill(): Promise<void>;
+  /** Resolves with the exit code. */
+  kill(signal?: NodeJS.Signals): Promise<number | null>;
 }
 
 /** Returns a function that starts programs in one directory, with free ports instead of the manual's. */
-async function starterOf(t: TestContext): Promise<(code: string) => Program> {
-  const [cwd, ports] = [userFolder(), await freePorts(4)];
+async function starterOf(t: TestContext, cwd: string): Promise<(code: string) => Program> {
+  const ports = await freePorts(6);
   const programs: Program[] = [];
   t.after(async () => {
     await Promise.all(programs.map((program) => program.kill()));
@@ -36,7 +38,8 @@ async function starterOf(t: TestContext): Promise<(code: string) => Program> {
 
   return (code) => {
     const adapted = code.replace(/\b2100(\d)\b/g, (_, digit) => String(ports[Number(digit)]));
-    const words = ['--input-type=module', '-e', `import { open } from 'quorate';\n${adapted}\n${EVALUATOR}`];
+    const imports = code.includes("from 'quorate'") ? '' : "import { open } from 'quorate';";
+    const words = ['--input-type=module', '-e', `${imports}\n${adapted}\n${EVALUATOR}`];
     const child = spawn(process.execPath, words, { cwd, stdio: ['pipe', 'pipe', 'inherit'] });
     const exited = once(child, 'exit');
     const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
@@ -45,9 +48,9 @@ async function starterOf(t: TestContext): Promise<(code: string) => Program> {
         child.stdin.write(`${expression}\n`);
         return JSON.parse((await lines.next()).value ?? assert.fail('the program has ended'));
       },
-      async kill() {
-        child.kill('SIGKILL');
-        await exited;
+      async kill(signal = 'SIGKILL') {
+        child.kill(signal);
+        return (await exited)[0];
       },
     };
     programs.push(program);
@@ -56,7 +59,8 @@ async function starterOf(t: TestContext): Promise<(code: string) => Program> {
 }
 
 test('a lone embedded store grows to three members by the steps of the manual, and keeps every key', async (t) => {
-  const start = await starterOf(t);
+  const cwd = userFolder();
+  const start = await starterOf(t, cwd);
   const lone = start("const store = await open({ dir: './data' });");
   await lone.evaluate(`Promise.all(${JSON.stringify(KEYS)}.map((key) => store.kv.put(key, key)))`);
   await lone.evaluate('store.close()');
@@ -72,9 +76,20 @@ test('a lone embedded store grows to three members by the steps of the manual, a
   await waitUntil(async () => (await first.evaluate(COUNT_VOTERS)) === 3);
   for (const member of [first, ...others]) assert.deepEqual(await member.evaluate(READ), KEYS);
 
-  await first.kill();
-  for (const member of others) {
+  const startFinal = (name: string): Program => start(`process.env.MEMBER = '${name}';\n${FINAL}`);
+  const finals: Program[] = [];
+  for (const [at, name] of ['default', 'node2', 'node3'].entries()) {
+    await [first, ...others][at]?.kill();
+    finals.push(startFinal(name));
+    assert.deepEqual(await finals[at]?.evaluate(READ), KEYS);
+  }
+
+  assert.equal(await finals.shift()?.kill('SIGINT'), 0);
+  for (const member of finals) {
     await member.evaluate("store.kv.put('after', 'written')");
     assert.deepEqual(await member.evaluate(READ), KEYS);
   }
+
+  rmSync(path.join(cwd, 'data'), { recursive: true });
+  assert.deepEqual(await startFinal('default').evaluate(READ), KEYS);
 });
