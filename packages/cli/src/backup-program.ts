@@ -131,7 +131,7 @@ function addSave(snapshot: Command, io: CliIo): void {
     .option('--json', 'print the output as JSON')
     .addHelpText(
       'after',
-      '\nExamples:\n  quorate snapshot save backup.db -e localhost:8888\n  quorate snapshot save - | gzip > backup.db.gz',
+      '\nExamples:\n  quorate snapshot save backup.db -e localhost:8888\n  (set -C -o pipefail; quorate snapshot save - | gzip > backup.db.gz)',
     )
     .action(async (file: string, flags: SaveFlags) => {
       const { snapshotSave } = await import('./backup/snapshot.js');

@@ -55,8 +55,8 @@ function addListing(program: Command, io: CliIo): void {
   addPointInTimeOptions(exported, 'read the data as of');
   addExamples(
     exported,
-    'quorate export > everything.jsonl',
-    'quorate export users/ | gzip > users.jsonl.gz',
+    '(set -C; quorate export > everything.jsonl)',
+    '(set -C -o pipefail; quorate export users/ | gzip > users.jsonl.gz)',
     'quorate export config/ --offline backup.db | less',
   );
   exported.addHelpText(

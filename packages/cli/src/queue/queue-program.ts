@@ -49,7 +49,11 @@ function addReports(queue: Command, io: CliIo): void {
     .option('--group <name>', 'list only jobs in this group')
     .option('--limit <number>', 'maximum number of jobs to list, or 0 for no limit', integerParser(0), 100)
     .action(async (name: string, options: JobsFlags) => (await import('./reports.js')).jobs(io, name, options));
-  addExamples(jobs, 'quorate queue jobs mail --state failed', 'quorate queue jobs mail --limit 0 --json > mail.jsonl');
+  addExamples(
+    jobs,
+    'quorate queue jobs mail --state failed',
+    '(set -C; quorate queue jobs mail --limit 0 --json > mail.jsonl)',
+  );
 
   clientCommand(queue, 'get', 'Show the details of a job.')
     .argument('<queue>')

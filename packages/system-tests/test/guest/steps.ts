@@ -45,7 +45,9 @@ export function stepsOf(suite: Suite, part: string, pages: ReadonlyMap<string, P
     .join('')
     .replace(/^ *manual '(.+)' (\d)(?: (\S+))?$/gm, (_, heading: string, step: string, name: string = suite.page) =>
       // `bash -e` overlooks a failure on the left of `&&`, so each chain gets a check of its own.
-      (pages.get(name) ?? new Page(name)).commands(heading, Number(step)).replace(/&&\s[^]*?(?<![&|\\])\n/g, '$&test $? = 0\n'),
+      (pages.get(name) ?? new Page(name))
+        .commands(heading, Number(step))
+        .replace(/&&\s[^]*?(?<![&|\\])\n/g, '$&test $? = 0\n'),
     )
     .split(/^## /m);
   return steps.map((text) => ({ title: text.slice(0, text.indexOf('\n')), script: `${preamble}# ${text}` }));

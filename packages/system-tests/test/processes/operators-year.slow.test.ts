@@ -15,8 +15,8 @@ const expected = { members: 1, keys: new Map<string, string>(), users: [] as str
 
 /** The pages that the year has followed. Each remembers which of its commands have run. */
 const pages = new Map<string, Page>();
-/** Commands for systemd and Kubernetes, which the tests in guest/ and deploy/ cover. */
-const OTHER_SYSTEMS = /kubectl|helm|\/(?:etc|var\/lib)\/quorate/;
+/** Commands for systemd and Kubernetes, which the tests in guest/, deploy/ and kubeadm/ cover. */
+const OTHER_SYSTEMS = /kubectl|kubernetes|\/registry\/|helm|\/(?:etc|var\/lib)\/quorate/;
 
 function pageOf(name: string): Page {
   const page = pages.get(name) ?? new Page(name);
@@ -185,6 +185,9 @@ async function keysFromBackup(cluster: ExampleCluster, page: Page): Promise<void
     assert.match(await cluster.run(step(3).replace('backup.db', source)), /nothing to undo/);
     await isAsExpected(cluster);
   }
+
+  await cluster.run('quorate del config/limit');
+  assert.match(await cluster.run(`${pageOf('history').commands('From a file').trim()} --yes`), /^put back 1 key/m);
 }
 
 async function fullQuota(cluster: ExampleCluster, page: Page): Promise<void> {

@@ -1,0 +1,120 @@
+/**
+ * A block of the manual is a program that people paste into a shell without `set -e`, and paste again when they are
+ * unsure. So a failed line must stop its block, and a second paste must lose nothing.
+ */
+import assert from 'node:assert/strict';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import type { ProcessCluster } from '@quorate/testkit';
+import { skipWithout } from '@quorate/testkit/common/tools';
+import { ROOT } from '../deploy/tools.js';
+import { Page } from '../processes/example-cluster.js';
+import { startCluster } from '../processes/support.js';
+import { blocksIn, findBlocks, mayDestroy } from './blocks.js';
+import { Reader } from './reader.js';
+
+/** Single commands whose whole purpose is to replace something, with what they replace. */
+const ON_PURPOSE = new Map([
+  ['quorate get --raw logo > logo.png', 'a copy of a key that the store still has'],
+  ['quorate import everything.jsonl', 'the keys of the file'],
+  ['quorate export -e old:2379 | quorate import -e new:2379', 'the keys of the source'],
+  ["etcdctl get --prefix '' -w json | quorate import", 'the keys of the source'],
+  ['consul kv export | quorate import', 'the keys of the source'],
+]);
+
+/** One block for each way to lose data, and what the reader must report. */
+const UNSAFE = [
+  ['openssl rand -hex 32 > new.txt', /second paste, it loses the contents of home\/new.txt/],
+  ['cp -r node_modules/quorate/deploy .', /it loses the contents of home\/deploy/],
+  ['quorate snapshot save - > new.db', /second paste, if "quorate snapshot save -" fails, it loses/],
+  ['(set -C; quorate export cache/ > new.jsonl)\nquorate del --prefix cache/', /fails, it goes on with: quorate del/],
+  ['quorate export config/ --offline backup.db | quorate import', /it overwrites a newer value/],
+  ['quorate serve --env-file node1.env & echo $! > node1.pid', /pid file of a running member/],
+  ['kill $(cat node3.pid); wait\nmv node3 node3.old', /it moves node3 while its member runs/],
+  ['mv data node1', /it moves data into the directory node1/],
+  ['systemctl stop etcd && mv "$DATA" "$DATA.$(date +%s)" && mkdir "$DATA"\nmv node1 "node1.$(date +%s)"', /it takes/],
+  ['helm rollback quorate', /second paste, it loses the contents of kubernetes\/values/],
+  ['kubectl delete pvc data-quorate-2', /second paste, it loses the contents of kubernetes\/pvc/],
+  ['until quorate ls; do sleep 1; done; rm -f nothing', /it waits without a limit/],
+  ['rsync --delete data/ node1/', /does not know the program rsync/],
+] as const;
+
+// The stand-ins need a newer bash than that of macOS, and some blocks need GNU's `mv`.
+const skip = (process.platform !== 'linux' && 'needs Linux') || skipWithout('etcdctl');
+
+describe("pasting the manual's commands", { skip }, () => {
+  let cluster: ProcessCluster;
+  let folder: string;
+  let reader: Reader;
+
+  before(async () => {
+    folder = mkdtempSync(path.join(tmpdir(), 'quorate-pasted-'));
+    cluster = await startCluster({ size: 1 });
+    reader = await Reader.create(folder, cluster.member('node1').address);
+  });
+  after(async () => {
+    await cluster?.stop();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  const blocks = findBlocks(ROOT);
+  for (const block of blocks.filter(({ commands }) => !ON_PURPOSE.has(commands))) {
+    it(`${block.place} loses nothing: ${block.commands.slice(0, 50).split('\n')[0]}`, async () => {
+      assert.deepEqual(await reader.lossesOf(block), []);
+    });
+  }
+
+  it('every exception is still in the manual', () => {
+    const missing = [...ON_PURPOSE.keys()].filter((one) => !blocks.some(({ commands }) => commands === one));
+    assert.deepEqual(missing, []);
+  });
+
+  for (const [commands, loss] of UNSAFE) {
+    it(`an unsafe block is found and reported: ${commands.split('\n')[0]}`, async () => {
+      assert.ok(mayDestroy(commands));
+      assert.match((await reader.lossesOf({ commands, functions: '' })).join('\n'), loss);
+    });
+  }
+
+  it('commands are also found in a sentence, a plain block, a comment and the notes of the chart', () => {
+    const command = 'kubectl get pods > pods.txt';
+    for (const [file, text] of [
+      ['page.md', `Run \`${command}\`.`],
+      ['page.md', `\`\`\`\n${command}\n\`\`\``],
+      ['compose.yaml', `# Lists the pods: ${command}`],
+      ['NOTES.txt', `The pods:\n\n  ${command}`],
+    ] as const) {
+      assert.equal(blocksIn(file, text)[0]?.commands, command, text);
+    }
+  });
+
+  for (const [heading, steps] of [
+    ['One etcd, or a cluster', [4, 5]],
+    ['kubeadm', [4, 5, 6, 7]],
+  ] as const) {
+    it(`after a failed restore, the next steps leave etcd running on its data: ${heading}`, async () => {
+      const page = new Page('moving-from-etcd');
+      const commands = steps.map((step) => page.commands(heading, step)).join('');
+      const { functions = '' } = blocks.find(({ place }) => place.includes('moving-from-etcd')) ?? {};
+      reader.machine.enter('lost');
+      const whole = reader.machine.paste({ commands, functions });
+      assert.ok(whole.hasSucceeded, whole.output);
+
+      const restore = whole.calls.filter((call) => call.includes('snapshot restore'));
+      assert.equal(restore.length, 1);
+      assert.deepEqual(await reader.lossesAfterFailure({ commands, functions }, 'lost', restore), []);
+    });
+  }
+
+  it('repeating the settings of the backup does not take back QUORATE_RESTORE=required', () => {
+    const block = { commands: new Page('backup').commands('Turn it on', 2), functions: '' };
+    const file = path.join(reader.machine.root, 'home', 'node1.env');
+    reader.machine.enter('lost');
+    reader.machine.paste(block);
+    appendFileSync(file, 'QUORATE_RESTORE=required\n');
+    reader.machine.paste(block);
+    assert.deepEqual(readFileSync(file, 'utf8').match(/(?<=QUORATE_RESTORE=).*/g), ['if-empty', 'required']);
+  });
+});

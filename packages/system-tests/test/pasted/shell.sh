@@ -1,0 +1,125 @@
+# shellcheck shell=bash disable=SC2317,SC2329
+# The reader's shell. Its PATH is empty, and every program is a function that records its call, and fails if it is $FAILING.
+# $ROOT is the machine's file system. $STATE has the records, and a file in running/ with the data directory of each member that runs.
+REAL='awk cat cd chmod cmp cp cut diff etcdctl grep gzip head ln ls mkdir openssl rm rmdir sed sort tail tar tee touch truncate wc'
+STAND_INS='chgrp chown crictl date docker groupadd helm hostname install kill kubectl mv npm quorate quorate-etcd sleep systemctl systemd-sysusers wait'
+HARMFUL='^(mv|rm|cp|ln|install|tee|truncate|sed -i|systemctl (stop|restart)|helm (upgrade|rollback|uninstall)|kubectl .*delete'
+HARMFUL+='|docker .*(rm|down|prune|up)|quorate (del|import|compact|undo|[a-z]+ (remove|prune|delete))) '
+
+real() { PATH=$REAL_PATH command "$@"; }
+fault() { echo "$*" >> "$STATE/faults"; }
+command_not_found_handle() { fault "shell.sh does not know the program $1"; return 127; }
+
+attempt() {
+  local word
+  echo "$*" >> "$STATE/calls"
+  if [[ $* = "$FAILING" ]]; then : > "$STATE/failed"; return 1; fi
+  if [[ -e $STATE/failed && $* =~ $HARMFUL ]]; then fault "it goes on with: $*"; fi
+  # Patterns, keys and paths in containers also begin with a slash.
+  if [[ ! $* =~ ^(awk|sed|grep|etcdctl|kubectl|docker|quorate\ undo)\  ]]; then
+    for word; do
+      if [[ $word = /* && $word != "$ROOT"/* || $word = *../* ]]; then fault "$word is outside the sandbox"; return 1; fi
+    done
+  fi
+  if declare -F "fake_$1" > /dev/null; then "fake_$1" "${@:2}"; elif [[ " $REAL " = *" $1 "* ]]; then real "$@"; fi && return
+  echo "$1" >> "$STATE/errors"
+  return 1
+}
+for program in $REAL $STAND_INS; do eval "$program() { attempt $program \"\$@\"; }"; done
+
+# option NAME WORD...: prints the word after NAME.
+option() {
+  local name=$1
+  while shift; do if [[ $1 = "$name" ]]; then echo "$2"; return; fi; done
+  return 1
+}
+
+is_in_use() {
+  [[ $1 = "$ROOT/var/lib/etcd" && -e $ROOT/etc/kubernetes/manifests/etcd.yaml ]] || real grep -qsxF "$1" "$STATE"/running/*
+}
+
+fake_date() { echo "$NOW"; }
+fake_hostname() { echo node1; }
+fake_crictl() { if [[ $1 = ps && -e $ROOT/etc/kubernetes/manifests/${4//[$^]/}.yaml ]]; then echo 1f2e; fi; }
+fake_docker() { echo "output $RANDOM$RANDOM"; }
+
+# Only root may give a file to another group.
+fake_install() {
+  local words=()
+  while (($#)); do if [[ $1 = -g ]]; then shift; else words+=("$1"); fi; shift; done
+  real install "${words[@]}"
+}
+
+fake_mv() {
+  local source=${*: -2:1} target=${*: -1}
+  if [[ -d $source && -d $target && $1 != -T* ]]; then fault "it moves $source into the directory $target"; fi
+  real mv "$@" || return
+  if is_in_use "$source"; then fault "it moves $source while its member runs"; fi
+}
+
+fake_systemctl() { if [[ $* = 'stop etcd' ]]; then real rm -f "$STATE/running/etcd"; fi; }
+
+# A member takes a while to exit. The reader has opened a new shell, in which `wait` does not know the members.
+fake_kill() {
+  local pid status=1
+  for pid; do
+    [[ -e $STATE/running/$pid ]] || continue
+    status=0
+    if [[ $1 != -0 && $1 != -HUP ]]; then echo "$STATE/running/$pid" >> "$STATE/stopping"; fi
+  done
+  return $status
+}
+
+fake_sleep() {
+  if ((++sleeps > 50)); then fault 'it waits without a limit'; exit 1; fi
+  if [[ -e $STATE/stopping ]]; then real xargs rm -f "$STATE/stopping" < "$STATE/stopping"; fi
+}
+
+# The commands that read or write files and keys are real, at the test's member. The members of the manual are only records.
+fake_quorate() {
+  local directory
+  directory=$(option --data-dir "$@" || option --env-file "$@")
+  directory=${directory%.env}
+  case "$1 $2" in
+    serve*) is_in_use "$directory" || echo "$directory" > "$STATE/running/$BASHPID" ;;
+    'backup restore') [[ $* = *--dry-run* ]] || { [[ ! -e $directory ]] && real mkdir -p "$directory"; } ;;
+    snapshot* | export* | import* | certificates* | del* | get* | put*) eval "real $QUORATE \"\$@\"" ;;
+    *) echo "output $RANDOM$RANDOM" ;;
+  esac
+}
+
+# The release's values are a file of the machine, so a second paste that changes them loses a line.
+fake_helm() {
+  local values=$*
+  if [[ $1 = rollback ]]; then values=$(< "$STATE/values"); fi
+  real cp "$ROOT/kubernetes/values" "$STATE/values"
+  echo "$values" > "$ROOT/kubernetes/values"
+}
+
+# An object is the file kubernetes/KIND/NAME. The label for its deletion is in $STATE.
+fake_kubectl() {
+  if [[ $1 = --namespace ]]; then shift 2; fi
+  local word kind object objects=()
+  for word in "${@:2}"; do
+    case $word in
+      -* | *=* | quorate/*) ;;
+      */*) objects+=("$word") ;;
+      pvc | pod | job) kind=$word ;;
+      *) objects+=("$kind/$word") ;;
+    esac
+  done
+
+  case "$*" in
+    exec*'snapshot save'*' -') real cat "$BACKUP" ;;
+    exec*' tar '*) real tar -c -C "$ROOT" kubernetes ;;
+    'create -f -') real grep -q . && real mkdir "$STATE/claimed" ;;
+    create\ job*) real mkdir "$STATE/${*: -1}" ;;
+    wait*quorate-restore) [[ -e $ROOT/kubernetes/pod/quorate-restore ]] ;;
+    label*quorate/discard=*) printf '%s\n' "${objects[@]}" >> "$STATE/marked" ;;
+    delete*--selector\ quorate/discard*)
+      mapfile -t objects < "$STATE/marked" && : > "$STATE/marked"
+      ;&
+    delete*) for object in "${objects[@]}"; do real rm -f "$ROOT/kubernetes/$object"; done ;;
+    *) echo "output $RANDOM$RANDOM" ;;
+  esac
+}

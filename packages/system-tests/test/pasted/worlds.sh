@@ -1,0 +1,69 @@
+# shellcheck shell=bash disable=SC2317,SC2329
+# The situations in which a reader pastes a block. Each block must succeed in one, and may lose nothing in any.
+# No paste may lose a line that begins with "# data".
+data() {
+  local file
+  for file; do mkdir -p "$(dirname "$file")" && echo "# data $file $NOW" >> "$file"; done
+}
+
+copy_deploy() { mkdir -p "$1" && cp -R "$DEPLOY"/{systemd,compose,restore.yaml} "$1"; }
+
+add_members() {
+  for n in 1 2 3; do [ -d node$n ] || data node$n/wal/1.log; done
+  for n in 0 1 2; do [ -e "$ROOT/kubernetes/pvc/data-quorate-$n" ] || echo "volume $n $NOW" > "$ROOT/kubernetes/pvc/data-quorate-$n"; done
+}
+
+start_members() {
+  for n in 1 2 3; do
+    grep -qsx node$n "$STATE"/running/* && continue
+    # No process has so high an id.
+    echo "$NOW$n" > node$n.pid
+    echo node$n > "$STATE/running/$NOW$n"
+  done
+  echo "$DATA" > "$STATE/running/etcd"
+}
+
+# Between two pastes, the reader finishes the procedure: all members run again, with new data.
+time_passes() { add_members && start_members; }
+
+new() {
+  mkdir -p "$STATE/running" "$ROOT"/{kubernetes/{pod,pvc},etc/systemd/system,etc/kubernetes/manifests,mnt/quorate-backup}
+  copy_deploy node_modules/quorate/deploy
+  copy_deploy "$ROOT/usr/local/lib/node_modules/quorate/deploy"
+  data data/wal/1.log alerts.yaml keys credentials password "$DATA/wal/1.log" "$ROOT/var/lib/etcd/wal/1.log"
+  data "$ROOT"/etc/kubernetes/manifests/{etcd,kube-apiserver}.yaml
+  echo 'present values' > "$ROOT/kubernetes/values"
+  echo 'earlier values' > "$STATE/values"
+  echo pvc/data-quorate-1 > "$STATE/marked"
+}
+
+lost() {
+  new
+  rm -r data
+  copy_deploy deploy
+  cp -R "$CERTIFICATES" certificates
+  cp "$BACKUP" backup.db
+  cp "$BACKUP" move.db
+  for n in 1 2 3; do printf '%s\n' QUORATE_NAME=node$n QUORATE_JOIN=localhost:8888 > node$n.env; done
+  data node{1,2,3}.env deploy/systemd/live.env
+}
+
+stopped() {
+  lost
+  add_members
+  data data/wal/1.log
+  mkdir node1/former-data
+  touch "$ROOT/kubernetes/pod/quorate-restore"
+  data "$ROOT"/etc/quorate/{quorate,live}.env "$ROOT/etc/systemd/system/quorate.service.d/backup.conf" backup.key
+  echo QUORATE_RESTORE=if-empty > "$ROOT/etc/quorate/backup.env"
+  data "$ROOT/etc/quorate/backup.env" "$DATA.new/wal/1.log" "$ROOT/var/lib/etcd.new/wal/1.log"
+}
+
+running() { stopped && start_members; }
+
+# The move from etcd, before and after the exchange of the directories.
+moving() { stopped && mv "$ROOT"/etc/kubernetes/manifests/*.yaml .; }
+moved() {
+  moving
+  for directory in "$DATA" "$ROOT/var/lib/etcd"; do mv "$directory" "$directory.before-quorate" && mv "$directory.new" "$directory"; done
+}
