@@ -76,7 +76,7 @@ export class Machine {
     if (error !== undefined) throw error;
 
     const [calls, errors, faults] = [this.#records('calls'), this.#records('errors'), this.#records('faults')];
-    return { hasSucceeded: status === 0, output: `${stdout}${stderr}`, calls, errors, faults };
+    return { hasSucceeded: status === 0, output: String(stdout) + String(stderr), calls, errors, faults };
   }
 
   /** The contents of all files, by their paths from the root. */

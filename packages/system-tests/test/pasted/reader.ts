@@ -48,7 +48,7 @@ export class Reader {
       const written = [...this.machine.files()].filter(([file, text]) => before.get(file) !== text);
       const traces = [...first.calls, ...first.errors, ...written.map(([file]) => file)];
       const course = traces
-        .sort()
+        .toSorted()
         .join()
         .replace(/\d{6,}/g, '');
       if (!first.hasSucceeded || tried.has(course)) continue;

@@ -72,7 +72,7 @@ fake_kill() {
 
 fake_sleep() {
   if ((++sleeps > 50)); then fault 'it waits without a limit'; exit 1; fi
-  if [[ -e $STATE/stopping ]]; then real xargs rm -f "$STATE/stopping" < "$STATE/stopping"; fi
+  if [[ -e $STATE/stopping ]]; then real xargs rm -f < "$STATE/stopping" && real rm "$STATE/stopping"; fi
 }
 
 # The commands that read or write files and keys are real, at the test's member. The members of the manual are only records.
