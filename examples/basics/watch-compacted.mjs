@@ -9,7 +9,8 @@ async function* follow(prefix, seen) {
       for await (const change of store.watch({ prefix, startRevision: seen + 1 })) yield { change };
       return;
     } catch (error) {
-      if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
+      if (!(error instanceof StoreError)) throw error;
+      if (error.code !== 'compacted' && !error.message.includes('cluster ID mismatch')) throw error;
       const { keyValues, revision } = await store.kv.range({ prefix });
       seen = revision;
       yield { all: keyValues }; // replace your copy: a key that is missing here was deleted

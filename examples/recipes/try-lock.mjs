@@ -3,14 +3,14 @@ import { open, StoreError } from 'quorate';
 const store = await open({ dir: './data' });
 
 async function cleanUp() {
-  try {
-    await using lock = await store.lock('clean-up', { waitMs: 0 });
-    await store.kv.put('clean-up-state', 'done', { fence: lock });
-    return 'cleaned'; // leaving the block releases the lock
-  } catch (error) {
-    if (error instanceof StoreError && error.kind === 'conflict') return 'skipped';
+  await using lock = await store.lock('clean-up', { waitMs: 0 }).catch((error) => {
+    if (error instanceof StoreError && error.kind === 'conflict') return undefined;
     throw error;
-  }
+  });
+  if (lock === undefined) return 'skipped';
+
+  await store.kv.put('clean-up-state', 'done', { fence: lock });
+  return 'cleaned'; // leaving the function releases the lock
 }
 
 const other = await store.lock('clean-up');
