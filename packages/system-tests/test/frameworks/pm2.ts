@@ -4,14 +4,13 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { ROOT } from '../deploy/tools.js';
 import { run, runInstall } from '../package/application.js';
 import { INSTALL_OPTIONS, OFFLINE, type Project } from './projects.js';
 
-/** Time in milliseconds for which a job outlasts the reload's start. By default, pm2 kills a process after 1,600. */
-const JOB_MS = 5_000;
+/** Time in milliseconds for which a job outlasts pm2's signal. By default, pm2 kills a process after 1,600. */
+const JOB_MS = 3_000;
 
 let installed: Promise<string> | undefined;
 
@@ -58,7 +57,15 @@ export async function checkReload(
   await until('its job runs', () => log().includes('holding a job'));
   const pids = (await pm2('pid')).trim().split(/\s+/);
 
-  await Promise.all([pm2('reload', 'all'), sleep(JOB_MS).then(() => rmSync(env.HOLD_FILE))]);
+  // In cluster mode, pm2 stops one process after the other, and the job must still run when it is its process's turn.
+  const events = (text: string): number => readFileSync(path.join(home, 'pm2.log'), 'utf8').split(text).length - 1;
+  let idleAtMs = performance.now();
+  const waited = until('pm2 waits for a process', () => {
+    if (events('Stopping app') === events('exited with code')) idleAtMs = performance.now();
+    return performance.now() - idleAtMs > JOB_MS;
+  });
+  await Promise.all([pm2('reload', 'all'), waited.finally(() => rmSync(env.HOLD_FILE))]);
+  assert.equal(events('SIGKILL'), 0);
   assert.match(log(), /mail v1 1\b/);
   assert.ok((await pm2('pid')).split(/\s+/).every((pid) => !pids.includes(pid)));
 
