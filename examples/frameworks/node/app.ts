@@ -3,6 +3,7 @@ import session from 'express-session';
 import { SessionStore } from 'quorate/express-session';
 import { getStore } from './store.ts';
 
+// Without a fixed secret, a restart ends all sessions.
 const secret = process.env.SESSION_SECRET ?? crypto.randomUUID();
 const sessions = new SessionStore(getStore); // the function, not its result
 

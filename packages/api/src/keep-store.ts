@@ -14,7 +14,9 @@ import type { Store } from './store.js';
  * resolves is done until the store opens again. A task that fails starts again, after a pause of 1 to 30 seconds.
  */
 export type StoreTasks<Kept extends Store = Store> = Readonly<
-  Record<string, (store: Kept, signal: AbortSignal) => unknown>
+  // With `unknown`, the compiler would find a cycle of types in a handler that returns a result of the kept store.
+  // oxlint-disable-next-line typescript/no-explicit-any -- `void` would make linters object to the task's promise
+  Record<string, (store: Kept, signal: AbortSignal) => any>
 >;
 
 /** The function that keepStore() returns. An adapter takes this function in place of a store. */

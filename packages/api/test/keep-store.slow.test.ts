@@ -47,7 +47,7 @@ const PRELUDE = `
 
   const tasks = {
     mail: (store, signal) => store.queue('mail').work(() => void runs.push('mail'), { signal }),
-    report: (store, signal) => store.schedule('report', '* * * * * *', () => void runs.push('report'), { signal }),
+    report: (store, signal) => store.schedule('report', '* * * * * *', () => void runs.push('report'), { signal, catchUp: true }),
     news: (store, signal) => store.channel('news').subscribe(() => void runs.push('news'), { signal }),
   };
 

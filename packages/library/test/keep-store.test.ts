@@ -171,6 +171,19 @@ test('close() lets a job and a scheduled run finish, and both can still get the 
   assert.deepEqual(new Set(finished), new Set(['job', 'run']));
 });
 
+test('a handler may return a result of the kept store, without a type annotation', async (t) => {
+  const count = async () => (await getStore()).kv.increment('sent');
+  const getStore = keepStore(t.name, () => testStore(), {
+    mail: (store, signal) => store.queue('mail').work(count, { signal }),
+  });
+  t.after(() => getStore.close());
+  getStore.start();
+
+  const store = await getStore();
+  await store.queue('mail').add(1);
+  await waitUntil(async () => String((await store.kv.get('sent'))?.value) === '1');
+});
+
 test("close() waits for a task's last write", async (t) => {
   let isRunning = false;
   const getStore = keep(t, {
