@@ -224,6 +224,8 @@ describe('monitoring and administration', () => {
       'the probe to fail',
     );
     assert.match(await http(follower, 'GET', '/livez'), /^200/);
+    const { code, out } = await run('root', 'status', '--strict');
+    assert.deepEqual([code, out.includes(`the disk on ${follower.name} is stalled`)], [1, true], out);
     rmSync(hang);
     await follower.waitLog(/disk-recovered/, position);
     await waitUntil(async () => (await http(follower, 'GET', '/readyz')).startsWith('200'), 'the probe to pass');
