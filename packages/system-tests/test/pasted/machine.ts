@@ -66,6 +66,7 @@ export class Machine {
     const local = `${functions}\n${commands}`
       .replace(ABSOLUTE, `${this.root}/`)
       .replace(/(?<= (?:-e|--endpoints?) )[\w.]+:(?:\$\(\(.*?\)\)|\S*\w)/g, this.#endpoint)
+      .replace(/(?<=_ENDPOINTS=)\S+/g, this.#endpoint)
       .replace(/(?<=quorate export .*) --at (?:".*?"|\S+)/g, '')
       .replace(/\{1\.\.\d{3,}\}/g, '{1..3}');
     for (const name of ['calls', 'errors', 'faults', 'failed']) rmSync(path.join(this.#state, name), { force: true });

@@ -71,7 +71,7 @@ export class Reader {
     return losses;
   }
 
-  /** Pastes the block later: as it is, with each command failing, and after an edit of each file that it has written. */
+  /** Pastes the block later: as it is, with each command failing, and after an edit of each file that it wrote. */
   async #pasteAgain(block: Commands, written: readonly (readonly [string, string])[]): Promise<readonly string[]> {
     this.machine.change('time_passes');
     this.machine.save('later');
