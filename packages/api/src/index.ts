@@ -18,7 +18,7 @@ export { type AnyErrorCode, type ErrorKind, type Outcome, STORE_CLOSED, StoreErr
 export { withReturnHook } from './common/generators.js';
 export { octets } from './common/octets.js';
 export { linkSignals, onAbort } from './common/signals.js';
-export { type KeptStore, keepStore, type StoreTasks } from './keep-store.js';
+export { type KeptStore, type KeptTasks, keepStore } from './keep-store.js';
 export type { BarrierOptions } from './recipes/barrier.js';
 export type { Cache, CacheOptions } from './recipes/cache.js';
 export type { BytesChannel, Channel } from './recipes/channel/channel.js';

@@ -13,7 +13,7 @@ import type { Store } from './store.js';
  * Background tasks by name, such as workers and schedules. Each must end when its `signal` is aborted. A task that
  * resolves is done until the store opens again. A task that fails starts again, after a pause of 1 to 30 seconds.
  */
-export type StoreTasks<Kept extends Store = Store> = Readonly<
+export type KeptTasks<Kept extends Store = Store> = Readonly<
   // With `unknown`, the compiler would find a cycle of types in a handler that returns a result of the kept store.
   // oxlint-disable-next-line typescript/no-explicit-any -- `void` would make linters object to the task's promise
   Record<string, (store: Kept, signal: AbortSignal) => any>
@@ -48,7 +48,7 @@ const OPEN_PAUSE_MS_MAX = 5_000;
 export function keepStore<Kept extends Store>(
   name: string,
   open: () => Kept | PromiseLike<Kept>,
-  tasks?: StoreTasks<Kept>,
+  tasks?: KeptTasks<Kept>,
 ): KeptStore<Kept> {
   checks.name('name', name);
   checks.callback()('open', open);
@@ -60,7 +60,7 @@ export function keepStore<Kept extends Store>(
   const keepers = ((globalThis as { [KEEPERS]?: Map<string, Keeper> })[KEEPERS] ??= new Map<string, Keeper>());
   const keeper = keepers.get(name) ?? new Keeper(name);
   keepers.set(name, keeper);
-  keeper.load(open, tasks as StoreTasks | undefined);
+  keeper.load(open, tasks as KeptTasks | undefined);
 
   return Object.assign(() => keeper.get() as Promise<Kept>, {
     start: () => keeper.start(),
@@ -77,7 +77,7 @@ const checkStore = checks.kind<Store>(
 class Keeper {
   readonly #label: string;
   #open: (() => unknown) | undefined;
-  #tasks: StoreTasks = {};
+  #tasks: KeptTasks = {};
   #store: Promise<Store> | undefined;
   /** The store that has stopped by itself, until another takes its place. */
   #stopped: Store | undefined;
@@ -91,7 +91,7 @@ class Keeper {
     this.#label = `keepStore(${JSON.stringify(name)})`;
   }
 
-  load(open: () => unknown, tasks: StoreTasks | undefined): void {
+  load(open: () => unknown, tasks: KeptTasks | undefined): void {
     this.#open = open;
     this.#tasks = tasks ?? this.#tasks;
     // `next start` loads a module again for its first page. The code is the same, and a restart would cut off a job.

@@ -1,4 +1,4 @@
-/** Tests keepStore() and the adapters in the built package, with a real disk. `make test-frameworks` adds frameworks. */
+/** Tests keepStore() and the adapters in the built package, with a real disk. */
 import { execFile, spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -38,7 +38,7 @@ export type {
   UpdateSettings,
   WorkOptions,
 } from '@quorate/api';
-export { JobError, type KeptStore, keepStore, StoreError, type StoreTasks } from '@quorate/api';
+export { JobError, type KeptStore, type KeptTasks, keepStore, StoreError } from '@quorate/api';
 export type { Bytes } from '@quorate/api/arguments';
 export * from '@quorate/api/result-types';
 export type { AlarmType } from '@quorate/proto';

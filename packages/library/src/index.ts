@@ -10,7 +10,7 @@ import type { Config, RunningServer, ServerModules } from '@quorate/server';
 import type { EtcdOptions } from '@quorate/server/config';
 import type { ServeModules } from '@quorate/server/running';
 
-export { type KeptStore, keepStore, type StoreTasks } from '@quorate/api';
+export { type KeptStore, type KeptTasks, keepStore } from '@quorate/api';
 export type { CliIo } from '@quorate/cli/common/io';
 export * from '@quorate/replica';
 export * from '@quorate/server';

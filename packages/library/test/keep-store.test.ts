@@ -5,10 +5,10 @@ import { type TestContext, test } from 'node:test';
 import type { Store } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
-import { type KeptStore, keepStore, type StoreTasks } from '../src/index.js';
+import { type KeptStore, type KeptTasks, keepStore } from '../src/index.js';
 
 /** Keeps test stores under the test's name, and closes the last when the test ends. */
-function keep(t: TestContext, tasks?: StoreTasks<TestStore>): KeptStore<TestStore> {
+function keep(t: TestContext, tasks?: KeptTasks<TestStore>): KeptStore<TestStore> {
   const getStore = keepStore(t.name, () => testStore(), tasks);
   t.after(() => getStore.close());
   return getStore;
@@ -26,7 +26,7 @@ function setNodeEnv(t: TestContext, value: string): void {
 }
 
 /** Returns tasks that note the signal of each start. */
-function noting(signals: AbortSignal[]): StoreTasks {
+function noting(signals: AbortSignal[]): KeptTasks {
   return { note: (_, signal) => void signals.push(signal) };
 }
 

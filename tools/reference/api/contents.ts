@@ -68,7 +68,7 @@ export const PAGES: readonly Page[] = [
   {
     name: 'keep-store',
     entry: 'index',
-    sections: { "Keeping an application's store": ['keepStore', 'KeptStore', 'StoreTasks'] },
+    sections: { "Keeping an application's store": ['keepStore', 'KeptStore', 'KeptTasks'] },
   },
   {
     name: 'member',

@@ -12,7 +12,7 @@ import { HttpCalls, type HttpOptions } from './http-calls.js';
 import { watchOf } from './http-watch.js';
 import { HttpWatches } from './http-watches.js';
 
-export type { KeptStore, Store as AnyStore, StoreTasks } from '@quorate/api';
+export type { KeptStore, KeptTasks, Store as AnyStore } from '@quorate/api';
 export { JobError, keepStore, op, StoreError, when } from '@quorate/api';
 export * from '@quorate/api/result-types';
 export { ClientError } from '../common/errors.js';
