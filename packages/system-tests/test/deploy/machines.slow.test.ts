@@ -62,7 +62,11 @@ test('the Compose files pass docker-compose validation, and give the members QUO
     [['QUORATE_RESTORE=required'], 'required'],
   ] as const) {
     const config = await new Tool('env').run(...shell, ...variables, compose.file, ...files, 'config');
-    assert.deepEqual(config.match(/(?<=QUORATE_RESTORE: ).*/g), [expected, expected, expected]);
+    const { services } = parse(config) as {
+      readonly services: Readonly<Record<string, { readonly environment: NodeJS.ProcessEnv }>>;
+    };
+    const values = Object.values(services).map(({ environment }) => environment['QUORATE_RESTORE']);
+    assert.deepEqual(values, [expected, expected, expected]);
   }
 });
 
