@@ -19,8 +19,10 @@ test('an import refuses the output of an export that has failed', async (t) => {
 
   let output = '';
   const outBytes = async (bytes: Uint8Array): Promise<void> => {
-    if (output === '')
-      for (const words of [['put', 'other', 'write'], ['compact']]) await quorate([...words, '-e', address]);
+    if (output === '') {
+      await quorate(['put', 'other', 'write', '-e', address]);
+      await quorate(['compact', '-e', address]);
+    }
     output += Buffer.from(bytes).toString();
   };
   const exported = await quorate(['export', 'k/', '-e', address], {}, { outBytes });

@@ -10,6 +10,7 @@ import { Page } from '../processes/example-cluster.js';
 import { ControlPlaneNode, KUBERNETES, SLOW_STEP_MS } from './control-plane.js';
 
 const PKI = '/etc/kubernetes/pki';
+const step = (at: number): string => new Page('history').commands('Bring back a Kubernetes Secret', at);
 
 test('a deleted Secret comes back from a snapshot of etcd, and its neighbour keeps its newer value', {
   skip: skipWithout('kube-apiserver') || skipWithout('go'),
@@ -41,7 +42,6 @@ test('a deleted Secret comes back from a snapshot of etcd, and its neighbour kee
     kubectl delete secret db -n shop
     kubectl patch secret db-admin -n shop -p '{"stringData":{"password":"newer"}}'`);
 
-  const step = (at: number): string => new Page('history').commands('Bring back a Kubernetes Secret', at);
   await node.shell(step(1));
   // The shell has no terminal on which to reply.
   const undo = `${step(2).trim()} --yes`;
