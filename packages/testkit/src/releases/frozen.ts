@@ -47,9 +47,9 @@ export function previousRelease(): ReleaseVersion {
   return headings?.[1] as ReleaseVersion;
 }
 
-/** Returns a release's highest cluster version, from the table of the upgrade page. */
+/** Returns a release's highest cluster version, from the table in the reference. */
 export function clusterVersionOf(release: ReleaseVersion): number {
-  const page = readFileSync(path.join(ROOT, 'docs', 'operating', 'upgrades.md'), 'utf8');
+  const page = readFileSync(path.join(ROOT, 'docs', 'reference', 'cluster-versions.md'), 'utf8');
   const rows = [...page.matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
   return Number(rows.findLast(([, , first = '']) => compareVersions(first, release) <= 0)?.[1]);
 }
