@@ -1,5 +1,7 @@
 /** Reads a past state from the file or directory that `--from` names. */
+import type { ClientStore } from '@quorate/client';
 import { printable, revisionAtTime } from '@quorate/server/common';
+import type { Store } from '@quorate/store';
 import { warn } from '../backup/bucket.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import type { PointInTimeOptions } from '../keys/past-options.js';
@@ -12,7 +14,7 @@ export interface FileState {
   readonly revision: number;
   readonly keys: OrderedKeys;
   /** Whether the file may be the wrong one for that cluster, or may lag. A warning has then said why. */
-  isSuspectFor(clusterId: bigint): boolean;
+  isSuspectFor(live: ClientStore, clusterId: bigint): Promise<boolean>;
 }
 
 export async function readFileState(
@@ -38,10 +40,23 @@ export async function readFileState(
   const { done: isEmpty } = await keysOf(store, prefix, revision)[Symbol.asyncIterator]().next();
   if (isEmpty === true) throw refusal(`has no key under "${keyText(prefix)}" at revision ${revision}`);
 
-  const isSuspectFor = (clusterId: bigint): boolean => {
-    const isForeign = ownId !== undefined && BigInt(ownId) !== clusterId;
-    if (isForeign) warn(io, [`${printable(path)} has another cluster id: it is unrelated, or a restore lies between`]);
+  const isSuspectFor = async (live: ClientStore, clusterId: bigint): Promise<boolean> => {
+    const isForeign = ownId === undefined ? await lacksOlderKey(store, live, prefix) : BigInt(ownId) !== clusterId;
+    const sign = ownId === undefined ? 'another history' : 'another cluster id';
+    if (isForeign) warn(io, [`${printable(path)} has ${sign}: it is unrelated, or a restore lies between`]);
     return isForeign || about.caveat !== undefined;
   };
   return { revision, keys: keysOf(store, prefix, revision), isSuspectFor };
+}
+
+/**
+ * Tells another cluster's file without its id, which etcd's files do not record. A cluster's own file has every present
+ * key that was created by the file's revision.
+ */
+async function lacksOlderKey(file: Store, live: ClientStore, prefix: Buffer): Promise<boolean> {
+  for await (const { key, createRevision } of live.kv.scan({ prefix, keysOnly: true })) {
+    const isOlder = createRevision <= file.revision;
+    if (isOlder && file.get(key.toString('latin1'))?.createRevision !== createRevision) return true;
+  }
+  return false;
 }

@@ -76,6 +76,21 @@ test("etcd's snapshot brings keys back into etcd", { skip: skipWithoutEtcd() }, 
   await revertsInTwoSteps(await damaged(t, endpoint, save));
 });
 
+test("another cluster's snapshot of etcd deletes no key without a terminal", { skip: skipWithoutEtcd() }, async (t) => {
+  const etcd = await EtcdServers.start({ command: ['etcd'] });
+  t.after(() => etcd.stop());
+  const [foreign, file] = [etcd.endpoints.join(), folder(t)('staging.db')];
+  await quorate(['put', 'app/staging', 'theirs', '-e', foreign]);
+  await promisify(execFile)('etcdctl', ['--endpoints', foreign, 'snapshot', 'save', file]);
+
+  const { address } = await runEtcd(t);
+  for (const value of ['old', 'new']) await quorate(['put', 'app/live', value, '-e', address]);
+  const { code, err } = await quorate(['undo', '--prefix', 'app/', '--from', file, '--yes', '-e', address]);
+  assert.match(err, /has another history[^]*nothing was changed/);
+  assert.equal(code, 1);
+  assert.equal((await quorate(['get', 'app/live', '-e', address])).out, 'new\n');
+});
+
 test('a key that changes during the confirmation keeps that change', async (t) => {
   const { store, undo } = await atQuorate(t);
   const ask = async (): Promise<string> => {
