@@ -37,6 +37,11 @@ export function addOfflineHook(program: Command, io: CliIo): void {
     }
 
     const [{ loadCopy }, { serveCopy }] = await Promise.all([import('./load.js'), import('./serve-copy.js')]);
-    command.setOptionValue('copy', serveCopy(io, await loadCopy(io, path)));
+    const copy = await loadCopy(io, path).catch(async (error: unknown) => {
+      // The export itself never runs then, and `import` would take its empty output for the whole.
+      if (name === 'export') io.out(`${(await import('../keys/import-formats.js')).FAILED_EXPORT_LINE}\n`);
+      throw error;
+    });
+    command.setOptionValue('copy', serveCopy(io, copy));
   });
 }

@@ -34,6 +34,18 @@ test('an import refuses the output of an export that has failed', async (t) => {
   assert.equal(code, 1);
 });
 
+test('an import refuses the output of an export that could not read its file', async (t) => {
+  const { address } = await runEtcd(t);
+  const { out } = await quorate(['export', '--offline', 'mistyped.db']);
+  const { code, err } = await quorate(
+    ['import', '-e', address],
+    {},
+    { input: () => Readable.from([Buffer.from(out)]) },
+  );
+  assert.match(err, /says that the export has failed/);
+  assert.equal(code, 1);
+});
+
 test('an import that loses its server after some keys does not claim that nothing was changed', async (t) => {
   const cluster = await ProcessCluster.start({ size: 1, command: () => [...shortLived('quorate'), 'serve'] });
   t.after(() => cluster.stop());
