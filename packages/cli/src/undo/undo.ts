@@ -8,7 +8,7 @@ import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { type ProgressLine, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
-import { isSharedDirectory, storeFailure, withStore } from '../connection/client.js';
+import { isSharedDirectory, NEEDS_SERVER, storeFailure, withStore } from '../connection/client.js';
 import { type ClientFlags, type CommandContext, contextOf } from '../connection/client-command.js';
 import { printLines } from '../keys/listing.js';
 import { BeforeHistoryFailure, floorToSecond, resolveRevision } from '../keys/past.js';
@@ -36,6 +36,7 @@ const RETRY_MS = 500;
 /** Timeout of the check whether the target revision is still readable. */
 const PROBE_TIMEOUT_MS = 3000;
 const QUOTA_MESSAGE = 'the store has reached its quota: raise QUORATE_QUOTA';
+const SHARED_DIRECTORY_MESSAGE = `${NEEDS_SERVER}, or --from with a backup file or with this directory`;
 const SUSPECT_STATE_MESSAGE =
   'nothing was changed: the requested state may be unreliable (see the warning above). ' +
   'To use it anyway, run the command in a terminal without --yes, review the keys, and confirm';
@@ -73,7 +74,8 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
     from === undefined ? undefined : await (await import('./from-file.js')).readFileState(io, from, prefix, options);
 
   await withStore(io, options, async (store) => {
-    const isShared = file !== undefined && isSharedDirectory(context);
+    const isShared = isSharedDirectory(context);
+    if (isShared && file === undefined) throw new CliFailure(EXIT.failed, SHARED_DIRECTORY_MESSAGE);
     const identity = await (isShared ? sharedStoreIdentity(store) : store.client.maintenance.status());
     const run = { context, options, store, prefix, identity, file };
     await checkPermissions(run);

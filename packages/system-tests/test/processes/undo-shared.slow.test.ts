@@ -30,5 +30,5 @@ test('a shared directory gets its keys back from its backup, or from its own his
 
   assert.equal((await undo('--from', dir, '--revision', String(revision))).code, 0);
   assert.equal(String((await store.kv.get('app/colour'))?.value), 'red');
-  assert.match((await undo('--revision', String(revision))).err, /this command requires a server/);
+  assert.match((await undo('--revision', String(revision))).err, /this command requires a server, or --from/);
 });
