@@ -1,12 +1,12 @@
 /** Keeps an application's one store and its background tasks, across reloads of the application's modules. */
 
 import { checks } from './arguments/store-checks.js';
-import { systemClock } from './common/clock.js';
+import { pause, systemClock } from './common/clock.js';
 import { invalid, STORE_CLOSED, StoreError } from './common/errors.js';
 import { repeat, untilAborted } from './common/repeat.js';
 import { onAbort } from './common/signals.js';
-import type { CloseOptions } from './store/basic-store.js';
-import { clusterIdOf, fileLossOf, hasStoppedByItself, KEPT_STORE } from './store/stops.js';
+import { type CloseOptions, DRAIN_TIMEOUT_MS } from './store/basic-store.js';
+import { fileLossOf, hasStoppedByItself, KEPT_STORE } from './store/stops.js';
 import type { Store } from './store.js';
 
 /**
@@ -120,7 +120,14 @@ class Keeper {
   async close(timeoutMs?: number): Promise<void> {
     checks.optional(checks.milliseconds(0))('timeoutMs', timeoutMs);
     this.#started?.abort();
-    await (this.#closing ??= this.#closeStore(timeoutMs).finally(() => (this.#closing = undefined)));
+    const closing = (this.#closing ??= this.#closeStore(timeoutMs).finally(() => (this.#closing = undefined)));
+
+    // A new member may wait for its peers for ever. If it opens after the timeout, it is still closed.
+    const opened = new AbortController();
+    void Promise.allSettled([this.#store]).then(() => opened.abort());
+    await pause(systemClock, timeoutMs ?? DRAIN_TIMEOUT_MS, opened.signal);
+    if (opened.signal.aborted) await closing;
+    else closing.catch(() => {});
   }
 
   async #closeStore(timeoutMs: number | undefined): Promise<void> {
@@ -136,14 +143,12 @@ class Keeper {
 
     // A directory that was moved or removed would open as an empty store.
     const loss = stopped && fileLossOf(stopped);
-    if (loss !== undefined) throw this.#refusal(`has lost its files, and will not open empty: ${loss.message}`);
-    const store = checkStore(`the result of the function given to ${this.#label}`, await this.#open?.());
-
-    // After a full disk has stopped the member, an operator may move the directory away, and no member notices.
-    if (stopped !== undefined && clusterIdOf(store) !== clusterIdOf(stopped)) {
-      await store.close();
-      throw this.#refusal('has found another store in its directory; bring the data back, or restart to use it');
+    if (loss !== undefined) {
+      const message = `${this.#label} has lost its files, and will not open empty: ${loss.message}`;
+      throw new StoreError('stopped', 'rejected', message);
     }
+
+    const store = checkStore(`the result of the function given to ${this.#label}`, await this.#open?.());
     this.#stopped = undefined;
 
     onAbort(store.draining, () => {
@@ -156,10 +161,6 @@ class Keeper {
       }
     });
     return store;
-  }
-
-  #refusal(text: string): StoreError {
-    return new StoreError('stopped', 'rejected', `${this.#label} ${text}`);
   }
 
   #runTasks(started: AbortSignal): void {

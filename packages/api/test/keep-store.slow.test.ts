@@ -148,9 +148,9 @@ test('a directory that is moved after a full disk is not replaced by an empty st
 
     renameSync(dir, 'disk/moved');
     rmSync('disk/filler');
-    await assert.rejects(getStore(), { code: 'stopped', message: /has found another store/ });
+    await assert.rejects(getStore(), { code: 'stopped', message: /was moved or emptied/ });
+    assert.ok(!existsSync(dir), 'a restart would serve an empty store');
 
-    rmSync(dir, { recursive: true });
     renameSync('disk/moved', dir);
     assert.equal(String((await (await getStore()).kv.get('slot')).value), 'taken');
     await getStore.close();`,

@@ -260,3 +260,15 @@ test("a test's store replaces the application's in either order of loading, and 
   await waitUntil(() => signals.length === 2);
   await getStore.close();
 });
+
+test('close() does not outwait its timeout for a store that is still opening, and closes it later', async (t) => {
+  let finishOpening: ((store: TestStore) => void) | undefined;
+  const getStore = keepStore(t.name, () => new Promise<TestStore>((resolve) => (finishOpening = resolve)));
+  getStore.start();
+  await waitUntil(() => finishOpening);
+  await getStore.close({ timeoutMs: 10 });
+
+  const late = testStore();
+  finishOpening?.(late);
+  await waitUntil(() => late.closed.aborted, 'the late store is closed');
+});

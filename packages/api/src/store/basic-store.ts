@@ -13,7 +13,7 @@ import { StoreWatch, type StoreWatchOptions } from './watches.js';
 import { Writes } from './writes.js';
 
 /** Longest time in milliseconds that close() waits for running jobs, unless it is given a timeout. */
-const DRAIN_TIMEOUT_MS = 30_000;
+export const DRAIN_TIMEOUT_MS = 30_000;
 /** Longest time in milliseconds that close() then waits for other work in the background, such as releasing locks. */
 const CLEANUP_TIMEOUT_MS = 2_000;
 /** Share of a given timeout after which locks are released although jobs still run. */

@@ -10,12 +10,7 @@ export function hasStoppedByItself(store: BasicStore): boolean {
   return store.closed.aborted && (store.closed.reason as Error | undefined)?.cause !== undefined;
 }
 
-/** Returns the error of a member that has stopped because its files were moved or removed. */
+/** Returns an error if the files of a stopped member were moved or removed, before or after its stop. */
 export function fileLossOf(store: BasicStore): Error | undefined {
-  return (store as { readonly fileLoss?: Error | undefined }).fileLoss;
-}
-
-/** Returns the id of an embedded member's cluster. A directory that starts empty gets a new id. */
-export function clusterIdOf(store: BasicStore): number | undefined {
-  return (store as { readonly cluster?: { status?(): { readonly clusterId: number } } }).cluster?.status?.().clusterId;
+  return (store as { findFileLoss?(): Error | undefined }).findFileLoss?.();
 }

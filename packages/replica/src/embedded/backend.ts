@@ -80,6 +80,8 @@ export interface MemberBackendOptions {
   readonly repeated?: CallRetrier | undefined;
   /** Returns the error of a member that has stopped by itself. @internal */
   readonly haltError?: (() => Error | undefined) | undefined;
+  /** The absolute path of the member's data directory, if it has one. @internal */
+  readonly dir?: string | undefined;
 }
 
 /** The options of a write. Only MemberKv accepts `limits`. */

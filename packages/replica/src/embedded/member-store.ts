@@ -1,8 +1,11 @@
 /** Exposes an in-process member through the generic Store interface. */
 
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
 import { addCallerStacks } from '@quorate/api/common';
 import { stopping } from '@quorate/core';
+import { IDENTITY_FILE } from '@quorate/wal';
 import { CheckedCluster } from '../member/arguments/cluster.js';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options.js';
@@ -51,9 +54,8 @@ export class MemberStore extends Store implements Member {
   declare readonly stopped: Promise<Error | undefined>;
   /** Like `stopped`, for Quorate's own code, which must not count as the program's handler. @internal */
   readonly ended: Promise<Error | undefined>;
-  /** The error of a member that has stopped because its files were moved or removed. @internal */
-  declare fileLoss: Error | undefined;
   readonly #member: BareMember;
+  readonly #dir: string | undefined;
   #lastSave: Promise<unknown> = Promise.resolve();
   readonly #backend: MemberBackend;
 
@@ -62,6 +64,7 @@ export class MemberStore extends Store implements Member {
     const backend = new MemberBackend(privilegedDoor(member.door), options);
     super(backend, (_, writes) => new MemberKv(backend, writes));
     this.#member = member;
+    this.#dir = options.dir;
     this.#backend = backend;
     this.cluster = member.cluster as Required<Cluster>;
     this.auth = new MemberAuth(member, options.repeated);
@@ -85,10 +88,18 @@ export class MemberStore extends Store implements Member {
       const hasLeft = (error as QuorateError | undefined)?.code === 'removed' && CheckedCluster.isLeaving(this.cluster);
       // A program that has called close(), or has removed its own member, has asked its tasks to end.
       const cause = this.draining.aborted || hasLeft ? undefined : error;
-      this.fileLoss = servedDoor(member.door).fileLoss;
       backend.unhandledStop = () => (cause === undefined || isStopHandled ? undefined : callError(stopping, cause));
       backend.end(cause && callError(stopping, cause));
     });
+  }
+
+  /** Returns an error if the member's files were moved or removed. @internal */
+  findFileLoss(): Error | undefined {
+    const { fileLoss } = servedDoor(this.door);
+    // After a full disk has stopped the member, an operator may move the directory away, and no member notices.
+    if (fileLoss !== undefined || this.#dir === undefined || existsSync(join(this.#dir, IDENTITY_FILE)))
+      return fileLoss;
+    return new Error(`${this.#dir} was moved or emptied after the store had stopped; bring the data back`);
   }
 
   /** Counters and gauges; cheap to read. */
@@ -169,6 +180,7 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
   const { auth, signal, requestTimeoutMs } = memberSettings(given);
   if (auth !== undefined) checkRanges(auth);
 
+  const dir = absolutePath(given.dir);
   const member = await openReopeningMember(given);
   try {
     if (auth !== undefined) await abortable(signal, 'unknown', () => declareAuth(member, auth, requestTimeoutMs));
@@ -189,5 +201,6 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     callTimeoutMs: requestTimeoutMs,
     repeated,
     haltError: () => door.haltError,
+    dir,
   });
 }
