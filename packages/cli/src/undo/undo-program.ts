@@ -32,7 +32,7 @@ export function addUndo(program: Command, io: CliIo): void {
     command,
     'quorate undo --prefix config/ --at 14:03',
     'quorate undo --prefix users/ --at "10m ago" --only-missing --dry-run',
-    'quorate undo --prefix config/ --revision 1207 --yes',
+    'quorate undo --prefix config/ --revision 1207 --only-missing --yes',
     'quorate undo --prefix config/ --from backup.db --only-missing',
   );
   command.addHelpText(

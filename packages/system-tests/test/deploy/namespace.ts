@@ -2,7 +2,9 @@
  * One test's namespace and nodes in a real control plane, with the release `quorate`. The nodes have no kubelet, so
  * this file reports their pods as ready, and confirms deletions.
  */
+import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
+import { mayDestroy } from '../pasted/blocks.js';
 import { Page } from '../processes/example-cluster.js';
 import type { ControlPlane } from './control-plane.js';
 import { CHART } from './tools.js';
@@ -76,9 +78,23 @@ export class Namespace {
     return this.#plane.shell(`${select}\n${commands}`);
   }
 
-  /** Runs a step of a page of the manual. */
-  follow(heading: string, step: number, page = 'kubernetes'): Promise<string> {
-    return this.shell(new Page(page).commands(heading, step).replaceAll(' --namespace quorate', ''));
+  /**
+   * Runs a step of a page of the manual. A step that may destroy something is pasted a second time, which may fail, but
+   * must keep every volume.
+   */
+  async follow(heading: string, step: number, page = 'kubernetes'): Promise<string> {
+    const commands = new Page(page).commands(heading, step).replaceAll(' --namespace quorate', '');
+    const output = await this.shell(commands);
+    if (!mayDestroy(commands)) return output;
+
+    const before = await this.#claimIds();
+    await this.shell(commands).catch(() => '');
+    const after = await this.#claimIds();
+    assert.ok(
+      before.every((id) => after.includes(id)),
+      `a volume is lost at the second paste of ${commands}`,
+    );
+    return output;
   }
 
   install(values: string, chart: string = CHART): Promise<string> {
@@ -119,6 +135,13 @@ export class Namespace {
       },
       `${ready ?? 'all'} pods of ${this.name} are ready`,
     );
+  }
+
+  /** The ids of the volume claims that are not being deleted. */
+  async #claimIds(): Promise<readonly string[]> {
+    const list = await this.#plane.call('GET', `/api/v1/namespaces/${this.name}/persistentvolumeclaims`);
+    const { items } = JSON.parse(list) as { readonly items: readonly Pick<Pod, 'metadata'>[] };
+    return items.filter(({ metadata }) => !metadata.deletionTimestamp).map(({ metadata }) => metadata.uid);
   }
 
   async #keepReporting(): Promise<void> {

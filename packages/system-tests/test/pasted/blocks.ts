@@ -1,5 +1,5 @@
 /** Finds the manual's commands that may delete, move or overwrite something. */
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 
 export interface Block {
@@ -33,14 +33,40 @@ export function mayDestroy(commands: string): boolean {
   return MAY_DESTROY.some((pattern) => pattern.test(code));
 }
 
-export function findBlocks(root: string): readonly Block[] {
-  const filesIn = (folder: string): string[] =>
-    readdirSync(path.join(root, folder), { recursive: true, encoding: 'utf8' })
-      .map((name) => `${folder}/${name}`)
-      .filter((file) => statSync(path.join(root, file)).isFile());
-  const pages = filesIn('docs').filter((file) => file.endsWith('.md') && !file.startsWith('docs/internals/'));
+function filesIn(root: string, folder: string): string[] {
+  return readdirSync(path.join(root, folder), { recursive: true, encoding: 'utf8' })
+    .map((name) => `${folder}/${name}`)
+    .filter((file) => statSync(path.join(root, file)).isFile());
+}
 
-  return ['README.md', ...pages, ...filesIn('deploy')]
+/** Returns the commands in the product's messages, as the source spells them. findBlocks() has those of the help. */
+export function findAdvice(root: string): readonly string[] {
+  const help = readFileSync(path.join(root, HELP), 'utf8');
+  const found = readdirSync(path.join(root, 'packages'))
+    .filter((name) => name !== 'testkit' && existsSync(path.join(root, 'packages', name, 'src')))
+    .flatMap((name) => filesIn(root, `packages/${name}/src`))
+    .filter((file) => file.endsWith('.ts'))
+    .flatMap((file) =>
+      adviceIn(readFileSync(path.join(root, file), 'utf8')).filter(
+        (command) => !(file.endsWith('program.ts') && help.includes(command)),
+      ),
+    );
+  return [...new Set(found)].toSorted();
+}
+
+/** A command is a part of a string, or an array of words that starts with a program. */
+export function adviceIn(source: string): readonly string[] {
+  const code = source
+    .replace(/^\s*(?:\/\/|\/?\*|import ).*/gm, '')
+    .replace(new RegExp(`\\['(?:${PROGRAMS})', .*?\\]`, 'g'), (words) => `'${words.replace(/[[\]',]/g, '')}'`);
+  const command = new RegExp(`(?:(?<=['"\`(]|: |&& |run |\\\\n *)(?:${PROGRAMS})|\\bquorate) [^'"\`\\\\\\n)]+`, 'g');
+  return (code.match(command) ?? []).map((one) => one.trim()).filter(mayDestroy);
+}
+
+export function findBlocks(root: string): readonly Block[] {
+  const pages = filesIn(root, 'docs').filter((file) => file.endsWith('.md') && !file.startsWith('docs/internals/'));
+
+  return ['README.md', ...pages, ...filesIn(root, 'deploy')]
     .flatMap((file) => blocksIn(file, readFileSync(path.join(root, file), 'utf8')))
     .filter(({ commands }) => mayDestroy(commands));
 }

@@ -11,6 +11,9 @@ const SCRIPTS = path.join(ROOT, 'packages', 'system-tests', 'test', 'pasted');
 const BASH = execFileSync('sh', ['-c', 'command -v bash || true'], { encoding: 'utf8' }).trim();
 /** The start of an absolute path. shell.sh refuses those that this pattern misses. */
 const ABSOLUTE = /(?<=^|[\s"'=])\/(?=(?:etc|var|mnt|usr|opt|srv|root|home|tmp|run)\b)|(?<=> ?"?)\/(?!dev\/null)/g;
+/** The time or the revision in an example, which the test's member does not have. */
+const moment = (commands: string): RegExp =>
+  new RegExp(`(?<=quorate (?:${commands})\\b.*) --(?:at|revision) (?:".*?"|\\S+)`, 'g');
 
 export interface Outcome {
   readonly hasSucceeded: boolean;
@@ -24,12 +27,16 @@ export interface Outcome {
 
 export class Machine {
   readonly root: string;
+  /** Takes the place of the times and revisions that `quorate undo` returns to. */
+  revision = 1;
+  /** The id of the backup's only timeline. */
+  timeline = '';
   readonly #folder: string;
   readonly #state: string;
   readonly #endpoint: string;
   #now = 1_800_000_000;
 
-  /** `folder` has the files `backup.db` and `certificates`. `endpoint` takes the place of every member. */
+  /** `folder` has `backup.db`, `bucket`, `member` and `certificates`. `endpoint` takes the place of every member. */
   constructor(folder: string, endpoint: string) {
     this.#folder = folder;
     this.#endpoint = endpoint;
@@ -67,7 +74,11 @@ export class Machine {
       .replace(ABSOLUTE, `${this.root}/`)
       .replace(/(?<= (?:-e|--endpoints?) )[\w.]+:(?:\$\(\(.*?\)\)|\S*\w)/g, this.#endpoint)
       .replace(/(?<=_ENDPOINTS=)\S+/g, this.#endpoint)
-      .replace(/(?<=quorate export .*) --at (?:".*?"|\S+)/g, '')
+      .replaceAll('--url file://', `--url file://${this.root}`)
+      .replace(moment('export|compact'), '')
+      .replace(moment('undo'), ` --revision ${this.revision}`)
+      .replace(moment('backup restore'), ' --latest')
+      .replace(' --full NAME', '')
       .replace(/\{1\.\.\d{3,}\}/g, '{1..3}');
     for (const name of ['calls', 'errors', 'faults', 'failed']) rmSync(path.join(this.#state, name), { force: true });
 
@@ -112,6 +123,11 @@ export class Machine {
       NOW: String(this.#now),
       DEPLOY,
       BACKUP: path.join(this.#folder, 'backup.db'),
+      BUCKET: path.join(this.#folder, 'bucket'),
+      MEMBER: path.join(this.#folder, 'member'),
+      TIMELINE: this.timeline,
+      QUORATE_BACKUP_URL: `file://${this.root}/mnt/backups/app`,
+      QUORATE_BACKUP_KEY_FILE: 'none',
       CERTIFICATES: path.join(this.#folder, 'certificates'),
       QUORATE: `'${shortLived('quorate').join("' '")}'`,
       QUORATE_ENDPOINTS: this.#endpoint,

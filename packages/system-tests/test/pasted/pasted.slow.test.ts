@@ -3,21 +3,24 @@
  * unsure. So a failed line must stop its block, and a second paste must lose nothing.
  */
 import assert from 'node:assert/strict';
-import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { moveAdvice } from '@quorate/cli/etcd-command/move-advice';
 import type { ProcessCluster } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { ROOT } from '../deploy/tools.js';
 import { Page } from '../processes/example-cluster.js';
 import { startCluster } from '../processes/support.js';
-import { blocksIn, findBlocks, mayDestroy } from './blocks.js';
+import { FILLED_IN, OF_MOVE_ADVICE } from './advice.js';
+import { adviceIn, blocksIn, findAdvice, findBlocks, mayDestroy } from './blocks.js';
 import { Reader } from './reader.js';
 
 /** Single commands whose whole purpose is to replace something, with what they replace. */
 const ON_PURPOSE = new Map([
   ['quorate get --raw logo > logo.png', 'a copy of a key that the store still has'],
+  ['etcdctl snapshot save etcd-snapshot.db', 'a copy of data that etcd still has'],
   ['quorate import everything.jsonl', 'the keys of the file'],
   ['quorate export -e old:2379 | quorate import -e new:2379', 'the keys of the source'],
   ["etcdctl get --prefix '' -w json | quorate import", 'the keys of the source'],
@@ -51,7 +54,9 @@ describe("pasting the manual's commands", { skip }, () => {
 
   before(async () => {
     folder = mkdtempSync(path.join(tmpdir(), 'quorate-pasted-'));
-    cluster = await startCluster({ size: 1 });
+    const env = { QUORATE_BACKUP_URL: `file://${folder}/uploads`, QUORATE_BACKUP_KEY_FILE: 'none' };
+    mkdirSync(path.join(folder, 'uploads'));
+    cluster = await startCluster({ size: 1, env });
     reader = await Reader.create(folder, cluster.member('node1').address);
   });
   after(async () => {
@@ -59,7 +64,11 @@ describe("pasting the manual's commands", { skip }, () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  const blocks = findBlocks(ROOT);
+  const ofManual = findBlocks(ROOT);
+  const ofMessages = [...new Set(FILLED_IN.values())]
+    .filter((commands) => !ofManual.some((block) => block.commands === commands))
+    .map((commands) => ({ place: 'a message', commands, functions: '' }));
+  const blocks = [...ofManual, ...ofMessages];
   for (const block of blocks.filter(({ commands }) => !ON_PURPOSE.has(commands))) {
     it(`${block.place} loses nothing: ${block.commands.slice(0, 50).split('\n')[0]}`, async () => {
       assert.deepEqual(await reader.lossesOf(block), []);
@@ -69,6 +78,24 @@ describe("pasting the manual's commands", { skip }, () => {
   it('every exception is still in the manual', () => {
     const missing = [...ON_PURPOSE.keys()].filter((one) => !blocks.some(({ commands }) => commands === one));
     assert.deepEqual(missing, []);
+  });
+
+  it('advice.ts has every command that a message prints', () => {
+    assert.deepEqual(findAdvice(ROOT), [...FILLED_IN.keys(), ...OF_MOVE_ADVICE].toSorted());
+  });
+
+  it("a command is found in a message's sentence, on a line of its own, and in an array of words", () => {
+    for (const source of ["'To start afresh, run `rm -r data`'", "'Run:\\n  rm -r data\\n'", "['rm', '-r', data]"]) {
+      assert.deepEqual(adviceIn(source), ['rm -r data'], source);
+    }
+  });
+
+  it("a message loses nothing: the commands that quorate-etcd prints when it finds etcd's data", async () => {
+    const { root } = reader.machine;
+    const listed = ['a', 'b'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
+    reader.machine.enter('lost');
+    const advice = moveAdvice({ dir: `${root}/var/lib/refused`, database: '', name: 'a', token: 'first', listed });
+    assert.deepEqual(await reader.lossesOf({ commands: advice.replaceAll(root, ''), functions: '' }), []);
   });
 
   for (const [commands, loss] of UNSAFE) {

@@ -1,7 +1,8 @@
 /** Pastes a block in every way that a tired reader does, and reports what that loses. */
 import assert from 'node:assert/strict';
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, cpSync, truncateSync } from 'node:fs';
 import path from 'node:path';
+import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import type { Block } from './blocks.js';
 import { Machine, type Outcome, WORLDS } from './machine.js';
@@ -11,7 +12,7 @@ const REPLACEABLE = /\.(?:pid|crt|crl|env\.old|new)$|(?<!ca|backup)\.key$|quorat
 /** Commands that only test or print, and whose failure is an ordinary result. */
 const NEVER_FAILS = /^(?:kill -0|grep -q|sleep|wait|date|hostname|cat \S+\.pid)/;
 /** The manual's examples name these keys. */
-const KEYS = ['config/limit', 'cache/1', 'users/1', 'colour', 'logo'];
+const KEYS = ['config/limit', 'cache/1', 'users/1', 'colour', '/registry/secrets/shop/db', 'logo'];
 
 type Commands = Omit<Block, 'place'>;
 
@@ -24,10 +25,18 @@ export class Reader {
     this.#endpoint = endpoint;
   }
 
+  /** The member at `endpoint` uploads its continuous backup to `uploads` in `folder`. */
   static async create(folder: string, endpoint: string): Promise<Reader> {
     const reader = new Reader(folder, endpoint);
     await reader.#putKeys();
     await reader.#ask('snapshot', 'save', path.join(folder, 'backup.db'));
+    await quorate(['snapshot', 'restore', path.join(folder, 'backup.db'), '--data-dir', path.join(folder, 'member')]);
+    // The log ends in megabytes of zeros, which each paste would copy and compare.
+    truncateSync(path.join(folder, 'member', 'wal', '0000000000000001.log'), 4096);
+    await waitUntil(async () => (await reader.#ask('status')).includes('all writes are uploaded'), 'the upload');
+    cpSync(path.join(folder, 'uploads'), path.join(folder, 'bucket'), { recursive: true });
+    const { out } = await quorate(['backup', 'list', '--url', `file://${folder}/bucket`, '--key-file', 'none']);
+    reader.machine.timeline = /^timeline +(\S+)/m.exec(out)?.[1] ?? assert.fail(out);
     await quorate(['certificates', '--dir', path.join(folder, 'certificates'), '--client', 'alice']);
     return reader;
   }
@@ -115,11 +124,13 @@ export class Reader {
 
   async #enter(world: string, { commands }: Commands): Promise<void> {
     this.machine.enter(world);
-    if (/\bdel\b/.test(commands)) await this.#putKeys();
+    if (/\b(?:del|undo|compact|diff)\b/.test(commands)) await this.#putKeys();
+    for (const id of commands.match(/\border-\d+/g) ?? []) await this.#ask('queue', 'add', 'mail', '1', '--id', id);
   }
 
   async #putKeys(): Promise<void> {
     for (const key of KEYS) await this.#ask('put', key, 'old');
+    this.machine.revision = Number(/^\d+/m.exec(await this.#ask('history', 'logo'))?.[0]);
   }
 
   async #ask(...words: readonly string[]): Promise<string> {

@@ -1,6 +1,16 @@
 # shellcheck shell=bash disable=SC2317,SC2329
 # The reader's shell. Its PATH is empty, and every program is a function that records its call, and fails if it is $FAILING.
 # $ROOT is the machine's file system. $STATE has the records, and a file in running/ with the data directory of each member that runs.
+#
+# etcdctl and quorate are real, and work on files or at the test's one member. These are stand-ins:
+# - `quorate serve`, `quorate member remove`, and kill, wait and sleep for their members, because three real members for each of
+#   hundreds of pastes are too slow. ExampleCluster.paste() pastes such blocks twice at real members, for
+#   operators-year.slow.test.ts and member-differs.slow.test.ts.
+# - helm and kubectl, because so is a new release for each paste. Namespace.follow() pastes twice with the real ones, for
+#   chart-kubernetes.slow.test.ts.
+# - systemctl, docker, crictl, npm, quorate-etcd as a service, and the programs for users and groups, because they would change
+#   the machine that runs the test. No test pastes twice with the real ones.
+# - date and hostname, so that each run is the same. mv and install are real behind a wrapper.
 REAL='awk cat cd chmod cmp cp cut diff etcdctl grep gzip head ln ls mkdir openssl rm rmdir sed sort tail tar tee touch truncate wc'
 STAND_INS='chgrp chown crictl date docker groupadd helm hostname install kill kubectl mv npm quorate quorate-etcd sleep systemctl systemd-sysusers wait'
 HARMFUL='^(mv|rm|cp|ln|install|tee|truncate|sed -i|systemctl (stop|restart)|helm (upgrade|rollback|uninstall)|kubectl .*delete'
@@ -18,7 +28,8 @@ attempt() {
   # Patterns, keys and paths in containers also begin with a slash.
   if [[ ! $* =~ ^(awk|sed|grep|etcdctl|kubectl|docker|quorate\ undo)\  ]]; then
     for word; do
-      if [[ $word = /* && $word != "$ROOT"/* || $word = *../* ]]; then fault "$word is outside the sandbox"; return 1; fi
+      word=${word#file://}
+      if [[ $word = /* && $word != /dev/fd/* && $word != "$ROOT"/* || $word = *../* ]]; then fault "$word is outside the sandbox"; return 1; fi
     done
   fi
   if declare -F "fake_$1" > /dev/null; then "fake_$1" "${@:2}"; elif [[ " $REAL " = *" $1 "* ]]; then real "$@"; fi && return
@@ -75,16 +86,14 @@ fake_sleep() {
   if [[ -e $STATE/stopping ]]; then real xargs rm -f < "$STATE/stopping" && real rm "$STATE/stopping"; fi
 }
 
-# The commands that read or write files and keys are real, at the test's member. The members of the manual are only records.
 fake_quorate() {
   local directory
   directory=$(option --data-dir "$@" || option --env-file "$@")
   directory=${directory%.env}
   case "$1 $2" in
     serve*) is_in_use "$directory" || echo "$directory" > "$STATE/running/$BASHPID" ;;
-    'backup restore') [[ $* = *--dry-run* ]] || { [[ ! -e $directory ]] && real mkdir -p "$directory"; } ;;
-    snapshot* | export* | import* | certificates* | del* | get* | put*) eval "real $QUORATE \"\$@\"" ;;
-    *) echo "output $RANDOM$RANDOM" ;;
+    'member remove') ;;
+    *) eval "real $QUORATE \"\$@\"" ;;
   esac
 }
 

@@ -9,7 +9,7 @@ data() {
 copy_deploy() { mkdir -p "$1" && cp -R "$DEPLOY"/{systemd,compose,restore.yaml} "$1"; }
 
 add_members() {
-  for n in 1 2 3; do [ -d node$n ] || data node$n/wal/1.log; done
+  for n in 1 2 3; do [ -d node$n ] || { cp -R "$MEMBER" node$n && data node$n/wal/marker; }; done
   for n in 0 1 2; do [ -e "$ROOT/kubernetes/pvc/data-quorate-$n" ] || echo "volume $n $NOW" > "$ROOT/kubernetes/pvc/data-quorate-$n"; done
 }
 
@@ -42,9 +42,10 @@ lost() {
   rm -r data
   copy_deploy deploy
   cp -R "$CERTIFICATES" certificates
-  cp "$BACKUP" backup.db
-  cp "$BACKUP" move.db
-  for n in 1 2 3; do printf '%s\n' QUORATE_NAME=node$n QUORATE_JOIN=localhost:8888 > node$n.env; done
+  for name in backup move night etcd-snapshot; do cp "$BACKUP" $name.db; done
+  mkdir "$ROOT/mnt/backups" && cp -R "$BUCKET" "$ROOT/mnt/backups/app"
+  data "$ROOT/var/lib/refused/member/wal/1.log"
+  for n in 1 2 3; do printf '%s\n' QUORATE_NAME=node$n QUORATE_DATA_DIR=node$n QUORATE_PEER_LISTEN=localhost:2100$n QUORATE_JOIN=localhost:8888 > node$n.env; done
   data node{1,2,3}.env deploy/systemd/live.env
 }
 

@@ -10,6 +10,7 @@ import type { MemberStatus } from '@quorate/replica';
 import { freePorts, STEADY_ENV, shortLived, waitUntil } from '@quorate/testkit';
 import { WITHOUT_SHELL } from '@quorate/testkit/common/capabilities';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
+import { mayDestroy } from '../pasted/blocks.js';
 
 export const NAMES = ['node1', 'node2', 'node3'] as const;
 export const WITH_SHELL = { skip: WITHOUT_SHELL };
@@ -83,13 +84,13 @@ export class ExampleCluster {
   static async create(t: TestContext, program?: readonly string[]): Promise<ExampleCluster> {
     const cluster = await ExampleCluster.empty(t, program);
     const security = new Page('security');
-    await cluster.run(new Page('deploying').commands('The example cluster', 1));
+    await cluster.paste(new Page('deploying').commands('The example cluster', 1));
     for (const step of [1, 2]) await cluster.run(security.commands('Start a secure cluster', step));
     return cluster;
   }
 
   async start(): Promise<void> {
-    await this.run(new Page('security').commands('Start a secure cluster', 3));
+    await this.paste(new Page('security').commands('Start a secure cluster', 3));
     await this.untilWhole();
     assert.match(await this.run('quorate auth status'), /is enabled/);
   }
@@ -108,6 +109,20 @@ export class ExampleCluster {
     const ended = new RegExp(`^([^]*)${END} (\\d+)\\.`);
     const [, output = '', code] = await this.until(commands, () => ended.exec(this.#output) ?? undefined);
     assert.ok(mayFail || code === '0', `${commands} ended with ${code}\n${this.#evidence()}`);
+    return output;
+  }
+
+  /**
+   * Runs a block of the manual, and returns its output. A block that may destroy something is pasted a second time,
+   * which may fail, but must leave each running member in a pid file. The caller checks the data.
+   */
+  async paste(commands: string, options?: { mayFail: boolean }): Promise<string> {
+    const output = await this.run(commands, options);
+    if (!mayDestroy(commands)) return output;
+
+    await this.run(commands, { mayFail: true });
+    const unnamed = await this.run('for pid in $(jobs -pr); do grep -qsx $pid *.pid || echo $pid; done');
+    assert.equal(unnamed, '', `a running member is in no pid file after the second paste of ${commands}`);
     return output;
   }
 

@@ -13,8 +13,8 @@ test('the runbook for a diverged member can be followed using only the quorate C
   const page = new Page('emergencies/member-differs');
   // A check that finds a difference fails, and so does `diff`.
   const alarmStep = (step: number): Promise<string> =>
-    cluster.run(page.commands('The alarm CORRUPT', step), { mayFail: [3, 4, 5].includes(step) });
-  const afterRepair = (step: number): Promise<string> => cluster.run(page.commands('After a repair', step));
+    cluster.paste(page.commands('The alarm CORRUPT', step), { mayFail: [3, 4, 5].includes(step) });
+  const afterRepair = (step: number): Promise<string> => cluster.paste(page.commands('After a repair', step));
   const checkSays = (at: number, text: string): Promise<unknown> =>
     cluster.until(text, async () => {
       const { out, err } = await cluster.ask(at, 'check');

@@ -1,7 +1,7 @@
 /**
  * An operator's year: the manual's own commands, one page after the other, on the same data. Each page must work on the
- * cluster that the pages before it have left. member-differs.slow.test.ts has the one emergency that needs a faulty
- * member.
+ * cluster that the pages before it have left, also when its blocks are pasted twice. member-differs.slow.test.ts has
+ * the one emergency that needs a faulty member.
  */
 import assert from 'node:assert/strict';
 import path from 'node:path';
@@ -60,7 +60,7 @@ function renamed(commands: string): string {
 }
 
 async function restartInTurn(cluster: ExampleCluster): Promise<void> {
-  await cluster.run(new Page('membership').commands('Restart a member'));
+  await cluster.paste(new Page('membership').commands('Restart a member'));
 }
 
 /**
@@ -80,34 +80,41 @@ async function embeddedToServer(cluster: ExampleCluster, page: Page): Promise<vo
   await store.close();
   expected.keys.set('colour', 'blue');
   const step = (at: number): string => page.commands('From an embedded store to a server', at);
-  for (const at of [1, 2]) await cluster.run(step(at));
+  for (const at of [1, 2]) await cluster.paste(step(at));
   for (const slip of [
     'serve --env-file node1.env --service-raft-node-id node1',
     'snapshot restore node1 --data-dir x',
   ]) {
     assert.match(await cluster.run(`quorate ${slip}`, { mayFail: true }), /docs\/operating\/growing\.md/);
   }
-  assert.match(await cluster.run(step(3)), /^colour$/m);
+  assert.match(await cluster.paste(step(3)), /^colour$/m);
 }
 
 async function oneToThree(cluster: ExampleCluster, page: Page): Promise<void> {
   if (MAY_MOUNT) {
     await cluster.run('mkdir disk; mount -t tmpfs -o size=32m none disk; mkdir disk/data; ln -s disk/data node2');
   }
-  await cluster.run(page.commands('From one server to three', 1));
+  await cluster.paste(page.commands('From one server to three', 1));
   await cluster.untilWhole();
   expected.members = 3;
-  for (const step of [3, 4]) await cluster.run(page.commands('From one server to three', step));
+  for (const step of [3, 4]) await cluster.paste(page.commands('From one server to three', step));
+}
+
+async function fourthMember(cluster: ExampleCluster, page: Page): Promise<void> {
+  for (const step of [1, 2]) await cluster.paste(page.commands('Add a member', step));
+  await cluster.until('node4 votes', async () => /node4.*voter/.test((await cluster.ask(0, 'member', 'list')).out));
+  await cluster.paste(page.commands('Remove a member'));
+  await cluster.lose('node4');
 }
 
 async function tlsAndUsers(cluster: ExampleCluster, page: Page): Promise<void> {
   const step = (at: number): string => renamed(page.commands('Enable TLS in a running cluster', at));
-  await cluster.run(step(1));
+  await cluster.paste(step(1));
   await restartInTurn(cluster);
-  for (const at of [2, 3]) await cluster.run(step(at));
+  for (const at of [2, 3]) await cluster.paste(step(at));
   await restartInTurn(cluster);
-  await cluster.run(new Page('users').commands('Enable authentication'));
-  for (const at of [1, 2]) await cluster.run(page.commands('Add a client', at));
+  await cluster.paste(new Page('users').commands('Enable authentication'));
+  for (const at of [1, 2]) await cluster.paste(page.commands('Add a client', at));
   await cluster.run('quorate user add bob --no-password; quorate user grant-role bob root');
   expected.users = ['alice', 'bob', 'root'];
 }
@@ -119,18 +126,18 @@ async function backupOn(cluster: ExampleCluster, page: Page): Promise<void> {
   const settings = pageOf('deploying').commands('The example cluster', 1);
   assert.deepEqual(wordsOf(page.commands('Turn it on')), wordsOf(settings));
 
-  for (const step of [1, 2]) await cluster.run(page.commands('Turn it on', step));
+  for (const step of [1, 2]) await cluster.paste(page.commands('Turn it on', step));
   const limits = 'QUORATE_QUOTA=2000000 SERVICE_VAL_MAX_LEN=100000 QUORATE_BACKUP_INTERVAL=200ms';
   await cluster.run(`for n in 1 2 3; do printf '%s\\n' ${limits} >> node$n.env; done`);
   await restartInTurn(cluster);
   await cluster.untilWhole();
-  await cluster.run(page.commands('Turn it on', 4));
+  await cluster.paste(page.commands('Turn it on', 4));
 }
 
 async function replacedDisk(cluster: ExampleCluster, page: Page): Promise<void> {
   await cluster.lose('node1');
   await put(cluster, 'last', 'without the first');
-  await cluster.run(page.commands('Replace a lost disk'));
+  await cluster.paste(page.commands('Replace a lost disk'));
 }
 
 async function fullDisk(cluster: ExampleCluster, page: Page): Promise<void> {
@@ -140,14 +147,14 @@ async function fullDisk(cluster: ExampleCluster, page: Page): Promise<void> {
     return /^quorate: .*no space left on device/m.test(cluster.logOf('node2'));
   });
   await put(cluster, 'last', 'without the second');
-  assert.match(await cluster.run(page.commands('A full disk', 1)), /100%/);
+  assert.match(await cluster.paste(page.commands('A full disk', 1)), /100%/);
   await cluster.run('wait $(cat node2.pid) || true; rm node2; mv disk/data node2');
-  await cluster.run(page.commands('A full disk', 3));
+  await cluster.paste(page.commands('A full disk', 3));
 }
 
 async function stagingCopy(cluster: ExampleCluster, page: Page): Promise<void> {
   await cluster.run('quorate certificates staging');
-  await cluster.run(page.commands('Make a copy for staging'));
+  await cluster.paste(page.commands('Make a copy for staging'));
   await cluster.until('the copy serves', async () => (await cluster.ask(3, 'get', 'colour')).out === 'blue\n');
   assert.equal((await cluster.ask(3, 'put', 'colour', 'only in staging')).code, 0);
   await cluster.lose('staging');
@@ -159,13 +166,13 @@ async function deletedPrefix(cluster: ExampleCluster, page: Page): Promise<void>
   const moment = await quietMoment();
   await cluster.run('quorate del --prefix config/');
   const step = (at: number): string => page.commands('Undo a deleted prefix', at).replace('14:03:07', moment);
-  assert.match(await cluster.run(step(2)), new RegExp(`^${revision + 1} +delete +- +root `, 'm'));
-  await cluster.run(step(3));
+  assert.match(await cluster.paste(step(2)), new RegExp(`^${revision + 1} +delete +- +root `, 'm'));
+  await cluster.paste(step(3));
   assert.match(await cluster.run('wc -l config.jsonl'), /^ *2 /);
   // The shell has no terminal on which to reply.
-  assert.match(await cluster.run(`${step(4).trim()} --yes`), /^put back 2 keys/m);
+  assert.match(await cluster.paste(`${step(4).trim()} --yes`), /^put back 2 keys/m);
   const check = step(5).replace('--revision 4', `--revision ${revision}`);
-  assert.match(await cluster.run(check), /nothing to undo\n$/);
+  assert.match(await cluster.paste(check), /nothing to undo\n$/);
 }
 
 async function keysFromBackup(cluster: ExampleCluster, page: Page): Promise<void> {
@@ -180,14 +187,14 @@ async function keysFromBackup(cluster: ExampleCluster, page: Page): Promise<void
   ] as const) {
     await cluster.run(`quorate del config/colour; ${damage}`);
     await cluster.untilWhole();
-    if (source === 'earlier') assert.match(await cluster.run(step(1)), /^restored into earlier/m);
-    assert.match(await cluster.run(`${step(2).replace('backup.db', source).trim()} ${flags}`), /^put back 2 keys/m);
-    assert.match(await cluster.run(step(3).replace('backup.db', source)), /nothing to undo/);
+    if (source === 'earlier') assert.match(await cluster.paste(step(1)), /^restored into earlier/m);
+    assert.match(await cluster.paste(`${step(2).replace('backup.db', source).trim()} ${flags}`), /^put back 2 keys/m);
+    assert.match(await cluster.paste(step(3).replace('backup.db', source)), /nothing to undo/);
     await isAsExpected(cluster);
   }
 
   await cluster.run('quorate del config/limit');
-  assert.match(await cluster.run(`${pageOf('history').commands('From a file').trim()} --yes`), /^put back 1 key/m);
+  assert.match(await cluster.paste(`${pageOf('history').commands('From a file').trim()} --yes`), /^put back 1 key/m);
 }
 
 async function fullQuota(cluster: ExampleCluster, page: Page): Promise<void> {
@@ -201,22 +208,22 @@ async function fullQuota(cluster: ExampleCluster, page: Page): Promise<void> {
   };
   const check = async (): Promise<void> => {
     await cluster.untilWhole();
-    assert.doesNotMatch(await cluster.run(page.commands('Check that it worked')), /alarm/);
+    assert.doesNotMatch(await cluster.paste(page.commands('Check that it worked')), /alarm/);
   };
   await fill();
   assert.match(
-    await cluster.run(page.commands('Find what fills the store', 2)),
+    await cluster.paste(page.commands('Find what fills the store', 2)),
     /^"storeBytes":\d{6,}\n"historyBytes":\d+\n"quotaBytes":2000000\n/,
   );
-  assert.match(await cluster.run(page.commands('Find what fills the store', 3)), /^ *\d\d cache\n/);
-  assert.match(await cluster.run(page.commands('Make room', 1)), /^ *\d\d cache\.jsonl$/m);
-  for (const step of [2, 3]) await cluster.run(page.commands('Make room', step));
+  assert.match(await cluster.paste(page.commands('Find what fills the store', 3)), /^ *\d\d cache\n/);
+  assert.match(await cluster.paste(page.commands('Make room', 1)), /^ *\d\d cache\.jsonl$/m);
+  for (const step of [2, 3]) await cluster.paste(page.commands('Make room', step));
   await check();
   await fill();
-  for (const step of [1, 2]) await cluster.run(page.commands('Raise the quota', step));
-  assert.equal(await cluster.run(page.commands('Raise the quota', 3)), '"quotaBytes":4294967296\n'.repeat(3));
+  for (const step of [1, 2]) await cluster.paste(page.commands('Raise the quota', step));
+  assert.equal(await cluster.paste(page.commands('Raise the quota', 3)), '"quotaBytes":4294967296\n'.repeat(3));
   await check();
-  await cluster.run(page.commands('Make room', 2));
+  await cluster.paste(page.commands('Make room', 2));
 }
 
 async function loseMajority(cluster: ExampleCluster, page: Page, value: string): Promise<number> {
@@ -224,50 +231,50 @@ async function loseMajority(cluster: ExampleCluster, page: Page, value: string):
   await isAsExpected(cluster);
   await cluster.lose('node1', 'node2');
   await cluster.until('node3 is named', async () => (await cluster.ask(2, 'status')).out.includes('keep node3'));
-  assert.match(await cluster.run(page.commands('Choose the member', 2)), /keep node3/);
+  assert.match(await cluster.paste(page.commands('Choose the member', 2)), /keep node3/);
   return revision;
 }
 
 async function checkMajority(cluster: ExampleCluster, page: Page): Promise<void> {
   await isAsExpected(cluster);
-  assert.match(await cluster.run(page.commands('Check the result')), /all 3 members are equal/);
+  assert.match(await cluster.paste(page.commands('Check the result')), /all 3 members are equal/);
 }
 
 async function forcedMember(cluster: ExampleCluster, page: Page): Promise<void> {
   const revision = await loseMajority(cluster, page, 'forced');
-  assert.match(await cluster.run(page.commands('Choose the member', 3)), /read the data directory node3\.saved/);
-  const compared = await cluster.run(page.commands('Choose the method'));
+  assert.match(await cluster.paste(page.commands('Choose the member', 3)), /read the data directory node3\.saved/);
+  const compared = await cluster.paste(page.commands('Choose the method'));
   assert.match(compared, new RegExp(`latest .*\\b${revision}\\b[^]*^"revision":${revision}$`, 'm'));
   assert.deepEqual(compared.match(/^"\w+"/gm), ['"lastIndex"', '"revision"']);
-  await cluster.run(page.commands('Force one member', 2));
-  assert.match(await cluster.run(page.commands('Force one member', 3)), /node3 .* leader /);
+  await cluster.paste(page.commands('Force one member', 2));
+  assert.match(await cluster.paste(page.commands('Force one member', 3)), /node3 .* leader /);
   await put(cluster, 'alone', 'yes');
-  await cluster.run(page.commands('Force one member', 4));
+  await cluster.paste(page.commands('Force one member', 4));
   await checkMajority(cluster, page);
 }
 
 async function restoredMajority(cluster: ExampleCluster, page: Page): Promise<void> {
   await loseMajority(cluster, page, 'restored');
-  for (const step of [1, 2, 3, 4]) await cluster.run(page.commands('Restore the continuous backup', step));
+  for (const step of [1, 2, 3, 4]) await cluster.paste(page.commands('Restore the continuous backup', step));
   await checkMajority(cluster, page);
 }
 
 async function savedSurvivor(cluster: ExampleCluster, page: Page): Promise<void> {
   await loseMajority(cluster, page, 'saved');
-  await cluster.run(page.commands('Save and restore'));
+  await cluster.paste(page.commands('Save and restore'));
   const restoring = pageOf('restoring');
   // This step also names the members that are lost.
-  await cluster.run(restoring.commands('Before any restore', 1), { mayFail: true });
-  await cluster.run(restoring.commands('Before any restore', 2));
-  await cluster.run(renamed(restoring.commands('Restore a backup file')).replace('backup.db', 'survivor.db'));
-  for (const at of [1, 2]) await cluster.run(restoring.commands('Start the members', at));
+  await cluster.paste(restoring.commands('Before any restore', 1), { mayFail: true });
+  await cluster.paste(restoring.commands('Before any restore', 2));
+  await cluster.paste(renamed(restoring.commands('Restore a backup file')).replace('backup.db', 'survivor.db'));
+  for (const at of [1, 2]) await cluster.paste(restoring.commands('Start the members', at));
   await checkMajority(cluster, page);
 }
 
 async function checkRestore(cluster: ExampleCluster, page: Page): Promise<void> {
   await cluster.untilWhole();
-  assert.match(await cluster.run(page.commands('After a restore', 1)), /all writes are uploaded[^]*^config\/limit$/m);
-  await cluster.run(page.commands('After a restore', 4));
+  assert.match(await cluster.paste(page.commands('After a restore', 1)), /all writes are uploaded[^]*^config\/limit$/m);
+  await cluster.paste(page.commands('After a restore', 4));
 }
 
 async function earlierMoment(cluster: ExampleCluster, page: Page): Promise<void> {
@@ -280,33 +287,34 @@ async function earlierMoment(cluster: ExampleCluster, page: Page): Promise<void>
   await cluster.untilWhole();
   await cluster.lose(...NAMES);
   const step = (at: number): string => page.commands('Restore an earlier moment', at).replace('11:19', moment);
-  assert.match(await cluster.run(step(1)), new RegExp(`^revision +${revision},`, 'm'));
-  await cluster.run(step(2));
-  for (const at of [1, 2]) await cluster.run(page.commands('Start the members', at));
+  assert.match(await cluster.paste(step(1)), new RegExp(`^revision +${revision},`, 'm'));
+  await cluster.paste(step(2));
+  for (const at of [1, 2]) await cluster.paste(page.commands('Start the members', at));
   await checkRestore(cluster, page);
 }
 
 async function everythingLost(cluster: ExampleCluster, page: Page): Promise<void> {
   await cluster.lose(...NAMES);
-  assert.match(await cluster.run(page.commands('Restore the latest state', 1)), /latest/);
-  await cluster.run(page.commands('Restore the latest state', 2));
+  assert.match(await cluster.paste(page.commands('Restore the latest state', 1)), /latest/);
+  await cluster.paste(page.commands('Restore the latest state', 2));
   await checkRestore(cluster, page);
-  assert.match(await cluster.run(page.commands('Restore the latest state', 3)), /restor/);
+  assert.match(await cluster.paste(page.commands('Restore the latest state', 3)), /restor/);
 }
 
 async function prune(cluster: ExampleCluster, page: Page): Promise<void> {
   const timelines = async (): Promise<number | undefined> =>
-    (await cluster.run(page.commands('See what can be restored'))).match(/^timeline /gm)?.length;
+    (await cluster.paste(page.commands('See what can be restored'))).match(/^timeline /gm)?.length;
   assert.ok(((await timelines()) ?? 0) > 1);
   // The command goes by its own clock, which is set a month ahead.
   await cluster.run(`echo 'const { now } = Date; Date.now = () => now() + 30 * 86_400_000;' > later.cjs`);
-  await cluster.run(`(export NODE_OPTIONS='--require ./later.cjs'\n${page.commands('Delete old timelines')})`);
+  await cluster.paste(`(export NODE_OPTIONS='--require ./later.cjs'\n${page.commands('Delete old timelines')})`);
   assert.equal(await timelines(), 1);
 }
 
 const YEAR = [
   ['an embedded store becomes a server', 'growing', embeddedToServer],
   ['one server becomes three', 'growing', oneToThree],
+  ['a fourth member is added and removed', 'membership', fourthMember],
   ['TLS and authentication are enabled', 'security', tlsAndUsers],
   ['continuous backup is enabled', 'backup', backupOn],
   ["the first member's disk is replaced", 'membership', replacedDisk],
