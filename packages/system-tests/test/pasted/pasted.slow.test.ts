@@ -34,6 +34,7 @@ const UNSAFE = [
   ['quorate snapshot save - > new.db', /second paste, if "quorate snapshot save -" fails, it loses/],
   ['(set -C; quorate export cache/ > new.jsonl)\nquorate del --prefix cache/', /fails, it goes on with: quorate del/],
   ['quorate export config/ --offline backup.db | quorate import', /it overwrites a newer value/],
+  ['quorate undo --prefix config/ --revision 1207 --yes', /it overwrites a newer value/],
   ['quorate serve --env-file node1.env & echo $! > node1.pid', /pid file of a running member/],
   ['kill $(cat node3.pid); wait\nmv node3 node3.old', /it moves node3 while its member runs/],
   ['mv data node1', /it moves data into the directory node1/],
@@ -56,7 +57,8 @@ describe("pasting the manual's commands", { skip }, () => {
     folder = mkdtempSync(path.join(tmpdir(), 'quorate-pasted-'));
     const env = { QUORATE_BACKUP_URL: `file://${folder}/uploads`, QUORATE_BACKUP_KEY_FILE: 'none' };
     mkdirSync(path.join(folder, 'uploads'));
-    cluster = await startCluster({ size: 1, env });
+    // `quorate check` needs a second member.
+    cluster = await startCluster({ size: 2, env });
     reader = await Reader.create(folder, cluster.member('node1').address);
   });
   after(async () => {

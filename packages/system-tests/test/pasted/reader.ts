@@ -1,6 +1,6 @@
 /** Pastes a block in every way that a tired reader does, and reports what that loses. */
 import assert from 'node:assert/strict';
-import { appendFileSync, cpSync, truncateSync } from 'node:fs';
+import { appendFileSync, cpSync } from 'node:fs';
 import path from 'node:path';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
@@ -31,8 +31,6 @@ export class Reader {
     await reader.#putKeys();
     await reader.#ask('snapshot', 'save', path.join(folder, 'backup.db'));
     await quorate(['snapshot', 'restore', path.join(folder, 'backup.db'), '--data-dir', path.join(folder, 'member')]);
-    // The log ends in megabytes of zeros, which each paste would copy and compare.
-    truncateSync(path.join(folder, 'member', 'wal', '0000000000000001.log'), 4096);
     await waitUntil(async () => (await reader.#ask('status')).includes('all writes are uploaded'), 'the upload');
     cpSync(path.join(folder, 'uploads'), path.join(folder, 'bucket'), { recursive: true });
     const { out } = await quorate(['backup', 'list', '--url', `file://${folder}/bucket`, '--key-file', 'none']);
@@ -46,11 +44,16 @@ export class Reader {
     const losses: string[] = [];
     const tried = new Set<string>();
     let output = '';
+    let isOnlyClient = true;
     for (const world of WORLDS) {
+      // The worlds from here on differ only in the members that run and in etcd's files, which a client does not see.
+      if (world === 'running' && isOnlyClient && tried.size > 0) break;
+
       await this.#enter(world, block);
       const before = this.machine.files();
       const first = this.#paste(block, isData);
       losses.push(...first.faults);
+      isOnlyClient &&= first.calls.every((call) => /^quorate (?!serve)/.test(call));
       output += `\n${world}: ${first.output}`;
 
       // Most worlds differ in nothing that the block touches.
@@ -125,7 +128,10 @@ export class Reader {
   async #enter(world: string, { commands }: Commands): Promise<void> {
     this.machine.enter(world);
     if (/\b(?:del|undo|compact|diff)\b/.test(commands)) await this.#putKeys();
-    for (const id of commands.match(/\border-\d+/g) ?? []) await this.#ask('queue', 'add', 'mail', '1', '--id', id);
+    if (commands.includes('--offline node')) this.machine.change('make_members_real');
+    const queue = /quorate queue \w+ (\w+)/.exec(commands)?.[1];
+    if (queue === undefined) return;
+    for (const id of ['order-7', 'order-8']) await this.#ask('queue', 'add', queue, '1', '--id', id);
   }
 
   async #putKeys(): Promise<void> {

@@ -2,7 +2,7 @@
 # The reader's shell. Its PATH is empty, and every program is a function that records its call, and fails if it is $FAILING.
 # $ROOT is the machine's file system. $STATE has the records, and a file in running/ with the data directory of each member that runs.
 #
-# etcdctl and quorate are real, and work on files or at the test's one member. These are stand-ins:
+# etcdctl and quorate are real, and work on files or at the test's cluster. These are stand-ins:
 # - `quorate serve`, `quorate member remove`, and kill, wait and sleep for their members, because three real members for each of
 #   hundreds of pastes are too slow. ExampleCluster.paste() pastes such blocks twice at real members, for
 #   operators-year.slow.test.ts and member-differs.slow.test.ts.

@@ -9,9 +9,12 @@ data() {
 copy_deploy() { mkdir -p "$1" && cp -R "$DEPLOY"/{systemd,compose,restore.yaml} "$1"; }
 
 add_members() {
-  for n in 1 2 3; do [ -d node$n ] || { cp -R "$MEMBER" node$n && data node$n/wal/marker; }; done
+  for n in 1 2 3; do [ -d node$n ] || data node$n/wal/marker; done
   for n in 0 1 2; do [ -e "$ROOT/kubernetes/pvc/data-quorate-$n" ] || echo "volume $n $NOW" > "$ROOT/kubernetes/pvc/data-quorate-$n"; done
 }
+
+# A real data directory has megabytes, so only a block that reads one gets it.
+make_members_real() { for n in 1 2 3; do [ ! -d node$n ] || cp -R "$MEMBER/." node$n; done; }
 
 start_members() {
   for n in 1 2 3; do

@@ -73,7 +73,7 @@ test('the runbook for a diverged member can be followed using only the quorate C
     // A former state has the format of the snapshot in a data directory.
     await cluster.run(`quorate snapshot save former.db && quorate snapshot restore former.db --data-dir former &&
       cp former/snapshots/*.snap node1/former-state.db && quorate put after changed`);
-    const output = await cluster.run(page.commands('A snapshot contradicts a member', 1), { mayFail: true });
+    const output = await cluster.paste(page.commands('A snapshot contradicts a member', 1), { mayFail: true });
     assert.deepEqual(output.match(/^[<>] .*/gm), [
       '< {"key":"after","value":"all"}',
       '> {"key":"after","value":"changed"}',
