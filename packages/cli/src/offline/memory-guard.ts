@@ -4,8 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { getHeapSpaceStatistics } from 'node:v8';
 import { operatingSystem } from '@quorate/io/node';
 import { machineMemory } from '@quorate/replica/starting';
 
@@ -13,8 +12,8 @@ export const OUT_OF_MEMORY = 'too little memory is free to hold all its data. Co
 const OUT_OF_HEAP =
   'too little memory: its keys exceed the JavaScript heap. Raise that with NODE_OPTIONS=--max-old-space-size=MIB';
 const RESERVE_BYTES = 64 * 1024 * 1024;
-/** V8 gives up before its heap is quite full: a heap of 64 MiB aborts when 45 MiB are in use. */
-const HEAP_RESERVE = { bytes: 24 * 1024 * 1024, shareMin: 0.2, shareMax: 0.375 };
+/** V8 gives up before its heap is quite full. */
+const HEAP_SHARE_MAX = 0.8;
 const CHECK_INTERVAL_MS = 10;
 
 /** Returns the function to call during the load. Both throw if the data does not fit. */
@@ -23,8 +22,6 @@ export function memoryGuard(expectedBytes: number): () => void {
   const limitBytes = process.memoryUsage.rss() + freeBytes(totalBytes) - RESERVE_BYTES;
   if (process.memoryUsage.rss() + expectedBytes > limitBytes) throw new Error(OUT_OF_MEMORY);
 
-  const usableBytes = usableHeapBytes(Math.min(heapBytes, oldBytes));
-  const isHeapFull = (): boolean => getHeapStatistics().used_heap_size > usableBytes;
   let dueMs = 0;
   return () => {
     if (performance.now() < dueMs) return;
@@ -33,25 +30,10 @@ export function memoryGuard(expectedBytes: number): () => void {
     // Bun has no V8, and so no limit of the heap.
     if (process.versions['bun'] !== undefined) return;
 
-    // Young objects count too, because V8 moves all that survive into the old space at once, and aborts if they do not
-    // fit. Most of them may be garbage, so only a collection tells.
-    if (!isHeapFull()) return;
-    collectYoungGarbage();
-    if (isHeapFull()) throw new Error(OUT_OF_HEAP);
+    const oldSpaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'));
+    const usedBytes = oldSpaces.reduce((sum, space) => sum + space.space_used_size, 0);
+    if (usedBytes > HEAP_SHARE_MAX * Math.min(heapBytes, oldBytes)) throw new Error(OUT_OF_HEAP);
   };
-}
-
-function usableHeapBytes(limitBytes: number): number {
-  const { bytes, shareMin, shareMax } = HEAP_RESERVE;
-  return limitBytes * (1 - Math.min(Math.max(bytes / limitBytes, shareMin), shareMax));
-}
-
-let gc: ((options: { readonly type: 'minor' }) => void) | undefined;
-
-function collectYoungGarbage(): void {
-  if (gc === undefined) setFlagsFromString('--expose-gc');
-  gc ??= runInNewContext('globalThis.gc');
-  gc?.({ type: 'minor' });
 }
 
 /** Only Linux counts its file cache as free, and tells what the other processes of a container use. */

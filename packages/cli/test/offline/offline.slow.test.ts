@@ -217,7 +217,9 @@ test('data that exceeds the heap gets a message instead of a crash', async () =>
   for (let n = 0; n < 5_000; n += 100) await Promise.all(Array.from({ length: 100 }, (_, one) => put(n + one)));
   await store.close();
 
-  const { code, err } = await quorate('get a --offline large', { NODE_OPTIONS: '--max-old-space-size=64' });
+  // The guard counts only the old generation. A young one of the default size could fill so small a heap in one step.
+  const small = { NODE_OPTIONS: '--max-old-space-size=64 --max-semi-space-size=1' };
+  const { code, err } = await quorate('get a --offline large', small);
   rmSync(at('large'), { recursive: true });
   assert.equal(code, 1, err);
   assert.match(err, /^quorate: cannot read large: too little memory.*--max-old-space-size/);
