@@ -180,7 +180,6 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
   const { auth, signal, requestTimeoutMs } = memberSettings(given);
   if (auth !== undefined) checkRanges(auth);
 
-  const dir = absolutePath(given.dir);
   const member = await openReopeningMember(given);
   try {
     if (auth !== undefined) await abortable(signal, 'unknown', () => declareAuth(member, auth, requestTimeoutMs));
@@ -201,6 +200,6 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     callTimeoutMs: requestTimeoutMs,
     repeated,
     haltError: () => door.haltError,
-    dir,
+    dir: absolutePath(given.dir),
   });
 }
