@@ -96,9 +96,10 @@ export class MemberStore extends Store implements Member {
   /** Returns an error if the member's files were moved or removed. @internal */
   findFileLoss(): Error | undefined {
     const { fileLoss } = servedDoor(this.door);
+    if (fileLoss !== undefined || this.#dir === undefined) return fileLoss;
+
     // After a full disk has stopped the member, an operator may move the directory away, and no member notices.
-    if (fileLoss !== undefined || this.#dir === undefined || existsSync(join(this.#dir, IDENTITY_FILE)))
-      return fileLoss;
+    if (existsSync(join(this.#dir, IDENTITY_FILE))) return undefined;
     return new Error(`${this.#dir} was moved or emptied after the store had stopped; bring the data back`);
   }
 
