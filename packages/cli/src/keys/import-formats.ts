@@ -13,6 +13,7 @@
  */
 import { endOfString } from '@quorate/proto';
 import { TextFileError } from '@quorate/server/config';
+import { FAILED_EXPORT_LINE } from '../common/failed-export.js';
 import type { KeyToWrite } from './batches.js';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -27,9 +28,6 @@ export interface SkippedCounts {
   /** Keys that were imported without Consul's flags. */
   flagged: number;
 }
-
-/** The last line of an export that has failed. It is not JSON, so that other readers refuse the output too. */
-export const FAILED_EXPORT_LINE = 'the export has failed, so this output is incomplete';
 
 const FORMATS =
   'in a supported format ({"key":"…","value":"…"} from `quorate export`, or JSON from `etcdctl get` or `consul kv export`)';
