@@ -88,6 +88,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   'replica.MemberStore': 'open() makes it',
   'client.ClientStore': 'connect() makes it',
   'client.connect': 'packages/api tests the interface of its store',
+  'client.keepStore': 'it makes no request itself, and packages/library tests its arguments',
 };
 /** Matches the exports that the fuzzer skips: error classes, and helpers for display, logging and tests. */
 const FOR_OTHERS = /Error$|^raft\.(?:describe|check|snapshotState)/;

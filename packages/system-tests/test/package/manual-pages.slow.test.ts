@@ -66,8 +66,9 @@ test('each file that a page names is in the archive, or is said to need a clone'
     .filter((page) => !page.startsWith(internals))
     .flatMap((page) => filesNamedIn(readFileSync(path.join(unpacked, page), 'utf8')).map((file) => ({ page, file })));
   assert.ok(named.some(({ file }) => file === 'deploy/systemd/live.env'));
+  // The reader creates Compose's file of variables.
   assert.deepEqual(
-    named.filter(({ file }) => !existsSync(path.join(unpacked, file))),
+    named.filter(({ file }) => !existsSync(path.join(unpacked, file)) && file !== 'deploy/compose/.env'),
     [],
   );
 });
