@@ -10,7 +10,7 @@ export class LostEntriesError extends Error {
     return new LostEntriesError(
       `this member has lost part of its log: it acknowledged entry ${commit}, but its log ends at ${lastIndex}. ` +
         'Its data directory may have been restored from an older copy. ' +
-        'Move that directory aside, and start the member with an empty one, so that it rejoins and gets all data from the other members',
+        'Move it aside, and start the member with an empty directory, so that it rejoins and gets all data from the other members',
     );
   }
 

@@ -52,7 +52,7 @@ describe('a member whose data directory was replaced with an older copy', () => 
     );
     assert.ok(reason instanceof QuorateError);
     assert.deepEqual({ name: reason.name, code: reason.code, outcome: reason.outcome }, expected);
-    assert.match(reason.message, /^this member has lost part of its log: .* Move that directory aside, and start/);
+    assert.match(reason.message, /^this member has lost part of its log: .* Move it aside, and start/);
     await first.kv.put('b', 'c');
     await Promise.all([first.close({ timeoutMs: 500 }), third.close({ timeoutMs: 500 })]);
   });
