@@ -1,5 +1,7 @@
 /** The parts of the store's interface and of the recipes that backends, servers and the simulator build on. */
 
+export { checkStore } from './check-store.js';
+export { untilAborted } from './common/repeat.js';
 export { parseParticipant } from './recipes/participant.js';
 export {
   type CopiedKey,

@@ -1,6 +1,7 @@
 /** Keeps an application's one store and its background tasks, across reloads of the application's modules. */
 
 import { checks } from './arguments/store-checks.js';
+import { checkStore } from './check-store.js';
 import { pause, systemClock } from './common/clock.js';
 import { invalid, STORE_CLOSED, StoreError } from './common/errors.js';
 import { repeat, untilAborted } from './common/repeat.js';
@@ -68,11 +69,6 @@ export function keepStore<Kept extends Store>(
     [KEPT_STORE]: true,
   });
 }
-
-const checkStore = checks.kind<Store>(
-  'a store returned by open() or connect()',
-  (value) => typeof (value as Partial<Store> | undefined)?.txn === 'function',
-);
 
 class Keeper {
   readonly #label: string;

@@ -2,7 +2,7 @@
 import type { Bytes, PutResult, Store } from '@quorate/api';
 import { checks, type OptionChecks, TTL_MS_MAX } from '@quorate/api/arguments';
 import { withFallback } from '@quorate/api/common';
-import { fileLossOf, hasStoppedByItself, KEPT_STORE } from '@quorate/api/internal';
+import { checkStore, fileLossOf, hasStoppedByItself, KEPT_STORE } from '@quorate/api/internal';
 import { KeyOrder } from './key-order.js';
 import { EXTENT } from './waiting-calls.js';
 
@@ -13,11 +13,6 @@ export interface AdapterOptions {
 
 /** An empty prefix is refused, because an adapter's `clear()` would then delete the whole store. */
 export const ADAPTER_CHECKS: OptionChecks<AdapterOptions> = { prefix: checks.name };
-
-const checkStore = checks.kind<Store>(
-  'a store returned by open() or connect()',
-  (value) => typeof (value as Partial<Store> | undefined)?.txn === 'function',
-);
 
 export type Created = Pick<PutResult, 'created'>;
 type WriteAttempt<Result> = (store: Store) => Promise<Result>;

@@ -18,7 +18,7 @@ import { Link } from '@quorate/testkit/servers/link';
 
 type After = (cleanUp: () => unknown) => void;
 
-/** What an ending needs of a server. */
+/** The features that an ending needs at its server. */
 export interface Needs {
   readonly hasUsers: boolean;
   readonly hasCertificates: boolean;

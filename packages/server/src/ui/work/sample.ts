@@ -4,6 +4,7 @@
  */
 import { linkSignals, onAbort, op, type Store, StoreError, when } from '@quorate/api';
 import { pause } from '@quorate/api/common';
+import { untilAborted } from '@quorate/api/internal';
 import { CHANGES, FIRST_VALUES } from './sample-keys.js';
 
 const ROOT = 'shop/';
@@ -63,10 +64,6 @@ export async function startSample(
     running.end();
     throw error;
   }
-}
-
-function untilAborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => void onAbort(signal, resolve));
 }
 
 function textOf(value: unknown): string | Uint8Array {
@@ -189,11 +186,7 @@ async function startSchedules({ workers, signal, run, until }: Shop): Promise<vo
 
 async function startLocks({ webs, workers, signal, run, until }: Shop): Promise<void> {
   const options = { ttlMs, signal };
-  const hold = async (held: { readonly signal: AbortSignal }): Promise<void> => {
-    const either = linkSignals(signal, held.signal);
-    await untilAborted(either.signal);
-    either.end();
-  };
+  const hold = (held: { readonly signal: AbortSignal }): Promise<void> => untilAborted(signal, held.signal);
 
   const queueUp = async (
     name: string,
