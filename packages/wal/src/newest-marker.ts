@@ -9,11 +9,14 @@ import type { Disk, DiskDone } from '@quorate/io';
 import { WalError } from './format/errors.js';
 import { segmentPath, WAL_DIRECTORY } from './format/segment.js';
 
-/** The dot hides the marker from `rm *`, and makes a copy in alphabetical order take the marker first. */
-const NAME = /^\.begun-(\d{1,15})$/;
+/**
+ * The name sorts before the segments, so a copy in alphabetical order takes the marker first. It is not hidden, so a
+ * script that empties or replaces the log with `rm wal/*` leaves no marker behind.
+ */
+const NAME = /^0-begun-(\d{1,15})$/;
 
 function markerPath(sequence: number): string {
-  return `${WAL_DIRECTORY}/.begun-${sequence}`;
+  return `${WAL_DIRECTORY}/0-begun-${sequence}`;
 }
 
 export class NewestMarker {

@@ -31,28 +31,28 @@ test('a log without its newest segments is refused, until the marker is deleted'
   for (const firstLost of [2, 3, 4]) {
     const world = new World();
     const lastIndex = fill(world, world.open(SMALL).wal, 4);
-    assert.deepEqual(markersOf(world), ['.begun-4']);
+    assert.deepEqual(markersOf(world), ['0-begun-4']);
     withoutSegmentsFrom(world, firstLost);
 
-    const refusal = { code: 'missing', file: segmentPath(4), message: /wal\/\.begun-4 .* delete that marker/ };
+    const refusal = { code: 'missing', file: segmentPath(4), message: /wal\/0-begun-4 .* delete that marker/ };
     assert.throws(() => world.recover(SMALL), refusal);
-    world.disk.loseFile('wal/.begun-4');
+    world.disk.loseFile('wal/0-begun-4');
     assert.ok(world.open(SMALL).lastIndex < lastIndex);
   }
 });
 
 test('a start brings the marker up to date after a release that does not know it', () => {
-  for (const left of [undefined, 'wal/.begun-2']) {
+  for (const left of [undefined, 'wal/0-begun-2']) {
     const world = new World();
     const { wal } = world.open(SMALL);
     const lastIndex = fill(world, wal, 4);
     world.succeed((done) => wal.release(lastIndex, done));
     world.succeed((done) => wal.close(done));
-    world.disk.loseFile('wal/.begun-4');
+    world.disk.loseFile('wal/0-begun-4');
     if (left !== undefined) world.succeed((done) => world.disk.create(left, 0, done));
 
     assert.equal(world.open(SMALL, { index: lastIndex - 1, term: 1 }).lastIndex, lastIndex);
-    assert.deepEqual(markersOf(world), ['.begun-4']);
+    assert.deepEqual(markersOf(world), ['0-begun-4']);
   }
 });
 
@@ -60,9 +60,9 @@ test('a log whose marker was deleted goes on, and makes a new one', () => {
   const world = new World();
   const { wal } = world.open(SMALL);
   const lastIndex = fill(world, wal, 2);
-  world.succeed((done) => world.disk.remove('wal/.begun-2', done));
+  world.succeed((done) => world.disk.remove('wal/0-begun-2', done));
   fill(world, wal, 4, lastIndex);
-  assert.deepEqual(markersOf(world), ['.begun-4']);
+  assert.deepEqual(markersOf(world), ['0-begun-4']);
 });
 
 test('a power cut at any step of three changes of segments refuses no start', () => {

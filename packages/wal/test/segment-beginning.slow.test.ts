@@ -168,7 +168,7 @@ describe('write-ahead log: failed first write to a segment', () => {
     world.append(wal, { entries: entries(3, 3, 7, 60) });
     assert.deepEqual(
       world.disk.list('wal'),
-      ['wal/.begun-2', FIRST, SECOND].map((path) => path.slice('wal/'.length)),
+      ['wal/0-begun-2', FIRST, SECOND].map((path) => path.slice('wal/'.length)),
     );
     for (const file of [FIRST, SECOND]) {
       for (let at = 0; at < HEADER_BYTES * 8; at += 1) {
@@ -235,7 +235,7 @@ describe('write-ahead log: zeroed sectors', () => {
             assert.ok(lastIndex > index - ENTRIES_IN_SECTOR, `${path} at ${offset}: ${lastIndex} of ${index} entries`);
           } catch (error) {
             // If the newest segment's only sector is lost, only the marker shows that the segment was written.
-            const code = offset === 0 && String(error).includes('.begun-') ? 'missing' : 'corrupt';
+            const code = offset === 0 && String(error).includes('0-begun-') ? 'missing' : 'corrupt';
             assert.ok(error instanceof WalError && error.code === code, String(error));
             refused += 1;
           }
