@@ -8,8 +8,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
 spec:
   podSelector:
     matchLabels:
@@ -39,8 +39,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
 spec:
   maxUnavailable: 1
   # Without a majority no pod is ready, and the budget would block the drain of every member's node.
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
 automountServiceAccountToken: false
 ---
 # Source: quorate/templates/bootstrap.yaml
@@ -75,8 +75,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
 data:
   QUORATE_EXPECT: "3"
   SERVICE_RAFT_JOIN_ADDR: quorate-0.quorate-headless:2379,quorate-1.quorate-headless:2379,quorate-2.quorate-headless:2379,quorate-3.quorate-headless:2379,quorate-4.quorate-headless:2379,quorate:2379
@@ -91,8 +91,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
 data:
   leave.mjs: |
     // Runs in a pod before it stops. If the StatefulSet is to have fewer pods than before, the member of this one leaves
@@ -225,8 +225,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
 data:
   live.env: |
     # The chart's value liveSettings.
@@ -241,8 +241,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
 rules:
   # To see how many pods there are to be.
   - apiGroups: [apps]
@@ -259,8 +259,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -281,8 +281,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
     app.kubernetes.io/component: client
 spec:
   type: ClusterIP
@@ -305,8 +305,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -330,12 +330,12 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.14.0
-    helm.sh/chart: quorate-0.14.0
+    app.kubernetes.io/version: 0.15.0
+    helm.sh/chart: quorate-0.15.0
   # The next `helm upgrade` reads these, to refuse a change that would cost the majority.
   annotations:
     quorate/members: "3"
-    quorate/pod-checksum: "0140327e03f644cba21b111aa7a6267c6782b44b8395c14c7d5a956c320d1f90"
+    quorate/pod-checksum: "0d3a681ae483ecc35fa7f43bda1c433244fda1267f7ab99c20f29f361b4c3ea1"
 spec:
   replicas: 3
   serviceName: quorate-headless
@@ -355,8 +355,8 @@ spec:
         app.kubernetes.io/instance: quorate
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: quorate
-        app.kubernetes.io/version: 0.14.0
-        helm.sh/chart: quorate-0.14.0
+        app.kubernetes.io/version: 0.15.0
+        helm.sh/chart: quorate-0.15.0
     spec:
       serviceAccountName: quorate
       automountServiceAccountToken: true
@@ -399,7 +399,7 @@ spec:
               app.kubernetes.io/component: member
       containers:
         - name: quorate
-          image: quorate:0.14.0
+          image: quorate:0.15.0
           imagePullPolicy: IfNotPresent
           args:
             - serve
