@@ -74,27 +74,24 @@ export async function watch(io: CliIo, name: string, options: WatchCommandOption
 
 /** Prints one JSON object for each key that starts with the prefix. All keys are read at the same revision. */
 export async function exportKeys(io: CliIo, prefix: string, options: ListOptions): Promise<void> {
-  try {
-    await printExport(io, prefix, options);
-  } catch (error) {
-    // The output ends at a whole line, and a pipe hides the exit code. So `import` would take a part for the whole.
-    io.out(`${FAILED_EXPORT_LINE}\n`);
-    throw error;
-  }
-}
-
-async function printExport(io: CliIo, prefix: string, options: ListOptions): Promise<void> {
   const selection = await selectionOf(io, prefix, options);
   const omitted = { count: 0 };
+  let hasKeys = false;
 
   await withStore(io, options, async (store) => {
     const found = store.kv.scan(selection);
     const count = await withProgress(io, { label: 'exporting', unit: 'keys' }, async (progress) => {
       if (progress.isShown) progress.set(0, (await store.kv.range({ ...selection, countOnly: true })).count);
       return await printLines(io, withExpiry(store, found, omitted), ({ key, value, ttlMs, lease, modRevision }) => {
+        hasKeys = true;
         progress.add(1);
         return JSON.stringify({ ...keyValueJson(key, value), ttlMs, lease: lease?.toString(), order: modRevision });
       });
+    }).catch((error: unknown) => {
+      // The output ends at a whole line, and a pipe hides the exit code. So `import` would take a part for the whole.
+      // An empty output stays empty, because a script may test its size, or append the export of another server.
+      if (hasKeys) io.out(`${FAILED_EXPORT_LINE}\n`);
+      throw error;
     });
 
     if (io.outputClosed?.aborted !== true) io.err(`exported ${pluralize(count, 'key')}\n`);

@@ -1,6 +1,5 @@
 /** The option `--offline`, with which a command reads a data directory or a backup instead of a cluster. */
 import { type Command, Option } from 'commander';
-import { FAILED_EXPORT_LINE } from '../common/failed-export.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import type { ClientFlags } from '../connection/client-command.js';
 
@@ -38,11 +37,6 @@ export function addOfflineHook(program: Command, io: CliIo): void {
     }
 
     const [{ loadCopy }, { serveCopy }] = await Promise.all([import('./load.js'), import('./serve-copy.js')]);
-    const copy = await loadCopy(io, path).catch((error: unknown) => {
-      // The export itself never runs then, and `import` would take its empty output for the whole.
-      if (name === 'export') io.out(`${FAILED_EXPORT_LINE}\n`);
-      throw error;
-    });
-    command.setOptionValue('copy', serveCopy(io, copy));
+    command.setOptionValue('copy', serveCopy(io, await loadCopy(io, path)));
   });
 }

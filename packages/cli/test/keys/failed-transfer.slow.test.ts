@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
-import { ProcessCluster, waitUntil } from '@quorate/testkit';
+import { freePorts, ProcessCluster, waitUntil } from '@quorate/testkit';
 import { shortLived } from '@quorate/testkit/processes/programs';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd } from '@quorate/testkit/servers/server';
@@ -34,16 +34,13 @@ test('an import refuses the output of an export that has failed', async (t) => {
   assert.equal(code, 1);
 });
 
-test('an import refuses the output of an export that could not read its file', async (t) => {
-  const { address } = await runEtcd(t);
-  const { out } = await quorate(['export', '--offline', 'mistyped.db']);
-  const { code, err } = await quorate(
-    ['import', '-e', address],
-    {},
-    { input: () => Readable.from([Buffer.from(out)]) },
-  );
-  assert.match(err, /says that the export has failed/);
-  assert.equal(code, 1);
+test('an export that fails before its first key prints nothing', async () => {
+  const stoppedServer = ['-e', `127.0.0.1:${(await freePorts(1))[0]}`, '--timeout', '1s'];
+  for (const source of [['--offline', 'mistyped.db'], stoppedServer]) {
+    const { code, out } = await quorate(['export', ...source]);
+    assert.notEqual(code, 0);
+    assert.equal(out, '');
+  }
 });
 
 test('an import that loses its server after some keys does not claim that nothing was changed', async (t) => {
