@@ -119,6 +119,34 @@ test(
     ),
 );
 
+test("an adapter never makes a program's own function open a stopped store again", { skip: WITHOUT_MOUNTS }, (t) =>
+  check(
+    t,
+    `const opened = [];
+    const login = loginAt(async () => opened[opened.push(await open({ dir })) - 1]);
+    await login('ada');
+    await fillDisk(opened[0]);
+    await opened[0].stopped;
+    await assert.rejects(login('bob'), /the store has stopped/);
+
+    rmSync('disk/filler');
+    await assert.rejects(login('bob'), /the store has stopped/);
+    renameSync(dir, 'disk/moved');
+    await assert.rejects(login('bob'), /the store has stopped/);
+    assert.deepEqual([opened.length, existsSync(dir)], [1, false]);`,
+    ON_SMALL_DISK,
+  ),
+);
+
+test("an adapter's function may return a Proxy of the store", (t) =>
+  check(
+    t,
+    `const store = testStore();
+    const login = loginAt(() => new Proxy(store, {}));
+    for (const user of ['ada', 'bob']) await login(user);
+    assert.equal((await store.kv.range({ prefix: '' })).count, 2);`,
+  ));
+
 test('a moved directory is not opened again as an empty store', { skip: WITHOUT_NAMELESS_FILES }, (t) =>
   check(
     t,

@@ -2,7 +2,7 @@
 import type { Bytes, PutResult, Store } from '@quorate/api';
 import { checks, type OptionChecks, TTL_MS_MAX } from '@quorate/api/arguments';
 import { withFallback } from '@quorate/api/common';
-import { checkStore, fileLossOf, hasStoppedByItself, KEPT_STORE } from '@quorate/api/internal';
+import { checkStore, isReopened, KEPT_STORE } from '@quorate/api/internal';
 import { KeyOrder } from './key-order.js';
 import { EXTENT } from './waiting-calls.js';
 
@@ -56,11 +56,10 @@ export class PrefixedStore {
   }
 
   #needsAnotherStore(): boolean {
-    // A program's stand-in for a store may lack `closed`.
-    if (!this.#mayAskAgain || this.#opened?.closed?.aborted !== true) return false;
-    // keepStore() knows when to refuse. Another function would open the store again for a request that arrives after
-    // the shutdown, or open an empty store in place of a lost directory.
-    return KEPT_STORE in this.#open || (hasStoppedByItself(this.#opened) && fileLossOf(this.#opened) === undefined);
+    if (!this.#mayAskAgain || this.#opened === undefined) return false;
+    // keepStore() knows when to refuse. Another function would open the store again for a request that arrives during
+    // the shutdown, or open an empty store in place of a lost directory. So the program must open it first.
+    return KEPT_STORE in this.#open ? this.#opened.closed.aborted : isReopened(this.#opened);
   }
 
   /**

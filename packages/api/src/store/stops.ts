@@ -14,3 +14,8 @@ export function hasStoppedByItself(store: BasicStore): boolean {
 export function fileLossOf(store: BasicStore): Error | undefined {
   return (store as { findFileLoss?(): Error | undefined }).findFileLoss?.();
 }
+
+/** Whether a member has stopped by itself, and the program has opened its directory again. */
+export function isReopened(store: BasicStore): boolean {
+  return (store as { isReopened?: unknown }).isReopened === true;
+}
