@@ -50,7 +50,7 @@ export class TestStore extends Store {
   /** Kills this simulated process, like `kill -9`. Its calls get no response, and its leases end. */
   crash(): void {
     this.#process.crash();
-    if (this.draining.aborted) this.#process.end();
+    if (this.draining.aborted) void this.#cutCloseShort();
   }
 
   /** Makes the clock wait for a handler and for the record of its result. @internal */
@@ -70,9 +70,17 @@ export class TestStore extends Store {
 
   /** Shuts this simulated process down gracefully. The data remains available to the other processes. */
   override async close(options?: CloseOptions): Promise<void> {
-    // A crashed process gets no responses and fires no timers, so a wait for its calls or jobs would never end.
-    if (this.#process.hasCrashed) this.#process.end();
+    if (this.#process.hasCrashed) void this.#cutCloseShort();
     await this.leave(STORE_CLOSED, options?.timeoutMs ?? CLOSE_TIMEOUT_MS);
+    this.#process.end();
+  }
+
+  /**
+   * A crashed process gets no responses and fires no timers, so close() would wait for its calls and jobs for ever. The
+   * waiters of locks must see the shutdown first, or the end would reject calls that should never settle.
+   */
+  async #cutCloseShort(): Promise<void> {
+    for (let turn = 0; turn < SHUTDOWN_MICROTASKS; turn += 1) await Promise.resolve();
     this.#process.end();
   }
 }
@@ -82,6 +90,8 @@ export class TestStore extends Store {
  * wait, because the test clock skips such short waits automatically.
  */
 const CLOSE_TIMEOUT_MS = 100;
+/** More microtasks than a shutdown needs to reach every waiter. A test's fake timers would hold back a timer. */
+const SHUTDOWN_MICROTASKS = 100;
 
 /** Returns a new, empty store in memory. */
 export function testStore(options?: TestStoreOptions): TestStore {

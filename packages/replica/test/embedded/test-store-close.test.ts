@@ -43,4 +43,19 @@ for (const order of ['before', 'during'] as const) {
     await store.another().clock.advance(1_000);
     assert.ok(isClosed);
   });
+
+  test(`after a crash ${order} close(), the waiter of a lock gets no response`, async () => {
+    const holder = testStore();
+    const waiter = holder.another();
+    await holder.lock('held');
+    const outcome = waiter.lock('held').catch((error: unknown) => error);
+    await holder.clock.advance(100);
+
+    if (order === 'before') waiter.crash();
+    const closed = waiter.close();
+    if (order === 'during') waiter.crash();
+    await Promise.all([closed, holder.clock.advance(1_000)]);
+
+    assert.equal(await Promise.race([outcome, Promise.resolve('none')]), 'none');
+  });
 }
