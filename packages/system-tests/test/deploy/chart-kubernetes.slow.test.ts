@@ -222,8 +222,10 @@ async function forces(t: TestContext): Promise<void> {
   await space.settle(0);
 
   for (const step of [2, 3]) await follow(step);
+  const marked = 'kubectl get pvc,pod --selector quorate/discard --output name';
+  await plane.until(async () => (await space.shell(marked)) === '', 'the marked objects are gone');
   await plane.until(async () => (await space.pods()).length === 3, 'the pods are back');
-  const after = await volumeIds(space);
+  const after = await plane.until(() => volumeIds(space).catch(() => undefined), 'the claims are back');
   assert.deepEqual(
     after.map((id) => before.includes(id)),
     [false, false, true],

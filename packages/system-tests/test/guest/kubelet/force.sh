@@ -7,6 +7,7 @@ count > before-loss
 kubectl delete pod writer
 manual 'Force the survivor' 2 restoring
 manual 'Force the survivor' 3 restoring
+await prints 'No resources found' kubectl get pvc,pod --selector quorate/discard
 kubectl delete pod quorate-2
 await prints '^true$' field pod/quorate-2 '.status.containerStatuses[0].started'
 prints 'etcd_server_has_leader 0' probe quorate-2 /metrics
