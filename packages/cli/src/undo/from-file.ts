@@ -1,7 +1,5 @@
 /** Reads a past state from the file or directory that `--from` names. */
-import type { ClientStore } from '@quorate/client';
 import { printable, revisionAtTime } from '@quorate/server/common';
-import type { Store } from '@quorate/store';
 import { warn } from '../backup/bucket.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import type { PointInTimeOptions } from '../keys/past-options.js';
@@ -10,11 +8,14 @@ import { keyText } from './format-plan.js';
 import { keysOf } from './from-backup.js';
 import type { OrderedKeys } from './plan.js';
 
+const NO_ID = "has no cluster id, like all of etcd's files: check that it is from this cluster";
+const OTHER_ID = 'has another cluster id: it is unrelated, or a restore lies between';
+
 export interface FileState {
   readonly revision: number;
   readonly keys: OrderedKeys;
   /** Whether the file may be the wrong one for that cluster, or may lag. A warning has then said why. */
-  isSuspectFor(live: ClientStore, clusterId: bigint): Promise<boolean>;
+  isSuspectFor(clusterId: bigint): boolean;
 }
 
 export async function readFileState(
@@ -40,23 +41,10 @@ export async function readFileState(
   const { done: isEmpty } = await keysOf(store, prefix, revision)[Symbol.asyncIterator]().next();
   if (isEmpty === true) throw refusal(`has no key under "${keyText(prefix)}" at revision ${revision}`);
 
-  const isSuspectFor = async (live: ClientStore, clusterId: bigint): Promise<boolean> => {
-    const isForeign = ownId === undefined ? await lacksOlderKey(store, live, prefix) : BigInt(ownId) !== clusterId;
-    const sign = ownId === undefined ? 'another history' : 'another cluster id';
-    if (isForeign) warn(io, [`${printable(path)} has ${sign}: it is unrelated, or a restore lies between`]);
-    return isForeign || about.caveat !== undefined;
+  const isSuspectFor = (clusterId: bigint): boolean => {
+    if (ownId !== undefined && BigInt(ownId) === clusterId) return about.caveat !== undefined;
+    warn(io, [`${printable(path)} ${ownId === undefined ? NO_ID : OTHER_ID}`]);
+    return true;
   };
   return { revision, keys: keysOf(store, prefix, revision), isSuspectFor };
-}
-
-/**
- * Tells another cluster's file without its id, which etcd's files do not record. A cluster's own file has every present
- * key that was created by the file's revision.
- */
-async function lacksOlderKey(file: Store, live: ClientStore, prefix: Buffer): Promise<boolean> {
-  for await (const { key, createRevision } of live.kv.scan({ prefix, keysOnly: true })) {
-    const isOlder = createRevision <= file.revision;
-    if (isOlder && file.get(key.toString('latin1'))?.createRevision !== createRevision) return true;
-  }
-  return false;
 }

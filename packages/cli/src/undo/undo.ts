@@ -177,7 +177,7 @@ async function compare(run: UndoContext, progress: ProgressLine): Promise<Compar
     const comparison = await compareWith('file', file.revision, file.keys);
     // Keys that only come back replace nothing, so even a wrong file loses no data.
     const { change, delete: deletions } = comparison.plan.counts;
-    return { ...comparison, isSuspect: (await file.isSuspectFor(store, identity.clusterId)) && change + deletions > 0 };
+    return { ...comparison, isSuspect: file.isSuspectFor(identity.clusterId) && change + deletions > 0 };
   }
 
   const { checkRevision, checkCompetingTimelines: checkRivals, checkTime } = await import('./check-target.js');

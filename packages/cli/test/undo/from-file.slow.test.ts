@@ -52,12 +52,15 @@ async function atQuorate(t: TestContext) {
   return await damaged(t, address, (file) => quorate(['snapshot', 'save', file, '-e', address]));
 }
 
-async function revertsInTwoSteps({ store, undo }: Awaited<ReturnType<typeof damaged>>): Promise<void> {
+async function revertsInTwoSteps(
+  { store, undo }: Awaited<ReturnType<typeof damaged>>,
+  flags = ['--yes'],
+): Promise<void> {
   const missing = await undo('night.db', ['--only-missing', '--yes']);
   assert.match(missing.out, /^! app\/token {2}skipped: has or had a lease\n.*read from the file.*\nput back 1 key;/m);
   assert.deepEqual(await contents(store), { ...LATER, 'app/deleted': 'saved' });
 
-  assert.equal((await undo('night.db', ['--yes'])).code, 0);
+  assert.equal((await undo('night.db', flags, { ask: async () => 'y' })).code, 0);
   assert.deepEqual(await contents(store), { ...SAVED, 'app/session': 'later' });
   assert.match((await undo('night.db', ['--yes'])).out, /nothing to undo\n$/);
 }
@@ -73,7 +76,7 @@ test("etcd's snapshot brings keys back into etcd", { skip: skipWithoutEtcd() }, 
   const env = { ...process.env, ETCDCTL_API: '3' };
   const save = (file: string) =>
     promisify(execFile)('etcdctl', ['--endpoints', endpoint, 'snapshot', 'save', file], { env });
-  await revertsInTwoSteps(await damaged(t, endpoint, save));
+  await revertsInTwoSteps(await damaged(t, endpoint, save), []);
 });
 
 test("another cluster's snapshot of etcd deletes no key without a terminal", { skip: skipWithoutEtcd() }, async (t) => {
@@ -84,9 +87,10 @@ test("another cluster's snapshot of etcd deletes no key without a terminal", { s
   await promisify(execFile)('etcdctl', ['--endpoints', foreign, 'snapshot', 'save', file]);
 
   const { address } = await runEtcd(t);
-  for (const value of ['old', 'new']) await quorate(['put', 'app/live', value, '-e', address]);
+  // The live key is younger than the file's revision, so the file could pass for an earlier state of this cluster.
+  for (const key of ['other', 'other', 'app/live']) await quorate(['put', key, 'new', '-e', address]);
   const { code, err } = await quorate(['undo', '--prefix', 'app/', '--from', file, '--yes', '-e', address]);
-  assert.match(err, /has another history[^]*nothing was changed/);
+  assert.match(err, /has no cluster id[^]*nothing was changed/);
   assert.equal(code, 1);
   assert.equal((await quorate(['get', 'app/live', '-e', address])).out, 'new\n');
 });
