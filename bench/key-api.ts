@@ -21,9 +21,8 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { openStandalone } from '@quorate/replica';
 import { HttpApi } from '@quorate/server';
-import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { ProcessCluster } from '@quorate/testkit';
-import { leaderMember, machine, requireTools, today, versionOf } from './etcd/cluster.js';
+import { leaderMember, requireTools, versionOf } from './etcd/cluster.js';
 import { table, withSections } from './etcd/report.js';
 import { shown } from './etcd/statistics.js';
 import { ETCD, System as EtcdSystem } from './etcd/systems.js';
@@ -339,9 +338,6 @@ function print(seconds: number, allocatedMB: number, rows: readonly Row[]): void
 
 /** Returns the section of the benchmarks page. */
 function section(seconds: number, rows: readonly Row[]): string {
-  const etcd = rows.some(({ name }) => name.startsWith(ETCD_CLIENT))
-    ? `${versionOf(ETCD).replace(' Version:', '')}, `
-    : '';
   const calls = 2 * IN_PROCESS_KEYS;
   const cells = rows.map((r) =>
     [r.name].concat(
@@ -351,7 +347,6 @@ function section(seconds: number, rows: readonly Row[]): string {
   );
 
   return [
-    `${machine()}. Quorate ${QUORATE_VERSION} on Node.js ${process.versions.node}, ${etcd}${today()}.`,
     table(
       ['without Raft', 'requests per second', 'seconds in all'],
       [[`${shown(IN_PROCESS_KEYS)} sets, then as many gets`, shown(calls / seconds), shown(seconds, 2)]],

@@ -17,7 +17,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { EtcdServers, freePorts } from '@quorate/testkit';
-import { machine, today, versionOf } from '../etcd/cluster.js';
+import { versionOf } from '../etcd/cluster.js';
 import { positive } from '../etcd/options.js';
 import { sectionWithRows, table, withSections } from '../etcd/report.js';
 import { median, shown } from '../etcd/statistics.js';
@@ -154,9 +154,7 @@ function tableOf(title: string, measured: Measured, rows: Rows): string {
 }
 
 function setup(): string {
-  const { version } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as { version: string };
-  const redis = `Redis ${/v=(\S+)/.exec(versionOf(REDIS_SERVER))?.[1]} with ${libraryVersions()}`;
-  return `${machine()}. Quorate ${version}, Node.js ${process.versions.node}, ${redis}, ${today()}.`;
+  return `Redis ${/v=(\S+)/.exec(versionOf(REDIS_SERVER))?.[1]} with ${libraryVersions()}.`;
 }
 
 const tables = [
