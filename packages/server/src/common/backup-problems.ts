@@ -32,7 +32,7 @@ export function endedBackupProblems(
 ): readonly Problem[] {
   const names = views.filter(({ hasBackupEnded }) => hasBackupEnded).map(({ name }) => name);
   if (names.length === 0 || views.some(({ backup }) => backup !== undefined)) return [];
-  const remedy = `restart the members with their QUORATE_BACKUP_* settings. If the backup was ended on purpose, delete the file backup-place in the data directory of ${names.join(', ')}; this message then clears at the next restart`;
+  const remedy = `restart the members with their QUORATE_BACKUP_* settings, but never give those to a copy for staging or tests. For such a copy, or if the backup was ended on purpose, delete the file backup-place in the data directory of ${names.join(', ')}; this message then clears at the next restart`;
   return [{ title: 'the continuous backup has ended, because no member has backup settings', remedy }];
 }
 

@@ -10,7 +10,9 @@ export function reportEndedBackup(
   if (!disk.list('').includes(BACKUP_PROGRESS_FILE)) return false;
 
   const problem = 'this member had a continuous backup, but has started without backup settings, so it uploads nothing';
-  const advice = `start it with those settings again, or delete ${path}/${BACKUP_PROGRESS_FILE} if this is intended`;
+  const advice =
+    `if this is intended, or the member is a copy for staging or tests, delete ${path}/${BACKUP_PROGRESS_FILE}. ` +
+    'Otherwise, start it with those settings again';
   trace.event('backup-warning', { warning: `${problem}: ${advice}` });
   return true;
 }
