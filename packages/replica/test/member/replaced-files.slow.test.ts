@@ -1,4 +1,4 @@
-/** Tests scripts that replace the files of a closed store. Their `*` must leave nothing behind that refuses the start. */
+/** Tests scripts that replace the files of a closed store. Their `*` must leave no file that refuses the start. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
