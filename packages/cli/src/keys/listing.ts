@@ -76,22 +76,17 @@ export async function watch(io: CliIo, name: string, options: WatchCommandOption
 export async function exportKeys(io: CliIo, prefix: string, options: ListOptions): Promise<void> {
   const selection = await selectionOf(io, prefix, options);
   const omitted = { count: 0 };
-  let hasKeys = false;
 
   await withStore(io, options, async (store) => {
     const found = store.kv.scan(selection);
     const count = await withProgress(io, { label: 'exporting', unit: 'keys' }, async (progress) => {
       if (progress.isShown) progress.set(0, (await store.kv.range({ ...selection, countOnly: true })).count);
-      return await printLines(io, withExpiry(store, found, omitted), ({ key, value, ttlMs, lease, modRevision }) => {
-        hasKeys = true;
+      const lineOf = ({ key, value, ttlMs, lease, modRevision }: KeyToWrite): string => {
         progress.add(1);
         return JSON.stringify({ ...keyValueJson(key, value), ttlMs, lease: lease?.toString(), order: modRevision });
-      });
-    }).catch((error: unknown) => {
+      };
       // The output ends at a whole line, and a pipe hides the exit code. So `import` would take a part for the whole.
-      // An empty output stays empty, because a script may test its size, or append the export of another server.
-      if (hasKeys) io.out(`${FAILED_EXPORT_LINE}\n`);
-      throw error;
+      return await printLines(io, withExpiry(store, found, omitted), lineOf, FAILED_EXPORT_LINE);
     });
 
     if (io.outputClosed?.aborted !== true) io.err(`exported ${pluralize(count, 'key')}\n`);
@@ -145,18 +140,24 @@ async function* withExpiry(
 /** Output is buffered and written in chunks of about this many characters. */
 const WRITE_CHARS = 64 * 1024;
 
-/** Prints one line per key, with backpressure from standard output. Returns the number of keys. */
+/**
+ * Prints one line per key, with backpressure from standard output. Returns the number of keys. If the store fails
+ * half-way, the output ends with `failureLine`.
+ */
 export async function printLines<Item>(
   io: CliIo,
   found: AsyncIterable<Item> | Iterable<Item>,
   lineOf: (keyValue: Item) => string,
+  failureLine?: string,
 ): Promise<number> {
   let text = '';
   let count = 0;
+  let hasWritten = false;
 
   const write = async (): Promise<void> => {
     const bytes = Buffer.from(text);
     text = '';
+    hasWritten = true;
     if (io.outBytes === undefined) io.out(bytes.toString());
     else await io.outBytes(bytes);
   };
@@ -170,7 +171,10 @@ export async function printLines<Item>(
     if (text !== '') await write();
   } catch (error) {
     // Ignore write errors, such as a closed pipe: run-program.ts handles them at exit.
-    if (error instanceof StoreError) throw error;
+    if (!(error instanceof StoreError)) return count;
+    // An empty output stays empty, because a script may test its size, or append the output of another server.
+    if (hasWritten && failureLine !== undefined) io.out(`${failureLine}\n`);
+    throw error;
   }
   return count;
 }
