@@ -131,6 +131,8 @@ test("an adapter never makes a program's own function open a stopped store again
 
     rmSync('disk/filler');
     await assert.rejects(login('bob'), /the store has stopped/);
+    await opened[0].close();
+    await (await open({ dir })).close();
     renameSync(dir, 'disk/moved');
     await assert.rejects(login('bob'), /the store has stopped/);
     assert.deepEqual([opened.length, existsSync(dir)], [1, false]);`,

@@ -15,7 +15,7 @@ export function fileLossOf(store: BasicStore): Error | undefined {
   return (store as { findFileLoss?(): Error | undefined }).findFileLoss?.();
 }
 
-/** Whether a member has stopped by itself, and the program has opened its directory again. */
+/** Whether a member has stopped by itself, and the program has its directory open again. */
 export function isReopened(store: BasicStore): boolean {
   return (store as { isReopened?: unknown }).isReopened === true;
 }

@@ -33,14 +33,8 @@ const filePath = checks.kind<string>(
   (value) => typeof value === 'string' && /^[^\0]*[^\0/]$/.test(value),
 );
 
-/** The stores that have stopped by themselves, by directory, until the program opens that directory again. */
-const stoppedStores = new Map<string, WeakRef<MemberStore>>();
-
-function markReopened(dir: string): void {
-  const stopped = stoppedStores.get(dir)?.deref();
-  stoppedStores.delete(dir);
-  if (stopped !== undefined) stopped.isReopened = true;
-}
+/** The data directories of this process's stores that have neither stopped nor begun to close. */
+const openDirectories = new Set<string | undefined>();
 
 /** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {
@@ -63,8 +57,8 @@ export class MemberStore extends Store implements Member {
   declare readonly stopped: Promise<Error | undefined>;
   /** Like `stopped`, for Quorate's own code, which must not count as the program's handler. @internal */
   readonly ended: Promise<Error | undefined>;
-  /** Set when this store has stopped by itself, and another has opened its directory. @internal */
-  declare isReopened?: true;
+  /** True if this store has stopped by itself, and another has its directory open. @internal */
+  declare readonly isReopened?: boolean;
   readonly #member: BareMember;
   readonly #dir: string | undefined;
   #lastSave: Promise<unknown> = Promise.resolve();
@@ -94,15 +88,19 @@ export class MemberStore extends Store implements Member {
     };
     Object.defineProperty(this, 'stopped', { get, set, configurable: true });
 
-    if (options.dir !== undefined) markReopened(options.dir);
+    if (options.dir !== undefined) {
+      openDirectories.add(options.dir);
+      this.draining.addEventListener('abort', () => openDirectories.delete(options.dir));
+    }
+
     member.door.onStop(() => {
       const error = options.haltError?.();
       const hasLeft = (error as QuorateError | undefined)?.code === 'removed' && CheckedCluster.isLeaving(this.cluster);
       // A program that has called close(), or has removed its own member, has asked its tasks to end.
       const cause = this.draining.aborted || hasLeft ? undefined : error;
-      if (cause !== undefined && options.dir !== undefined) stoppedStores.set(options.dir, new WeakRef(this));
       backend.unhandledStop = () => (cause === undefined || isStopHandled ? undefined : callError(stopping, cause));
       backend.end(cause && callError(stopping, cause));
+      if (cause !== undefined) Object.defineProperty(this, 'isReopened', { get: () => openDirectories.has(this.#dir) });
     });
   }
 
