@@ -206,7 +206,7 @@ for (const project of PROJECTS.filter(({ name }) => selected?.includes(name) ?? 
 
     if (project.name !== 'node') return;
     await t.test("a reload in pm2's cluster mode cuts off no job", async (t) => {
-      replaceIn(path.join(folder, project.store), '{ dir }', '{ dir, shared: true }');
+      replaceIn(path.join(folder, project.store), "?? '' }", "?? '', shared: true }");
       for (const file of [path.join(folder, project.route), jobsFileOf(project, folder)]) setVersion(file, 1);
       await checkBuild(project, folder, environment(t));
       await checkReload(t, project, folder, production(t), ['--instances', '2']);

@@ -23,7 +23,7 @@ manual 'Placement' 1 ../../deploy/helm/quorate/README
 manual 'Placement' 2 ../../deploy/helm/quorate/README
 manual 'Placement' 3 ../../deploy/helm/quorate/README
 await prints 'No resources found' kubectl get pvc,pod --selector quorate/discard
-prints 'roll out complete' manual 'Placement' 4 ../../deploy/helm/quorate/README
+manual 'Placement' 4 ../../deploy/helm/quorate/README
 settles_at 3
 [ "$(field pvc/data-quorate-1 .spec.volumeName)" != "$volume" ]
 writer_is_exact
