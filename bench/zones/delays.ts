@@ -12,7 +12,7 @@ const NAP_MS = 0.1;
 const NAP = new Int32Array(new SharedArrayBuffer(4));
 
 const [delayMs, ...pairs] = process.argv.slice(2);
-const waiting: { readonly dueMs: number; readonly to: Socket; readonly chunk: Buffer }[] = [];
+const waiting: { readonly dueMs: number; readonly arrive: () => void }[] = [];
 
 function deliver(): void {
   for (let [first] = waiting; first !== undefined; [first] = waiting) {
@@ -22,19 +22,22 @@ function deliver(): void {
       setImmediate(deliver);
       return;
     }
-    first.to.write(first.chunk);
+    first.arrive();
     waiting.shift();
   }
 }
 
+function delay(arrive: () => void): void {
+  if (waiting.push({ dueMs: performance.now() + Number(delayMs), arrive }) === 1) setImmediate(deliver);
+}
+
+/** The end of a connection is delayed too. Otherwise it would overtake a member's last response, which is then lost. */
 function carry(from: Socket, to: Socket): void {
   from
     .setNoDelay(true)
     .on('error', () => {})
-    .on('close', () => to.destroy());
-  from.on('data', (chunk: Buffer) => {
-    if (waiting.push({ dueMs: performance.now() + Number(delayMs), to, chunk }) === 1) setImmediate(deliver);
-  });
+    .on('data', (chunk: Buffer) => delay(() => to.write(chunk)))
+    .on('close', () => delay(() => to.end()));
 }
 
 for (const pair of pairs) {
