@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { open } from '../../src/index.js';
 
 const SEGMENT_BYTES = 256 * 1024;
+const skip = process.platform === 'win32' && 'needs a POSIX shell';
 
 /** Writes 100 kB to each key, and returns all keys of the store. */
 async function keysAfterWriting(dir: string, keys: string): Promise<string> {
@@ -21,7 +22,7 @@ for (const [script, expected] of [
   ['rm data/wal/* && cp older/wal/* data/wal/', 'abcd'],
   ['rm data/identity.json data/*/*', ''],
 ] as const) {
-  test(`a store opens after \`${script}\``, { skip: process.platform === 'win32' }, async (t) => {
+  test(`a store opens after \`${script}\``, { skip }, async (t) => {
     const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-replaced-'));
     t.after(() => rmSync(cwd, { recursive: true }));
     const dir = path.join(cwd, 'data');
