@@ -19,6 +19,7 @@ const COMMON_SETTINGS: ReadonlyMap<SettingKey, string> = new Map([
   ['raftAdvertiseAddress', '<host:port>'],
   ['quotaBytes', '<size>'],
   ['tlsDir', '<directory>'],
+  ['trustedNetwork', '[boolean]'],
   ['backupUrl', '<url>'],
   ['logLevel', '<level>'],
 ]);
@@ -49,7 +50,7 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
   addExamples(
     command,
     'quorate serve --name a --data-dir ./a --listen localhost:8888',
-    'quorate serve --name a --data-dir ./a --listen :8888 --peer-listen :21001 --peer-advertise a:21001 --bootstrap-expect 3 --join a:8888,b:8888,c:8888',
+    'quorate serve --name a --data-dir ./a --listen :8888 --peer-listen :21001 --peer-advertise a:21001 --bootstrap-expect 3 --join a:8888,b:8888,c:8888 --tls-dir certificates --root-certificate',
     'quorate serve --env-file node1.env --log-level debug --print-config',
   );
   command.addHelpText(

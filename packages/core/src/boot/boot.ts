@@ -275,7 +275,7 @@ function* bootstrapAlone(
   { wasMember, autoRestore }: BootstrapContext,
 ): BootSequence<InitialMembership | undefined> {
   // No peers are probed here: either the `join` callback has already queried them, or there are none.
-  const verdict = mayBootstrap({ kind: 'alone', findings: [], isLastCall: true }, wasMember);
+  const verdict = mayBootstrap({ kind: 'alone', needs: 'all', findings: [], alsoFound: [] }, wasMember);
   if (verdict.kind !== 'go') throw new StartRefused(verdict.reason);
 
   const ids = random.stream('founding');

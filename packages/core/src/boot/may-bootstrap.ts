@@ -14,8 +14,11 @@
  * differ in how many other members must be known to be empty:
  *
  *     alone      --bootstrap             a majority, because the rest are too few to have acknowledged a write
- *     together   --bootstrap-expect 3    all bootstrap members: the members at the first three join addresses
+ *     alone      --bootstrap-expect 1    all members in --join
+ *     together   --bootstrap-expect 3    all members in --join, of which the first three bootstrap
  *     listed     --initial-cluster       a majority of the list (static-bootstrap.ts)
+ *
+ * The addresses in --join-also count for rules 2 and 3 only, so they need not respond.
  */
 import type { PeerView } from '../members/peer-view.js';
 import { type BootstrapVerdict, decideBootstrap, type StaticBootstrapPlan } from './static-bootstrap.js';
@@ -44,19 +47,19 @@ export type ProbeResult =
   /** No member responded: the address timed out or does not resolve, or a proxy has no upstream server. */
   | { readonly kind: 'silent' };
 
-/**
- * The configured way to bootstrap, with the peers' responses. `findings` has one probe result for each join address, in
- * order.
- */
+/** The peers' responses. */
+interface Findings {
+  /** One probe result for each address in --join, in order. */
+  readonly findings: readonly ProbeResult[];
+  /** The probe results of the addresses in --join-also. */
+  readonly alsoFound: readonly ProbeResult[];
+}
+
+/** The configured way to bootstrap, with the peers' responses. */
 export type BootstrapPlan =
   | { readonly kind: 'join-only' }
-  | { readonly kind: 'alone'; readonly findings: readonly ProbeResult[]; readonly isLastCall: boolean }
-  | {
-      readonly kind: 'together';
-      readonly size: number;
-      readonly self: BootstrapPeer;
-      readonly findings: readonly ProbeResult[];
-    }
+  | ({ readonly kind: 'alone'; readonly needs: 'majority' | 'all' } & Findings)
+  | ({ readonly kind: 'together'; readonly size: number; readonly self: BootstrapPeer } & Findings)
   | ({
       readonly kind: 'listed';
       readonly views: readonly PeerView[];
@@ -68,8 +71,6 @@ export type BootstrapPlan =
 export interface BootstrapApproval {
   /** All bootstrap members, for the plan `together`. */
   readonly founders?: readonly BootstrapPeer[];
-  /** True if the members that could not be reached might form a cluster already. */
-  readonly mayClusterExist?: boolean;
 }
 
 const FORMER_MEMBER =
@@ -77,8 +78,8 @@ const FORMER_MEMBER =
   'backup or empty the data directory';
 const WAITING_TO_JOIN = 'waiting to join a cluster';
 const WAITING_FOR_OTHERS =
-  'the data directory is empty and most of the other members cannot be reached: waiting for them, because they may belong to a cluster. ' +
-  '--bootstrap-expect 1 instead of --bootstrap bootstraps one at once';
+  'the data directory is empty: waiting for the members in --join that do not respond, because they may belong to a cluster. ' +
+  'Start them. Move the address of a load balancer, or of a member that does not exist yet, to --join-also';
 const WAITING_FOR_REFUSING =
   'a server at a listed peer address refuses queries, and may belong to a cluster: correct the certificates or the address, or stop ' +
   'that server and restart this member';
@@ -90,10 +91,10 @@ const WAITING_FOR_REFUSING =
 export function mayBootstrap(plan: BootstrapPlan, wasMember: boolean): BootstrapVerdict<BootstrapApproval> {
   if (wasMember) return { kind: 'refuse', reason: FORMER_MEMBER };
   if (plan.kind === 'join-only') return { kind: 'refuse', reason: WAITING_TO_JOIN };
-  const [candidate] = plan.kind === 'listed' ? [] : candidatesIn(plan.findings);
+  const [candidate] = plan.kind === 'listed' ? [] : candidatesIn([...plan.findings, ...plan.alsoFound]);
   if (candidate !== undefined) return wait(`${WAITING_TO_JOIN}, which ${candidate.name} may bootstrap`);
-  if (plan.kind === 'alone') return decideAlone(plan.findings, plan.isLastCall);
-  if (plan.kind === 'together') return decideTogether(plan.size, plan.self, plan.findings);
+  if (plan.kind === 'alone') return decideAlone(plan.needs, plan);
+  if (plan.kind === 'together') return decideTogether(plan.size, plan.self, plan);
   const verdict = decideBootstrap(plan, plan.views, plan.isLastCall);
   if (verdict.kind !== 'go') return verdict;
   return plan.isRefused === true ? wait(WAITING_FOR_REFUSING) : { kind: 'go', value: {} };
@@ -112,20 +113,25 @@ function candidatesIn(findings: readonly ProbeResult[]): readonly BootstrapPeer[
   );
 }
 
-function decideAlone(findings: readonly ProbeResult[], isLastCall: boolean): BootstrapVerdict<BootstrapApproval> {
+function decideAlone(
+  needs: 'majority' | 'all',
+  { findings, alsoFound }: Findings,
+): BootstrapVerdict<BootstrapApproval> {
+  if ([...findings, ...alsoFound].some(({ kind }) => kind === 'member')) return wait(WAITING_TO_JOIN);
+
+  // A refused connection proves that no member runs there. A silent address may hide a member that serves.
   const others = findings.filter(({ kind }) => kind !== 'self');
-  if (others.some(({ kind }) => kind === 'member' || kind === 'silent')) return wait(WAITING_TO_JOIN);
-  const empty = 1 + others.filter(({ kind }) => kind === 'empty').length;
-  if (2 * empty > 1 + others.length) return { kind: 'go', value: {} };
-  return isLastCall ? { kind: 'go', value: { mayClusterExist: true } } : wait(WAITING_FOR_OTHERS);
+  const absentMax = needs === 'all' ? 0 : Math.floor(others.length / 2);
+  const isUnsure = others.some(({ kind }) => kind === 'silent') || others.filter(isUnreached).length > absentMax;
+  return isUnsure ? wait(WAITING_FOR_OTHERS) : { kind: 'go', value: {} };
 }
 
 function decideTogether(
   size: number,
   self: BootstrapPeer,
-  findings: readonly ProbeResult[],
+  { findings, alsoFound }: Findings,
 ): BootstrapVerdict<BootstrapApproval> {
-  const members = findings.filter((finding) => finding.kind === 'member');
+  const members = [...findings, ...alsoFound].filter((finding) => finding.kind === 'member');
   // A bootstrap list with this data directory's instance id proves that this member was interrupted before it wrote a
   // log, so it has never voted.
   const written = members.find(({ founders }) => founders?.some(({ instance }) => instance === self.instance));
@@ -143,7 +149,12 @@ function decideTogether(
 
   const clash = findDuplicateSetting(known);
   if (clash !== undefined) return wait(clash);
-  return known.length === size && known.includes(self) ? { kind: 'go', value: { founders: known } } : waiting;
+  if (known.length < size || !known.includes(self)) return waiting;
+  return findings.some(isUnreached) ? wait(WAITING_FOR_OTHERS) : { kind: 'go', value: { founders: known } };
+}
+
+function isUnreached({ kind }: ProbeResult): boolean {
+  return kind === 'absent' || kind === 'silent';
 }
 
 /**
@@ -177,7 +188,7 @@ export function mergeProbeResults(
   return round.map((finding, position) => {
     const before = earlier[position];
     const isKept = before?.kind === 'member' || (isTogether && (before?.kind === 'self' || before?.kind === 'empty'));
-    return isKept && (finding.kind === 'absent' || finding.kind === 'silent') ? before : finding;
+    return isKept && isUnreached(finding) ? before : finding;
   });
 }
 

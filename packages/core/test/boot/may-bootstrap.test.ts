@@ -27,14 +27,14 @@ function founders(
   ...rounds: readonly (readonly ProbeResult[])[]
 ): readonly BootstrapPeer[] | undefined {
   const findings = rounds.reduce((earlier, round) => mergeProbeResults(earlier, round, true), []);
-  const verdict = mayBootstrap({ kind: 'together', size: 3, self, findings }, false);
+  const verdict = mayBootstrap({ kind: 'together', size: 3, self, findings, alsoFound: [] }, false);
   return verdict.kind === 'go' ? verdict.value.founders : undefined;
 }
 
 it('[M9] a member that has belonged to a cluster never bootstraps a new one', () => {
   const plans: readonly BootstrapPlan[] = [
-    { kind: 'alone', findings: [], isLastCall: true },
-    { kind: 'together', size: 3, self: one, findings: [itself, empty(two), empty(three)] },
+    { kind: 'alone', needs: 'all', findings: [], alsoFound: [] },
+    { kind: 'together', size: 3, self: one, findings: [itself, empty(two), empty(three)], alsoFound: [] },
     { kind: 'listed', clusterId: 7, memberId: 1, size: 1, views: [], isLastCall: true },
   ];
   for (const plan of plans) {
@@ -44,28 +44,40 @@ it('[M9] a member that has belonged to a cluster never bootstraps a new one', ()
 });
 
 describe('single-member bootstrap', () => {
-  const cases: readonly (readonly [readonly ProbeResult['kind'][], 'immediately' | 'after a timeout' | 'never'])[] = [
-    [[], 'immediately'],
-    [['self'], 'immediately'],
-    [['empty', 'absent'], 'immediately'],
-    [['self', 'empty', 'absent'], 'immediately'],
-    [['absent'], 'after a timeout'],
-    [['self', 'absent', 'absent'], 'after a timeout'],
-    [['self', 'empty', 'absent', 'absent', 'absent'], 'after a timeout'],
-    [['empty', 'silent'], 'never'],
-    [['self', 'member', 'empty'], 'never'],
+  const cases: readonly (readonly [readonly ProbeResult['kind'][], majority: 'go' | 'wait', all: 'go' | 'wait'])[] = [
+    [[], 'go', 'go'],
+    [['self'], 'go', 'go'],
+    [['empty', 'empty'], 'go', 'go'],
+    [['empty', 'absent'], 'go', 'wait'],
+    [['self', 'empty', 'absent'], 'go', 'wait'],
+    [['self', 'empty', 'empty', 'absent', 'absent'], 'go', 'wait'],
+    [['absent'], 'wait', 'wait'],
+    [['self', 'absent', 'absent'], 'wait', 'wait'],
+    [['empty', 'absent', 'absent'], 'wait', 'wait'],
+    [['self', 'empty', 'absent', 'absent', 'absent'], 'wait', 'wait'],
+    [['empty', 'silent'], 'wait', 'wait'],
+    [['self', 'member', 'empty'], 'wait', 'wait'],
   ];
-  for (const [kinds, expected] of cases) {
-    it(`the start time is "${expected}" when probing the peers returns [${kinds.join(', ')}]`, () => {
-      const findings = kinds.map((kind) => ({ kind }));
-      const [early, late] = [false, true].map((isLastCall) =>
-        mayBootstrap({ kind: 'alone', findings, isLastCall }, false),
-      );
-      const isDoubtful = late?.kind === 'go' && late.value.mayClusterExist === true;
-      assert.equal(early?.kind === 'go' ? 'immediately' : isDoubtful ? 'after a timeout' : 'never', expected);
-      assert.equal(late?.kind, expected === 'never' ? 'wait' : 'go');
+  for (const [kinds, majority, all] of cases) {
+    it(`[M9] after [${kinds.join(', ')}], the verdict is ${majority} with --bootstrap and ${all} with --bootstrap-expect 1`, () => {
+      const plan = { kind: 'alone', findings: kinds.map((kind) => ({ kind })), alsoFound: [] } as const;
+      const verdicts = (['majority', 'all'] as const).map((needs) => mayBootstrap({ ...plan, needs }, false).kind);
+      assert.deepEqual(verdicts, [majority, all]);
     });
   }
+
+  it('an address of --join-also delays the bootstrap only if a cluster or a candidate responds there', () => {
+    const candidate: ProbeResult = { kind: 'empty', founder: two, isCandidate: true };
+    const verdicts = [absent, silent, empty(two), member, candidate].map(
+      (found) => mayBootstrap({ kind: 'alone', needs: 'all', findings: [], alsoFound: [found] }, false).kind,
+    );
+    assert.deepEqual(verdicts, ['go', 'go', 'go', 'wait', 'wait']);
+  });
+
+  it('an empty member at an address of --join-also does not count towards the majority', () => {
+    const found = { findings: [absent, absent], alsoFound: [empty(four), empty(three)] };
+    assert.equal(mayBootstrap({ kind: 'alone', needs: 'majority', ...found }, false).kind, 'wait');
+  });
 });
 
 describe('multi-member bootstrap', () => {
@@ -95,7 +107,18 @@ describe('multi-member bootstrap', () => {
   it('[M9] no cluster is bootstrapped while a member of an existing cluster responds at a join address', () => {
     const all = [itself, empty(two), empty(three)];
     assert.equal(founders(one, [...all, member]), undefined);
-    for (const last of [absent, silent, itself]) assert.deepEqual(founders(one, [...all, last]), [one, two, three]);
+    assert.deepEqual(founders(one, [...all, itself]), [one, two, three]);
+  });
+
+  it('[M9] the bootstrap members wait for a later member of --join, which may have data', () => {
+    const all = [itself, empty(two), empty(three)];
+    for (const last of [absent, silent]) assert.equal(founders(one, [...all, empty(four), last]), undefined);
+  });
+
+  it('an address of --join-also delays the bootstrap only if a cluster responds there', () => {
+    const plan = { kind: 'together', size: 3, self: one, findings: [itself, empty(two), empty(three)] } as const;
+    const verdicts = [absent, silent, member].map((found) => mayBootstrap({ ...plan, alsoFound: [found] }, false).kind);
+    assert.deepEqual(verdicts, ['go', 'go', 'wait']);
   });
 
   it('a member adopts the member list of a peer that bootstrapped first', () => {

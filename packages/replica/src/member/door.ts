@@ -7,6 +7,7 @@ import {
   directoryIdOf,
   type Failure,
   FrozenState,
+  failure,
   framedState,
   type HistoryRoom,
   type LongListener,
@@ -44,6 +45,8 @@ import type { LongWaiter, ServedDoor } from './user-door.js';
 
 export interface DoorOptions extends ClusterAndMemberIds {
   readonly live?: LiveOptions;
+  /** The reason why authentication cannot be enabled through this member, if any. */
+  readonly usersRefusal?: string | undefined;
   /** Receives errors thrown by listeners. The member keeps running after such an error. */
   readonly faulted: (error: unknown) => void;
 }
@@ -133,7 +136,10 @@ export class ReplicaDoor implements ServedDoor {
   }
 
   execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
-    this.#submit(encodeCommand(nodePlatform, command), { done, long });
+    const { operation } = command;
+    const refusal = operation.kind === 'auth' && operation.change === 'enable' ? this.#options.usersRefusal : undefined;
+    if (refusal !== undefined) done(failure('invalid-argument', 'invalid', refusal));
+    else this.#submit(encodeCommand(nodePlatform, command), { done, long });
   }
 
   put(command: Uint8Array, waiter: LongWaiter): void {

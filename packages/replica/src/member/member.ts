@@ -9,6 +9,7 @@ import { type BootResult, type BootSequence, type BootstrapMode, boot } from '@q
 import { nodePlatform, systemClock, systemRandom, systemWallClock, waitAtMost } from '@quorate/io/node';
 import { type Transport, withFreePort } from '@quorate/transport/tcp';
 import { IDENTITY_FILE } from '@quorate/wal';
+import { invalidArgument } from './arguments/kinds.js';
 import { ValidatingMember } from './arguments/member.js';
 import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
 import { backupReader } from './backup/backup-reader.js';
@@ -18,6 +19,7 @@ import { guardedTrace } from './guarded-trace.js';
 import { type BareMember, QuorateError } from './interface/api.js';
 import { openError } from './interface/member-errors.js';
 import { MemberTimes } from './member-times.js';
+import { refuseOpenPeerPort, usersRefusalOf } from './open-peer-port.js';
 import { peerTransport } from './peer-transport.js';
 import { privilegedDoor } from './privileged-door.js';
 import { withRepair } from './repair/repair.js';
@@ -39,6 +41,7 @@ export async function open(
   { mayAttach = false }: { readonly mayAttach?: boolean } = {},
 ): Promise<BareMember> {
   const settings = memberSettings(options);
+  refuseOpenPeerPort(settings);
   try {
     return await openOnce(settings, mayAttach);
   } catch (error) {
@@ -125,10 +128,14 @@ async function openIn(
   );
   const { identity, peers, recovered, isListed } = booted;
 
-  await refuseCopy(booted, { dir: directory.path, listen, peerAddress, transport }).catch(async (error: unknown) => {
+  const usersRefusal = usersRefusalOf(settings);
+  try {
+    if (usersRefusal !== undefined && recovered.state.store.auth.isEnabled) throw invalidArgument(usersRefusal);
+    await refuseCopy(booted, { dir: directory.path, listen, peerAddress, transport });
+  } catch (error) {
     await new Promise((resolve) => recovered.wal.close(resolve));
     throw error;
-  });
+  }
 
   // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot()
   // refuses.
@@ -152,6 +159,7 @@ async function openIn(
       transport,
       trace,
       startBackup,
+      usersRefusal,
       isUnrestored,
     },
     directory,

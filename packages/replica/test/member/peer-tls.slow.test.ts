@@ -242,7 +242,7 @@ test('a member falls back to plaintext only for http peer URLs, and only if plai
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const dialled = async (scheme: string, plain: TlsOptions['plain']): Promise<string> => {
     const tls = { ...files(ca, 'a'), caFile: ca.caFile, plain };
-    const settings = { peer: { listen: address, followsSchemes: true }, tls } as unknown as MemberSettings;
+    const settings = { peer: { listen: address, isLikeEtcd: true }, tls } as unknown as MemberSettings;
     const { transport, close } = await peerTransport(settings, { event: () => {} });
     t.after(close);
     if (transport.schemes) transport.schemes.currentMembers = () => [{ peerUrls: [`${scheme}://${address}`] }];

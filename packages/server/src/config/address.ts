@@ -27,9 +27,3 @@ export function formatAddress(address: Address): string {
 export function isUnspecified(address: Address): boolean {
   return address.host === '' || address.host === '0.0.0.0' || /^[0:]+$/.test(address.host);
 }
-
-/** Whether only this machine can reach a listener at this host:port. */
-export function isLoopback(address: string): boolean {
-  const { host = '' } = parseAddress(address) ?? {};
-  return host === 'localhost' || host === '::1' || /^127(?:\.\d{1,3}){3}$/.test(host);
-}

@@ -4,7 +4,7 @@ import { type Setting, setting } from './setting.js';
 
 export interface AuthConfig {
   readonly rootPassword: string | undefined;
-  readonly rootCertificate: boolean;
+  readonly rootCertificate: boolean | undefined;
   readonly authToken: string;
   readonly authTokenTtlMs: number;
   readonly passwordBytesMin: number;
@@ -29,8 +29,9 @@ export const authSettings: { readonly [K in keyof AuthConfig]: Setting<NonNullab
     'QUORATE_ROOT_CERTIFICATE',
     boolean,
     'enable authentication before serving any client, ' +
-      'and let root log in with a client certificate whose common name is "root"',
-    { default: false, etcd: 'refused' },
+      'and let root log in with a client certificate whose common name is "root". With QUORATE_TLS_DIR and no root ' +
+      'password, this setting is required: false gives every client certificate full access',
+    { etcd: 'refused' },
   ),
   authToken: setting(
     'QUORATE_AUTH_TOKEN',

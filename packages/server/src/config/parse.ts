@@ -3,7 +3,8 @@
  * default, derives the settings that follow from others, and runs the checks.
  */
 
-import { formatAddress, isLoopback, isUnspecified, parseAddress } from './address.js';
+import { isLoopback } from '@quorate/common/loopback';
+import { formatAddress, isUnspecified, parseAddress } from './address.js';
 import { checkBackupRelations } from './backup-settings.js';
 import { isUnexpanded, reportMistypedSecuritySettings, reportUnknown } from './diagnostics.js';
 import { type Problems, type RawValue, valueOf } from './raw-value.js';

@@ -1,6 +1,7 @@
 /** The rules that involve several settings. */
 import { checkBackupRelations } from './backup-settings.js';
 import { formatDurationMs } from './duration.js';
+import { openPortErrors } from './open-ports.js';
 import { checkRootRelations } from './root-relations.js';
 import { type Config, JSON_BYTES_PER_BYTE_MAX } from './settings.js';
 import { checkTlsRelations } from './tls-relations.js';
@@ -50,6 +51,7 @@ export function checkRelations(config: Partial<Config>, errors: string[], warnin
   checkTlsRelations(config, errors, warnings);
   checkRootRelations(config, errors, warnings);
   checkBackupRelations(config, errors, warnings);
+  errors.push(...openPortErrors(config));
 
   if (config.debug === true) return;
   checkBootstrap(config, errors);

@@ -22,7 +22,8 @@ const NO_PEER_ADDRESS =
 /** Returns an error for each setting that is missing. */
 export function missingSettings(values: Values): readonly string[] {
   const lacks = (key: SettingKey): boolean => key in values && [values[key] ?? []].flat().length === 0;
-  const lacksBootstrapOrJoin = lacks('raftLeader') && lacks('expect') && lacks('raftJoinAddresses');
+  const lacksBootstrapOrJoin =
+    lacks('raftLeader') && lacks('expect') && lacks('raftJoinAddresses') && lacks('joinAlso');
   const isAlone = lacksBootstrapOrJoin && lacks('raftAddress') && lacks('raftAdvertiseAddress');
   return settingKeys.filter(lacks).flatMap((key) => {
     const { variable, flag, required, kind } = settings[key];

@@ -7,8 +7,16 @@ export function declaresRoot({ rootPassword, rootCertificate }: Partial<Config>)
 }
 
 export function checkRootRelations(config: Partial<Config>, errors: string[], warnings: string[]): void {
-  if (!declaresRoot(config)) return;
   const { rootPassword, passwordBytesMin = 0, tlsDir } = config;
+  // While clients move to TLS, those without a certificate must keep their access.
+  if (tlsDir !== undefined && (rootPassword ?? config.rootCertificate) === undefined && config.tlsPlain !== 'allowed') {
+    errors.push(
+      'QUORATE_TLS_DIR alone would give every client certificate full access, whatever its user may do: set ' +
+        'QUORATE_ROOT_CERTIFICATE to true, which enables authentication, or to false if full access is what you want',
+    );
+  }
+
+  if (!declaresRoot(config)) return;
   if (rootPassword !== undefined && Buffer.byteLength(rootPassword) < passwordBytesMin) {
     errors.push(
       `QUORATE_ROOT_PASSWORD is too short: it must be at least ${passwordBytesMin} bytes (QUORATE_PASSWORD_MIN)`,

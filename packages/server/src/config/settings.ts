@@ -67,6 +67,10 @@ export interface Config
   readonly raftNodeId: string | undefined;
   readonly raftAdvertiseAddress: string | undefined;
   readonly raftJoinAddresses: readonly string[];
+  /** Further addresses at which to look for a cluster. A bootstrap does not wait for them. */
+  readonly joinAlso?: readonly string[];
+  /** Whether a port beyond loopback may serve callers that have no credentials. */
+  readonly trustedNetwork?: boolean;
   /**
    * Number of members that bootstrap the cluster together. If undefined, the member with `raftLeader` set creates the
    * cluster.
@@ -164,7 +168,8 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   raftLeader: setting(
     'SERVICE_RAFT_LEADER',
     boolean,
-    'create a new single-member cluster if the data directory is empty and no existing cluster is found',
+    'create a new single-member cluster if the data directory is empty, once a majority of the members in --join has ' +
+      'responded as empty',
     { flag: 'bootstrap', required: 'founder', etcd: '--initial-cluster' },
   ),
   raftStoreDir: setting(
@@ -195,10 +200,18 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     "comma-separated client addresses of the cluster's members; a member with an empty data directory uses them to join",
     { flag: 'join', default: [], etcd: '--initial-cluster' },
   ),
+  joinAlso: setting(
+    'QUORATE_JOIN_ALSO',
+    addressList,
+    'further client addresses at which to look for a cluster, such as a load balancer. Unlike those in --join, they ' +
+      'need not respond before a bootstrap',
+    { default: [], etcd: 'ignored' },
+  ),
   expect: setting(
     'QUORATE_EXPECT',
     integer('members', 1, 9),
-    'number of members required to bootstrap a new cluster; list all of them in --join on every member',
+    'number of members that bootstrap a new cluster together, once all members in --join have responded as empty; ' +
+      'list them first in --join on every member',
     { flag: 'bootstrap-expect', etcd: '--initial-cluster' },
   ),
   rejoin: setting(
@@ -344,6 +357,13 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
       'If unset, the Host header is checked only for requests from browsers',
     { etcd: '--host-whitelist' },
   ),
+  trustedNetwork: setting(
+    'QUORATE_TRUSTED_NETWORK',
+    boolean,
+    'listen beyond loopback without users, certificates or a join token, so that anybody who reaches a port can read ' +
+      'and write all keys',
+    { default: false, etcd: 'ignored' },
+  ),
   ...tlsSettings,
   ...authSettings,
   ...backupSettings,
@@ -399,6 +419,11 @@ export function withDefaults(config: Config): Required<Config> {
 /** Whether the member has Raft and a data directory, but no peer port, like an embedded store. */
 export function runsAlone({ debug, raftAddress }: Config): boolean {
   return !debug && raftAddress === undefined;
+}
+
+/** Returns every address at which the member looks for its cluster. */
+export function lookupAddresses({ raftJoinAddresses, joinAlso = [] }: Config): readonly string[] {
+  return [...raftJoinAddresses, ...joinAlso];
 }
 
 export const RELOADABLE_KEYS: readonly SettingKey[] = settingKeys.filter((key) => settings[key].live);

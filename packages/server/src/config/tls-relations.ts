@@ -1,4 +1,4 @@
-/** Checks that the TLS settings are consistent, and warns about combinations that are less secure than they look. */
+/** Checks that the TLS settings are consistent, and refuses combinations that are less secure than they look. */
 import type { TlsConfig } from './tls-settings.js';
 
 export function checkTlsRelations(config: Partial<TlsConfig>, errors: string[], warnings: string[]): void {
@@ -32,15 +32,17 @@ export function checkTlsRelations(config: Partial<TlsConfig>, errors: string[], 
     errors.push('QUORATE_TLS_AUTO generates its own certificates and cannot be combined with certificate files');
   }
 
-  if (config.peerTlsCertFile !== undefined && tlsDir === undefined && config.peerTlsCaFile === undefined) {
-    warnings.push('QUORATE_PEER_TLS_CA_FILE is not set: connections are encrypted, but anybody may pass for a member');
+  if (config.peerTlsCertFile !== undefined && (tlsDir ?? config.peerTlsCaFile ?? config.joinToken) === undefined) {
+    errors.push(
+      'anybody could pass for a member, because its certificate is not checked: set QUORATE_PEER_TLS_CA_FILE',
+    );
   }
   if (hasPeerCertificate && !hasCertificate && config.joinToken === undefined) {
     warnings.push(
       'new members cannot prove themselves where clients connect without TLS: set QUORATE_JOIN_TOKEN, or QUORATE_TLS_CERT_FILE',
     );
   }
-  warnOfAuthorities(config, warnings);
+  checkAuthorities(config, errors);
 
   if (tlsMinVersion > tlsMaxVersion) {
     errors.push(`QUORATE_TLS_MIN_VERSION ${tlsMinVersion} is above QUORATE_TLS_MAX_VERSION ${tlsMaxVersion}`);
@@ -52,20 +54,20 @@ export function checkTlsRelations(config: Partial<TlsConfig>, errors: string[], 
   }
 }
 
-function warnOfAuthorities(config: Partial<TlsConfig>, warnings: string[]): void {
+function checkAuthorities(config: Partial<TlsConfig>, errors: string[]): void {
   const { tlsCaFile, peerTlsCaFile, tlsDir } = config;
   if (tlsCaFile !== undefined && tlsCaFile === peerTlsCaFile) {
     const isLimited = [config.peerTlsAllowedNames, config.peerTlsAllowedHosts].some((list = []) => list.length > 0);
     if (!isLimited) {
-      warnings.push(
-        'clients and members share a CA, so a client may pass for a member: use two CAs, or set QUORATE_PEER_TLS_ALLOWED_NAMES',
+      errors.push(
+        'clients and members share a CA, so a client could pass for a member: use two CAs, or set QUORATE_PEER_TLS_ALLOWED_NAMES',
       );
     }
   }
 
   if (tlsDir !== undefined) return;
   if (config.tlsClientCertAuth === true && tlsCaFile === undefined) {
-    warnings.push('QUORATE_TLS_CA_FILE is not set: a certificate from any public CA can name a user');
+    errors.push('a certificate from any public CA could name a user: set QUORATE_TLS_CA_FILE');
   }
 
   for (const [prefix, name, list = [], ca] of [
@@ -74,7 +76,7 @@ function warnOfAuthorities(config: Partial<TlsConfig>, warnings: string[]): void
     ['QUORATE_PEER_TLS', 'NAMES', config.peerTlsAllowedNames, peerTlsCaFile],
   ] as const) {
     if (list.length > 0 && ca === undefined) {
-      warnings.push(`${prefix}_ALLOWED_${name} keeps out nobody who needs no certificate: set ${prefix}_CA_FILE too`);
+      errors.push(`${prefix}_ALLOWED_${name} keeps out nobody who needs no certificate: set ${prefix}_CA_FILE too`);
     }
   }
 }

@@ -1,8 +1,9 @@
 /** Explains why a new member finds no cluster. The most specific evidence comes first. */
 
+import { isLoopback } from '@quorate/common/loopback';
 import type { ProbeResult } from '@quorate/core';
 import type { JoinRequest } from '@quorate/replica';
-import { isLoopback, parseAddress } from '../config/address.js';
+import { parseAddress } from '../config/address.js';
 
 interface JoinSettings {
   readonly addresses: readonly string[];

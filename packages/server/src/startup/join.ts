@@ -17,7 +17,6 @@ import {
   type ReadBackupResult,
 } from '@quorate/core';
 import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
-import { isLoopback } from '../config/address.js';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
 import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
 import { fetchMemberStatus } from '../http-api/member-status.js';
@@ -28,9 +27,11 @@ import type { Log } from './log.js';
 
 export interface JoinOptions {
   readonly addresses: readonly string[];
+  /** Further addresses to try, which a bootstrap does not wait for. */
+  readonly alsoAddresses?: readonly string[] | undefined;
   /** Whether this member may create a new cluster if it finds no cluster to join. */
   readonly found: boolean;
-  /** Number of members that bootstrap the cluster together. They wait for each other indefinitely. */
+  /** Number of members that bootstrap the cluster together. */
   readonly expect?: number | undefined;
   /** Called before the cluster is created, so that the caller can persist the bootstrap list. */
   readonly onBootstrap?: (initialMembers: readonly BootstrapPeer[]) => void;
@@ -38,9 +39,9 @@ export interface JoinOptions {
   readonly onWithdrawal?: () => void;
   /** Advice for a waiting member that replaces any advice about addresses. */
   readonly advice?: string | undefined;
-  /** Milliseconds to wait for unreachable members before creating a single-member cluster. */
-  readonly waitForOthersMs?: number;
-  /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
+  /** Milliseconds after which a member that no cluster accepts explains a lost restore. */
+  readonly stuckAfterMs?: number;
+  /** Overall timeout for joining, in milliseconds. A member that may bootstrap waits without a limit instead. */
   readonly timeoutMs: number;
   /**
    * Set if the members restore a backup at an empty start. That can take hours, so the timeout is suspended while a
@@ -68,11 +69,7 @@ const ATTEMPT_TIMEOUT_MS = 5000;
  */
 const ATTEMPT_TIMEOUT_MIN_MS = 500;
 
-/**
- * How long to wait for other members to start before creating a cluster. Those members may hold the data of an existing
- * cluster.
- */
-const WAIT_FOR_OTHERS_MS = 5000;
+const STUCK_AFTER_MS = 5000;
 
 /**
  * Interval of a waiting member's warnings. It exceeds ATTEMPT_TIMEOUT_MS, so that the first warning can name a silent
@@ -80,13 +77,9 @@ const WAIT_FOR_OTHERS_MS = 5000;
  */
 const REMINDER_MS = 6000;
 
-const LONE_BOOTSTRAP_WARNING =
-  'bootstrapping a new cluster although most of the other members could not be reached: if they belong to an older cluster, stop this member, ' +
-  'empty its data directory and restart it when they are reachable. --bootstrap-expect prevents this';
-
 const RESTORE_NEEDS_ALL =
   'a restore from the backup needs all members at the join addresses, because one that is down may have newer data: start them. ' +
-  'If they are gone for good, start this member with --bootstrap-expect 1 instead of --bootstrap';
+  'If they are gone for good, remove their addresses from --join';
 
 const LOST_RESTORE_ADVICE =
   'other members belong to a cluster, but have not accepted this member. If they have been ready and stay without a leader, ' +
@@ -140,11 +133,13 @@ async function joinWithRetries(
   options: JoinOptions,
   progress: Progress,
 ): Promise<JoinResult | NewCluster> {
-  const { addresses, log, signal } = options;
+  const { log, signal } = options;
+  const addresses = [...options.addresses, ...(options.alsoAddresses ?? [])];
   const { responses } = progress;
   const begunMs = performance.now();
   const planAfter = plannerOf(request, options);
-  let deadlineMs = begunMs + (bootstrapSizeOf(options) === undefined ? options.timeoutMs : Number.POSITIVE_INFINITY);
+  let deadlineMs =
+    begunMs + (options.found || options.expect !== undefined ? Number.POSITIVE_INFINITY : options.timeoutMs);
   const restore = new RestoreGuard(options);
 
   for (let round = 1; ; round += 1) {
@@ -164,16 +159,11 @@ async function joinWithRetries(
 
     const reasons = reasonsOf(responses);
     const waitedMs = performance.now() - begunMs;
-    const verdict = mayBootstrap(planAfter(responses, waitedMs), request.formerId !== undefined);
-    const mustWait = verdict.kind === 'go' && (await restore.mustWait(responses));
+    const verdict = mayBootstrap(planAfter(responses), request.formerId !== undefined);
+    const mustWait = verdict.kind === 'go' && (await restore.mustWait(responses.slice(0, options.addresses.length)));
 
     if (verdict.kind === 'go' && !mustWait) {
-      const { founders: initialMembers, mayClusterExist: isDoubtful = false } = verdict.value;
-      // The members of a local cluster are started by hand, so the first one is usually alone.
-      const isLocal = [request.peerAddress, ...addresses].every(isLoopback);
-      if (isDoubtful && isLocal) log.info({ addresses }, 'bootstrapping a new cluster, which the others can join');
-      else if (isDoubtful) log.warn({ addresses, reasons }, LONE_BOOTSTRAP_WARNING);
-
+      const { founders: initialMembers } = verdict.value;
       if (initialMembers === undefined) return { found: 'alone' };
       options.onBootstrap?.(initialMembers);
       return { found: staticClusterOf(initialMembers) };
@@ -184,7 +174,7 @@ async function joinWithRetries(
     if (round === 1 && verdict.kind !== 'go') log.info({ addresses, reasons }, verdict.reason);
     else log.debug({ round, reasons }, 'still waiting to join a cluster');
 
-    if (mustWait || (options.readBackup !== undefined && responses.some(mayBeRestoring))) {
+    if (options.readBackup !== undefined && responses.some(mayBeRestoring)) {
       deadlineMs = Math.max(deadlineMs, performance.now() + options.timeoutMs);
     }
     const leftMs = deadlineMs - performance.now();
@@ -197,9 +187,7 @@ async function joinWithRetries(
     }
 
     const pauseMs = jittered(backoffMs(round - 1, BACK_OFF_FIRST_MS, BACK_OFF_MAX_MS, BACK_OFF_FACTOR), Math.random());
-    // The pause ends with the wait for the others. Otherwise the reminder could warn just before the bootstrap.
-    const waitLeftMs = waitedMs < WAIT_FOR_OTHERS_MS ? WAIT_FOR_OTHERS_MS - waitedMs : leftMs;
-    await sleep(Math.min(leftMs, waitLeftMs, pauseMs), undefined, { signal }).catch(() => signal?.throwIfAborted());
+    await sleep(Math.min(leftMs, pauseMs), undefined, { signal }).catch(() => signal?.throwIfAborted());
   }
 }
 
@@ -232,13 +220,13 @@ class RestoreGuard {
    * Logs, once, recovery advice for bootstrap members that have joined a restored member and never received its state.
    */
   warnIfStuck(responses: readonly ProbeResultWithReason[], waitedMs: number): void {
-    const { readBackup, advice, log, waitForOthersMs = WAIT_FOR_OTHERS_MS } = this.#options;
+    const { readBackup, advice, log, stuckAfterMs = STUCK_AFTER_MS } = this.#options;
     if (readBackup === undefined || advice !== undefined || bootstrapSizeOf(this.#options) === undefined) return;
     const members = responses.filter(
       // A failed TLS handshake blocks the bootstrap like a member does, but proves no cluster.
       ({ kind, isStarting, isTlsMismatch }) => kind === 'member' && isStarting !== true && isTlsMismatch !== true,
     );
-    if (this.#hasExplained || members.length === 0 || waitedMs < waitForOthersMs) return;
+    if (this.#hasExplained || members.length === 0 || waitedMs < stuckAfterMs) return;
     this.#hasExplained = true;
     log.warn({ reasons: members.map(({ reason }) => reason) }, LOST_RESTORE_ADVICE);
   }
@@ -258,15 +246,14 @@ function bootstrapSizeOf({ expect = 1 }: JoinOptions): number | undefined {
 function plannerOf(
   { name, peerAddress, instance = '' }: JoinRequest,
   options: JoinOptions,
-): (round: readonly ProbeResult[], waitedMs: number) => BootstrapPlan {
-  const { expect, found, timeoutMs, waitForOthersMs = expect === 1 ? 0 : WAIT_FOR_OTHERS_MS } = options;
+): (round: readonly ProbeResult[]) => BootstrapPlan {
+  const { expect, found, addresses } = options;
   const size = bootstrapSizeOf(options);
   const self = { name, peerAddress, instance };
   let onlyJoins = !found && expect === undefined;
-  const lastCallMs = Math.min(waitForOthersMs, timeoutMs / 2);
   let probeResults: readonly ProbeResult[] = [];
 
-  return (round, waitedMs) => {
+  return (round) => {
     if (size === undefined && mustWithdraw(self, round)) {
       onlyJoins = true;
       options.onWithdrawal?.();
@@ -274,8 +261,12 @@ function plannerOf(
     if (onlyJoins) return { kind: 'join-only' };
 
     probeResults = mergeProbeResults(probeResults, round, size !== undefined);
-    if (size === undefined) return { kind: 'alone', findings: probeResults, isLastCall: waitedMs >= lastCallMs };
-    return { kind: 'together', size, self, findings: probeResults };
+    const results = {
+      findings: probeResults.slice(0, addresses.length),
+      alsoFound: probeResults.slice(addresses.length),
+    };
+    if (size === undefined) return { kind: 'alone', needs: expect === 1 ? 'all' : 'majority', ...results };
+    return { kind: 'together', size, self, ...results };
   };
 }
 
@@ -290,10 +281,12 @@ async function requestJoin(
   const common = { address, timeoutMs, security, ...(signal === undefined ? {} : { signal }) };
   const size = bootstrapSizeOf(options);
 
-  // After an unclear response, check `/livez`. A bootstrap ignores silent addresses that are listed after those of the
-  // initial members, so a slow member of an existing cluster must not count as silent.
+  // After an unclear response, check `/livez`. A bootstrap ignores silent addresses in --join-also, so a slow member of
+  // an existing cluster must not count as silent there.
   const classifyUnclear = async (reason: string): Promise<Attempt> =>
-    size !== undefined && (await isAlive(common)) ? await member(reason) : { kind: 'silent', reason };
+    (size !== undefined || !options.addresses.includes(address)) && (await isAlive(common))
+      ? await member(reason)
+      : { kind: 'silent', reason };
 
   // Fetch the bootstrap list from the member's status. A member without a leader may block the join request until it
   // times out, while it waits for this very member.

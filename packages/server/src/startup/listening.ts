@@ -3,7 +3,8 @@
  * suggests a fix.
  */
 import { lookup } from 'node:dns/promises';
-import { type Address, isLoopback, parseAddress } from '../config/address.js';
+import { isLoopback } from '@quorate/common/loopback';
+import { type Address, parseAddress } from '../config/address.js';
 import type { Config } from '../config/settings.js';
 import { isProbePath } from '../http/reservations.js';
 import type { HttpServer } from '../http/server.js';

@@ -1,13 +1,13 @@
 /**
- * Enables authentication at a cluster's first start, or warns if other machines can reach a port without
- * authentication.
+ * Enables authentication at a cluster's first start. Also warns of an open port of `quorate-etcd`, which starts wherever
+ * etcd would.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { isLoopback } from '@quorate/common/loopback';
 import type { ClientGate } from '@quorate/core';
 import type { Member } from '@quorate/replica';
 import { declareRoot } from '@quorate/replica/starting';
 import { errorFields } from '../common/error-fields.js';
-import { isLoopback } from '../config/address.js';
 import { unexpandedMessage } from '../config/readings.js';
 import { declaresRoot } from '../config/root-relations.js';
 import { type Config, type SettingKey, settings } from '../config/settings.js';
@@ -26,12 +26,10 @@ const STAYS_DISABLED =
 
 export interface ClientPorts {
   readonly gate: Pick<ClientGate, 'awaitsAuth'>;
-  /** The host:port of each listener for clients. */
-  readonly addresses: readonly string[];
+  /** The host:port of each listener for clients that etcd's flags have opened. */
+  readonly etcdAddresses: readonly string[];
   /** True if no client gets in without a certificate. */
   readonly requireCertificates: boolean;
-  /** True if the program is `quorate-etcd`, which takes etcd's flags instead of Quorate's variables for security. */
-  readonly isEtcdCommand?: boolean;
 }
 
 /**
@@ -61,13 +59,12 @@ export async function secureStart(member: Member, config: Config, ports: ClientP
   }
 }
 
-function warnIfOpen({ addresses, requireCertificates, isEtcdCommand }: ClientPorts, log: Log): void {
-  const open = requireCertificates ? [] : addresses.filter((address) => !isLoopback(address));
+function warnIfOpen({ etcdAddresses, requireCertificates }: ClientPorts, log: Log): void {
+  const open = requireCertificates ? [] : etcdAddresses.filter((address) => !isLoopback(address));
   if (open.length === 0) return;
-  const remedy = isEtcdCommand
-    ? 'run `etcdctl auth enable`, or serve https with --client-cert-auth and --trusted-ca-file (docs/reference/quorate-etcd.md)'
-    : 'set QUORATE_ROOT_PASSWORD or QUORATE_TLS_DIR (docs/operating/security.md)';
-  const advice = `${remedy}, or listen on localhost`;
+  const advice =
+    'run `etcdctl auth enable`, or serve https with --client-cert-auth and --trusted-ca-file (docs/reference/quorate-etcd.md), ' +
+    'or listen on localhost';
   log.warn({ addresses: open, advice }, 'anybody who reaches this port can read and write all keys');
 }
 

@@ -4,11 +4,12 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { isLoopback } from '@quorate/common/loopback';
 import type { Member } from '@quorate/replica';
 import type { PageSession } from '@quorate/ui/protocol/session';
 import { CALLER_DEFAULTS, Callers } from '../auth/callers.js';
 import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
-import { formatAddress, isLoopback } from '../config/address.js';
+import { formatAddress } from '../config/address.js';
 import { hostOf, OwnHosts } from '../http/own-hosts.js';
 import { CallError } from './common/errors.js';
 import { PageHandler, type Responder } from './http/handler.js';

@@ -46,8 +46,8 @@ function serverOf(issuer: TestCa): (listener: RequestListener) => Server {
 }
 
 /**
- * Starts a member whose join addresses lead to an empty member and to `last`. Without `last`, that address refuses
- * connections.
+ * Starts a member whose --join leads to an empty member, and whose --join-also leads to `last`. Without `last`, --join
+ * also has an address that refuses connections.
  */
 async function outcome(
   t: TestContext,
@@ -64,9 +64,18 @@ async function outcome(
   });
   const itself = serve(responding(503, JSON.stringify({ ...NO_CLUSTER, ...SELF })));
   const addresses = await Promise.all([itself, empty].map((server) => listen(t, server)));
-  addresses.push(last === undefined ? `127.0.0.1:${(await freePorts(1))[0]}` : await listen(t, last));
+  if (last === undefined) addresses.push(`127.0.0.1:${(await freePorts(1))[0]}`);
+  const alsoAddresses = last === undefined ? [] : [await listen(t, last)];
   try {
-    await joinCluster(SELF, { addresses, found: false, timeoutMs: 60_000, log, signal: stop.signal, ...options });
+    await joinCluster(SELF, {
+      addresses,
+      alsoAddresses,
+      found: false,
+      timeoutMs: 60_000,
+      log,
+      signal: stop.signal,
+      ...options,
+    });
     return 'bootstraps';
   } catch (error) {
     if (error !== stop.signal.reason) throw error;
@@ -112,39 +121,27 @@ function keeping(warnings: string[]): typeof log {
   return Object.assign(Object.create(log) as typeof log, { warn: (_: unknown, text: string) => warnings.push(text) });
 }
 
-test('a member logs a warning when it bootstraps a cluster without reaching its remote peers', async () => {
-  const addresses = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  const warningsAt = async (peerAddress: string): Promise<string> => {
-    const warnings: string[] = [];
-    const options = { addresses, found: true, timeoutMs: 60_000, waitForOthersMs: 0, log: keeping(warnings) };
-    assert.deepEqual(await joinCluster({ ...SELF, peerAddress }, options), { found: 'alone' });
-    return warnings.join();
-  };
-
-  assert.equal(await warningsAt('localhost:21001'), '');
-  assert.match(await warningsAt('node1.invalid:21001'), /most of the other members could not be reached/);
+test('[M9] a member with --bootstrap-expect waits for every address of --join, also beyond its time limit', async (t) => {
+  for (const expect of [1, 2]) assert.equal(await outcome(t, undefined, { expect, timeoutMs: 1 }), 'waits');
 });
 
 test('a member with SERVICE_RAFT_LEADER set does not restore a backup while another member is down', async (t) => {
   const warnings: string[] = [];
-  const withBucket = (kind: 'present' | 'again' | 'empty', more: Partial<JoinOptions> = {}): Promise<string> => {
+  const withBucket = (kind: 'present' | 'again' | 'empty'): Promise<string> => {
     const readBackup = () => Promise.resolve({ kind });
-    return outcome(t, undefined, { found: true, readBackup, log: keeping(warnings), ...more });
+    return outcome(t, undefined, { found: true, readBackup, log: keeping(warnings) });
   };
   assert.deepEqual([await withBucket('present'), await withBucket('again')], ['waits', 'waits']);
-  assert.deepEqual(
-    [await withBucket('empty'), await withBucket('present', { expect: 1 })],
-    ['bootstraps', 'bootstraps'],
-  );
+  assert.equal(await withBucket('empty'), 'bootstraps');
   assert.equal(warnings.length, 1);
-  assert.match(warnings.join(), /needs all members.*--bootstrap-expect 1/);
+  assert.match(warnings.join(), /needs all members.*remove their addresses from --join/);
   const empty = createServer(responding(503, JSON.stringify(NO_CLUSTER)));
   assert.equal(await outcome(t, empty, { found: true, readBackup: findsBackup }), 'bootstraps');
 });
 
 test('recovery advice is logged when a backup is available but the existing cluster has no leader', async (t) => {
   const warnings: string[] = [];
-  const options = { expect: 3, readBackup: findsBackup, waitForOthersMs: 0, log: keeping(warnings) };
+  const options = { expect: 3, readBackup: findsBackup, stuckAfterMs: 0, log: keeping(warnings) };
   assert.equal(await outcome(t, createServer(responding(503, NO_LEADER)), options), 'waits');
   assert.equal(warnings.length, 1);
   assert.match(warnings.join(), /lost-majority\.md\. Only if .* move their data directories aside/);
@@ -159,13 +156,13 @@ test('a wrong certificate brings no advice to move the data directories aside', 
   const ca = new TestCa(t);
   const security = secureCalls(() => ({ ca: ca.pair.cert, checkServerIdentity: () => undefined }));
   const warnings: string[] = [];
-  const options = { expect: 3, security, readBackup: findsBackup, waitForOthersMs: 0, log: keeping(warnings) };
+  const options = { expect: 3, security, readBackup: findsBackup, stuckAfterMs: 0, log: keeping(warnings) };
   const stranger = serverOf(new TestCa(t, 'another CA'))(responding(503, NO_LEADER));
   assert.equal(await outcome(t, stranger, options, serverOf(ca)), 'waits');
   assert.deepEqual(warnings, []);
 });
 
-test('a member can bootstrap when a join address is a load balancer without backends', async (t) => {
+test('a member can bootstrap when an address of --join-also is a load balancer without backends', async (t) => {
   for (const status of [404, 502, 503]) {
     assert.equal(await outcome(t, createServer(responding(status, 'no server'))), 'bootstraps', String(status));
   }

@@ -75,13 +75,13 @@ const warned = async (address: string, { isEnabled = false, requireCertificates 
   const warnings: unknown[] = [];
   const door = { rights: () => ({ auth: { isEnabled } }) };
   const member = { stopped: new Promise(() => {}), ready: () => Promise.resolve(), door };
-  const ports = { gate: { awaitsAuth: false }, addresses: ['localhost:1', address], requireCertificates };
+  const ports = { gate: { awaitsAuth: false }, etcdAddresses: ['localhost:1', address], requireCertificates };
   const log = { warn: (fields: { addresses: unknown }) => warnings.push(fields.addresses) };
   await secureStart(member as never, {} as never, ports, log as never);
   return warnings.flat();
 };
 
-it('a member warns about an unauthenticated port only if the port is reachable from other machines', async () => {
+it('quorate-etcd warns about an unauthenticated port only if the port is reachable from other machines', async () => {
   for (const open of [':2379', '0.0.0.0:2379', '[::]:2379', '127.example.org:2379']) {
     assert.deepEqual(await warned(open), [open]);
   }
@@ -116,7 +116,7 @@ it("quorate-etcd advises etcd's ways to secure an open port", async () => {
   let advice = '';
   const door = { rights: () => ({ auth: { isEnabled: false } }) };
   const member = { stopped: new Promise(() => {}), ready: () => Promise.resolve(), door };
-  const ports = { gate: { awaitsAuth: false }, addresses: [':2379'], requireCertificates: false, isEtcdCommand: true };
+  const ports = { gate: { awaitsAuth: false }, etcdAddresses: [':2379'], requireCertificates: false };
   const log = { warn: (fields: { advice: string }) => ({ advice } = fields) };
   await secureStart(member as never, {} as never, ports, log as never);
   assert.match(advice, /etcdctl auth enable.*--client-cert-auth/);

@@ -24,8 +24,8 @@ export interface PeerOptions {
   readonly advertise?: string | undefined;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly string[] | undefined;
-  /** Whether a peer's https URL forbids plain TCP, as in etcd. @internal */
-  readonly followsSchemes?: boolean;
+  /** Whether the port behaves as etcd's: it may be open, and a peer's https URL forbids plain TCP. @internal */
+  readonly isLikeEtcd?: boolean;
   /**
    * Secret of all members, at least 16 characters. Members without certificates prove it to each other on every
    * connection.
@@ -36,6 +36,11 @@ export interface PeerOptions {
    * `required`.
    */
   readonly tokenProof?: 'required' | 'optional' | undefined;
+  /**
+   * Allows a port beyond loopback without `token` or `tls.caFile`, in a cluster without users. Anybody who reaches the
+   * port can then read and write all keys. Default false.
+   */
+  readonly trustedNetwork?: boolean | undefined;
 }
 
 /** Return value of the `join` callback when no cluster exists yet. */
@@ -365,9 +370,10 @@ const PEER_CHECKS: FieldChecks<PeerOptions> = {
   listen: address(0),
   advertise: checks.optional(address(1)),
   alsoListen: checks.optional(checks.listOf(address(1), 'a list of host:port')),
-  followsSchemes: checks.optional(checks.flag),
+  isLikeEtcd: checks.optional(checks.flag),
   token: checks.optional(peerToken),
   tokenProof: checks.optional(checks.oneOf('required', 'optional')),
+  trustedNetwork: checks.optional(checks.flag),
 };
 
 const tlsVersion: Check<'TLSv1.2' | 'TLSv1.3'> = checks.oneOf('TLSv1.2', 'TLSv1.3');

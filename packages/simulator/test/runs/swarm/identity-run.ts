@@ -4,10 +4,13 @@
  *
  * - `one ready cluster`: two histories are never ready together. If an operator has left the members no way to know of
  *   each other, they get NOTICE_ROUNDS to notice it.
+ * - `no second bootstrap`: empty pods bootstrap no cluster while a pod in --join, or most of them for a single
+ *   bootstrap member, has data.
  * - `one history`: no member follows a leader from another history, even one with the same ids.
  *
- * The pods have the Helm chart's settings, with or without the load balancer among the join addresses, or those of a
- * single bootstrap member.
+ * The first three pods bootstrap together, with or without a load balancer in --join-also, or the first one does alone.
+ * Every pod is in --join. With the settings `short list`, the later pods are in --join-also instead, so empty pods
+ * cannot know of those that are down.
  */
 import {
   type BootstrapPeer,
@@ -31,8 +34,8 @@ import { EventQueue } from '../../../src/world/schedule.js';
 import { type Deployment, type LogLineage, Pod } from './pod.js';
 
 const FOUNDERS = 3;
-/** Rounds that a single bootstrap member waits for the other members. */
-const LAST_CALL_ROUNDS = 3;
+/** Most rounds for which wiped pods run before the others start. */
+const HEAD_START_ROUNDS = 9;
 /**
  * Rounds within which one of two clusters must stop being ready. A load balancer shows the other cluster only by
  * chance.
@@ -43,7 +46,7 @@ const SETTLE_ROUNDS = 200;
 
 const EPISODES = ['absence', 'wipe', 'restore-each', 'restore-twice', 'force'] as const;
 type Episode = (typeof EPISODES)[number];
-type Settings = 'chart' | 'chart without load balancer' | 'single founder';
+type Settings = 'full list' | 'full list and load balancer' | 'short list' | 'single founder';
 
 export interface IdentityRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {
   readonly episode: Episode;
@@ -86,34 +89,42 @@ class IdentityRun implements Deployment {
     this.network = new MemoryNetwork({ schedule: this.schedule.after, random: this.random.stream('network') });
     this.#episode = episode;
     this.#choices = this.random.stream('operators');
-    // Without the load balancer, wiped bootstrap members cannot see the later pods
-    // (docs/operating/emergencies/second-cluster.md).
-    const isBlindFine = episode === 'absence' || episode === 'force';
     this.#settings = this.#choices.pick<Settings>([
-      'chart',
+      'full list',
+      'full list and load balancer',
+      'short list',
       'single founder',
-      isBlindFine ? 'chart without load balancer' : 'chart',
     ]);
     const size = episode === 'restore-twice' ? FOUNDERS : this.#choices.pick([3, 5, 7]);
     this.pods = Array.from({ length: size }, (_, index) => new Pod(this, `p${index}`));
   }
 
   reachedBy(): readonly (Pod | undefined)[] {
-    if (this.#settings === 'single founder') return this.pods;
-    const founders = this.pods.slice(0, FOUNDERS);
-    if (this.#settings !== 'chart') return founders;
+    if (this.#settings !== 'full list and load balancer') return this.pods;
     const ready = this.pods.filter(({ isReady }) => isReady);
-    return [...founders, ready.length === 0 ? undefined : this.#choices.pick(ready)];
+    return [...this.pods, ready.length === 0 ? undefined : this.#choices.pick(ready)];
   }
 
-  planOf(pod: Pod, self: BootstrapPeer, findings: readonly ProbeResult[], rounds: number): BootstrapPlan {
-    if (this.#settings !== 'single founder') return { kind: 'together', size: FOUNDERS, self, findings };
-    if (pod !== this.pods[0]) return { kind: 'join-only' };
-    return { kind: 'alone', findings, isLastCall: rounds >= LAST_CALL_ROUNDS };
+  /** The pods in --join. */
+  get #listed(): readonly Pod[] {
+    return this.#settings === 'short list' ? this.pods.slice(0, FOUNDERS) : this.pods;
+  }
+
+  planOf(pod: Pod, self: BootstrapPeer, results: readonly ProbeResult[]): BootstrapPlan {
+    const { length } = this.#listed;
+    const found = { findings: results.slice(0, length), alsoFound: results.slice(length) };
+    if (this.#settings !== 'single founder') return { kind: 'together', size: FOUNDERS, self, ...found };
+    return pod === this.pods[0] ? { kind: 'alone', needs: 'majority', ...found } : { kind: 'join-only' };
   }
 
   bootstrapped(pod: Pod, clusterId: number): LogLineage {
-    return this.#history(`cluster ${clusterId}`, this.histories.size > 0 && !pod.hasBelonged);
+    const name = `cluster ${clusterId}`;
+    const holders = this.#listed.filter(({ history }) => history !== undefined && history.name !== name);
+    const holdersMax = this.#settings === 'single founder' ? Math.floor(this.pods.length / 2) : 0;
+    require(holders.length <= holdersMax, 'no second bootstrap', () => {
+      return `${pod.name} bootstraps, although ${holders.map((holder) => holder.name).join(' and ')} had data`;
+    });
+    return this.#history(name, this.histories.size > 0 && !pod.hasBelonged);
   }
 
   run(): void {
@@ -156,7 +167,7 @@ class IdentityRun implements Deployment {
       for (const pod of this.pods) pod.stop();
       this.#startAll(this.pods);
     }
-    if (this.#settings !== 'chart without load balancer' && !isWiping) this.#settle(this.pods);
+    if (!isWiping) this.#settle(this.pods);
   }
 
   /** All pods stop, and any number of them lose their disks. The first pods are the likeliest, and return first. */
@@ -165,7 +176,7 @@ class IdentityRun implements Deployment {
     for (const pod of this.pods) pod.stop();
     for (const pod of wiped) pod.wipe();
     this.#startAll(wiped);
-    this.#pass(this.#choices.between(0, 3 * LAST_CALL_ROUNDS));
+    this.#pass(this.#choices.between(0, HEAD_START_ROUNDS));
     this.#startAll(this.pods);
   }
 

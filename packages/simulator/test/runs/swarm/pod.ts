@@ -54,7 +54,7 @@ export interface Deployment {
   /** The pod that answers at each join address at this moment; undefined for a load balancer without a ready pod. */
   reachedBy(pod: Pod): readonly (Pod | undefined)[];
   /** The pod's settings with its findings. */
-  planOf(pod: Pod, self: BootstrapPeer, findings: readonly ProbeResult[], rounds: number): BootstrapPlan;
+  planOf(pod: Pod, self: BootstrapPeer, findings: readonly ProbeResult[]): BootstrapPlan;
   /** Returns the history that begins when `pod` bootstraps this cluster. */
   bootstrapped(pod: Pod, clusterId: number): LogLineage;
 }
@@ -180,7 +180,7 @@ export class Pod {
     if (step.kind === 'write') step.begin(() => next());
     else if (step.kind === 'join') {
       process.request = step.request;
-      this.#join(process, step.request, [], 0, next);
+      this.#join(process, step.request, [], next);
     } else if (step.kind === 'consult') {
       process.view = step.own;
       schedule.after(step.pauseMs, () => {
@@ -199,15 +199,14 @@ export class Pod {
     process: Process,
     request: JoiningMember,
     earlier: readonly ProbeResult[],
-    rounds: number,
     done: (answer: JoinStepResult) => void,
   ): void {
     const deployment = this.#deployment;
     const reached = deployment.reachedBy(this);
     const round = reached.map((pod) => (pod === undefined ? ({ kind: 'absent' } as const) : pod.#findingFor(this)));
-    const isTogether = deployment.planOf(this, request, round, rounds).kind === 'together';
+    const isTogether = deployment.planOf(this, request, round).kind === 'together';
     const findings = mergeProbeResults(earlier, round, isTogether);
-    const verdict = mayBootstrap(deployment.planOf(this, request, findings, rounds), request.formerId !== undefined);
+    const verdict = mayBootstrap(deployment.planOf(this, request, findings), request.formerId !== undefined);
     if (verdict.kind === 'go') {
       const { founders } = verdict.value;
       this.#founders = founders;
@@ -226,7 +225,7 @@ export class Pod {
       deployment.schedule.after(1, () => done({ ...result.value, kind: 'joined', members }));
     });
     this.#later(process, () => {
-      if (isOpen) this.#join(process, request, findings, rounds + 1, done);
+      if (isOpen) this.#join(process, request, findings, done);
       isOpen = false;
     });
   }

@@ -1,0 +1,31 @@
+/** Refuses a port beyond loopback that serves strangers, unless the operator trusts the network. */
+import { isLoopback } from '@quorate/common/loopback';
+import { declaresRoot } from './root-relations.js';
+import type { Config } from './settings.js';
+
+const TRUST_ADVICE = '. If you trust every machine of the network, set QUORATE_TRUSTED_NETWORK=true';
+
+export function openPortErrors(config: Partial<Config>): readonly string[] {
+  const { serverAddress, raftAddress, tlsDir } = config;
+  const hasUsers = declaresRoot(config);
+  const errors: string[] = [];
+  // A trusted network does not excuse the peer port of a cluster with users: whoever sets up users distrusts somebody.
+  if (config.trustedNetwork === true && !hasUsers) return errors;
+
+  const checksClients = (tlsDir ?? config.tlsCaFile) !== undefined && config.tlsPlain !== 'allowed';
+  if (serverAddress !== undefined && !isLoopback(serverAddress) && !hasUsers && !checksClients) {
+    errors.push(
+      `anybody who reaches ${serverAddress} could read and write all keys: set QUORATE_ROOT_PASSWORD, or listen on localhost${TRUST_ADVICE}`,
+    );
+  }
+
+  const checksPeers = (tlsDir ?? config.peerTlsCaFile) !== undefined && config.peerTlsPlain !== 'allowed';
+  const isPeerPortGuarded = checksPeers || config.joinToken !== undefined || config.debug === true;
+  if (raftAddress !== undefined && !isLoopback(raftAddress) && !isPeerPortGuarded) {
+    errors.push(
+      `anybody who reaches the peer port ${raftAddress} could read and write all keys: ` +
+        `give all members the same QUORATE_JOIN_TOKEN${hasUsers ? '' : TRUST_ADVICE}`,
+    );
+  }
+  return errors;
+}
