@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runIdentities } from './runs/swarm/identity-run.js';
 
-const SEEDS = 25;
+/** Every fifth seed wipes disks. Only a few of those tempt a member to bootstrap, so they get more runs. */
+const SEEDS = Array.from({ length: 120 }, (_, at) => at + 1).filter((seed) => seed <= 25 || seed % 5 === 1);
 
 test('[M9] membership changes, disk wipes and restores never leave two clusters ready at the same time', () => {
   const split = new Set<string>();
-  for (let seed = 1; seed <= SEEDS; seed += 1) {
+  for (const seed of SEEDS) {
     const { failure, episode, histories } = runIdentities(seed);
     if (failure !== undefined) {
       assert.fail(`seed ${seed}:\n${runIdentities(seed, 60).lines.join('\n')}\n${failure.stack}`);

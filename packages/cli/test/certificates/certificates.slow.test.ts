@@ -379,7 +379,9 @@ test('commands accept an intermediate CA and report unusable TLS files by name',
   assert.match((await status()).err, /client\.crt cannot be used: expected PEM, but found DER/);
 });
 
-test('insecure combinations of TLS settings cause a warning', () => {
+test('insecure combinations of TLS settings are refused', () => {
+  const files = { tlsCertFile: 'a', tlsKeyFile: 'a', peerTlsCertFile: 'b', peerTlsKeyFile: 'b' };
+  const certificates = { ...files, joinToken: 'sixteen-characters' };
   for (const [config, expected] of [
     [{ tlsAllowedHosts: ['a'] }, /^QUORATE_TLS_ALLOWED_HOSTS .* set QUORATE_TLS_CA_FILE/],
     [{ peerTlsAllowedNames: ['a'] }, /^QUORATE_PEER_TLS_ALLOWED_NAMES /],
@@ -387,9 +389,9 @@ test('insecure combinations of TLS settings cause a warning', () => {
     [{ tlsClientCertAuth: true }, /any public CA/],
     [{ tlsDir: 'made', tlsClientCertAuth: true, tlsAllowedHosts: ['a'] }, /^$/],
   ] as const) {
-    const warnings: string[] = [];
-    checkTlsRelations(config, [], warnings);
-    assert.match(warnings.join(), expected);
+    const errors: string[] = [];
+    checkTlsRelations({ ...certificates, ...config }, errors, []);
+    assert.match(errors.join(), expected);
   }
 });
 

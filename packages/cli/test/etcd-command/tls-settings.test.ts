@@ -11,6 +11,7 @@ const BASE = {
   raftStoreDir: 'd',
   raftAddress: 'localhost:1',
   raftNodeId: 'node1',
+  rootCertificate: 'false',
 } as const;
 
 function parse(flags: Partial<Record<SettingKey, string>>): ReturnType<typeof parseConfig> {
@@ -43,7 +44,7 @@ test('allowed certificate names and hosts are configured separately for the clie
   assert.deepEqual(planned({ tlsDir: 'tls', peerTlsAllowedNames: 'c,d' }).members?.allowedNames, ['c', 'd']);
 });
 
-test('conflicting TLS settings are rejected, and insecure settings cause a warning', () => {
+test('conflicting TLS settings are rejected, and a port that no member can join at causes a warning', () => {
   const rows: readonly (readonly [Partial<Record<SettingKey, string>>, RegExp])[] = [
     [{ tlsCertFile: 'a' }, /QUORATE_TLS_CERT_FILE requires QUORATE_TLS_KEY_FILE/],
     [{ peerTlsKeyFile: 'a' }, /QUORATE_PEER_TLS_KEY_FILE requires QUORATE_PEER_TLS_CERT_FILE/],
@@ -59,8 +60,8 @@ test('conflicting TLS settings are rejected, and insecure settings cause a warni
     const result = parse(flags);
     assert.match(result.ok ? 'accepted' : result.errors.join('\n'), expected);
   }
-  const { warnings } = parse({ peerTlsCertFile: 'a', peerTlsKeyFile: 'b' });
-  assert.match(warnings.join('\n'), /anybody may pass for a member\nnew members cannot prove themselves/);
+  const { warnings } = parse({ peerTlsCertFile: 'a', peerTlsKeyFile: 'b', peerTlsCaFile: 'c' });
+  assert.match(warnings.join('\n'), /^new members cannot prove themselves/);
 });
 
 test("etcd's flags enable TLS for each listen address according to its URL scheme", () => {

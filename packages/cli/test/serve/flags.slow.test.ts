@@ -87,7 +87,7 @@ test('a repeated flag collects all values for a list setting, and otherwise uses
   const lists =
     '--join a:1,b:1 --service-raft-join-addr b:1,c:1 --http-hosts * --http-hosts a --http-hosts b --http-origins http://a --http-origins http://b';
   const { stdout } = workplace(t).run(
-    `serve --name x --name a --data-dir a --listen a:1 --peer-listen a:2 ${lists} --print-config`,
+    `serve --name x --name a --data-dir a --listen a:1 --peer-listen a:2 --trusted-network ${lists} --print-config`,
   );
   assert.match(stdout, /^SERVICE_RAFT_JOIN_ADDR +a:1,b:1,c:1 /m);
   assert.match(stdout, /^QUORATE_HTTP_HOSTS +a,b /m);

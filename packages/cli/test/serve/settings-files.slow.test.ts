@@ -171,7 +171,7 @@ test('a settings file is rejected if it is an empty pipe, a broken symlink or to
 });
 
 function summaryOf(env: Record<string, string>): unknown {
-  const all = { SERVER_ADDRESS: 'a:1', SERVICE_DEBUG: 'true', ...env };
+  const all = { SERVER_ADDRESS: 'localhost:1', SERVICE_DEBUG: 'true', ...env };
   const result = parseConfig({ flags: {}, env: all, readFile: () => undefined });
   return result.ok && Object.values(summarizeSecurity(result.config, undefined));
 }
@@ -183,7 +183,7 @@ test('the logged security summary shows whether TLS and authentication are enabl
 });
 
 const problemsOf = (env: Record<string, string>): unknown => {
-  const all = { SERVER_ADDRESS: 'a:1', SERVICE_DEBUG: 'true', ...env };
+  const all = { SERVER_ADDRESS: 'localhost:1', SERVICE_DEBUG: 'true', ...env };
   const result = parseConfig({ flags: {}, env: all, readFile: () => undefined });
   assert.doesNotMatch(JSON.stringify([result.warnings, !result.ok && result.errors]), /hush/);
   return [result.ok, result.warnings.some((warning) => warning.includes('QUORATE_ROOT_PASSWORD= is part of'))];

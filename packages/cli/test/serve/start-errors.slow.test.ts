@@ -31,7 +31,10 @@ test('startup errors are printed without a stack trace', () => {
   // have.
   for (const [env, sentence] of [
     [{ SERVICE_RAFT_STORE_DIR: BIN }, /^quorate: .*directory.*$/m],
-    [{ SERVER_ADDRESS: '192.0.2.1:8888' }, /^quorate: --listen: cannot listen on 192\.0\.2\.1:8888: /m],
+    [
+      { SERVER_ADDRESS: '192.0.2.1:8888', QUORATE_TRUSTED_NETWORK: 'true' },
+      /^quorate: --listen: cannot listen on 192\.0\.2\.1:8888: /m,
+    ],
   ] as const) {
     const said = serve(env);
     assert.match(said, sentence);

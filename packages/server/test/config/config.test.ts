@@ -307,9 +307,9 @@ test('settings that conflict with each other are rejected', () => {
 test('a wildcard address is never advertised', () => {
   const errors = refused({ flags: { raftAddress: '0.0.0.0:21002' } });
   assert.match(errors.join(), /set QUORATE_PEER_ADVERTISE/);
-  const given = { raftAddress: ':21002', raftAdvertiseAddress: '10.0.0.2:21002' };
+  const given = { raftAddress: ':21002', raftAdvertiseAddress: '10.0.0.2:21002', trustedNetwork: 'true' };
   assert.equal(accepted({ flags: given }).raftAddress, ':21002');
-  const result = parse({ flags: { serverAddress: ':8889' } });
+  const result = parse({ flags: { serverAddress: ':8889', trustedNetwork: 'true' } });
   assert.ok(result.ok);
   assert.equal(result.config.advertiseAddress, 'localhost:8889');
   assert.match(result.warnings.join(), /set QUORATE_ADVERTISE/);
@@ -522,13 +522,13 @@ const KEPT: readonly ((value: string) => string)[] = [
 ];
 
 test('quotes, comments and line endings are stripped from environment values', () => {
-  const wanted = { SERVICE_RAFT_STORE_DIR: '/data', SERVICE_RAFT_NODE_ID: 'n1', SERVICE_RAFT_ADDR: 'a:1' };
+  const wanted = { SERVICE_RAFT_STORE_DIR: '/data', SERVICE_RAFT_NODE_ID: 'n1', SERVICE_RAFT_ADDR: 'localhost:1' };
   for (const keep of KEPT) {
     const env = Object.fromEntries(Object.entries(wanted).map(([name, value]) => [name, keep(value)]));
     const result = parse({ env });
     assert.ok(result.ok, result.ok ? '' : result.errors.join());
     const { raftStoreDir, raftNodeId, raftAddress } = result.config;
-    assert.deepEqual([raftStoreDir, raftNodeId, raftAddress], ['/data', 'n1', 'a:1'], keep('x'));
+    assert.deepEqual([raftStoreDir, raftNodeId, raftAddress], ['/data', 'n1', 'localhost:1'], keep('x'));
     assert.equal(result.warnings.length, 3);
     assert.match(result.warnings.join(), /^SERVICE_RAFT_STORE_DIR \(environment\): quotes, .* are left out/);
   }
@@ -632,14 +632,23 @@ test('log levels are case-insensitive, and "warning" is an alias for "warn"', ()
 test('a member runs standalone only if no cluster setting is present', () => {
   const flags = { raftNodeId: 'a', raftStoreDir: 'a', serverAddress: 'localhost:8888' };
   assert.equal(accepted({ file: '', flags }).raftAddress, undefined);
-  const hints = [{ raftLeader: 'true' }, { raftLeader: 'false' }, { expect: '1' }, { raftJoinAddresses: 'b:1' }];
+  const hints = [
+    { raftLeader: 'true' },
+    { raftLeader: 'false' },
+    { expect: '1' },
+    { raftJoinAddresses: 'b:1' },
+    { joinAlso: 'b:1' },
+  ];
   for (const hint of hints) {
     assert.match(refused({ file: '', flags: { ...flags, ...hint } }).join(), /^QUORATE_PEER_LISTEN is required: /);
   }
   for (const hint of [{ raftAddress: 'a:1' }, { raftAdvertiseAddress: 'a:1' }]) {
     assert.match(refused({ file: '', flags: { ...flags, ...hint } }).join(), /^QUORATE_BOOTSTRAP is required /);
   }
-  const [wrong, ...others] = refused({ file: '', flags: { ...flags, raftAddress: 'a:1', raftJoinAddresses: 'b' } });
+  const [wrong, ...others] = refused({
+    file: '',
+    flags: { ...flags, raftAddress: 'localhost:1', raftJoinAddresses: 'b' },
+  });
   assert.deepEqual([wrong?.startsWith('QUORATE_JOIN (flag --join): '), others], [true, []]);
 });
 

@@ -30,7 +30,9 @@ type Given = Partial<ConfigSources> & { readonly file?: ConfigSources['env']; re
 
 function sourcesOf({ file = {}, live, ...rest }: Given): ConfigSources {
   const lines = Object.entries(file).map((pair) => pair.join('='));
-  return { flags: {}, env: {}, readFile: (path) => (path === 'live' ? live : lines.join('\n')), ...rest };
+  // The made-up hosts of these tests are not loopback addresses.
+  const flags = { trustedNetwork: 'true', ...rest.flags };
+  return { env: {}, readFile: (path) => (path === 'live' ? live : lines.join('\n')), ...rest, flags };
 }
 
 function accepted(given: Given) {

@@ -16,7 +16,7 @@ test('a member listens on all interfaces when its peer address has no host', asy
   const member = await openWith(open)({
     dir,
     name: 'node1',
-    peer: { listen: `:${port}`, advertise: `localhost:${port}` },
+    peer: { listen: `:${port}`, advertise: `localhost:${port}`, token: 'sixteen-characters' },
     clientAddress: 'localhost:1',
     found: true,
     join: undefined,

@@ -7,7 +7,14 @@ import { parseConfig } from '../../src/config/parse.js';
 import { openTls } from '../../src/startup/open-tls.js';
 import { clientAddressOf } from '../../src/startup/server/client-address.js';
 
-const MEMBER = { raftNodeId: 'a', raftStoreDir: 'dir', serverAddress: ':1', raftAddress: '10.0.0.1:2', expect: '1' };
+const MEMBER = {
+  trustedNetwork: 'true',
+  raftNodeId: 'a',
+  raftStoreDir: 'dir',
+  serverAddress: ':1',
+  raftAddress: '10.0.0.1:2',
+  expect: '1',
+};
 
 for (const [hosts, given, advertised] of [
   [['localhost'], {}, 'localhost:1'],

@@ -1,7 +1,6 @@
 /**
  * Tests what happens when the member that created a cluster loses its data while all members are down. That member
- * restarts alone and creates a second cluster. When the other members return, it must notice that the original cluster
- * still exists.
+ * waits for those in --join. Without them it creates a second cluster, and must notice when the other members return.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -9,16 +8,60 @@ import { it } from 'node:test';
 import { quorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { expectStatus, startCluster } from './support.js';
 
-it('a wiped member that bootstrapped a new cluster stops reporting ready when its old peers return', async () => {
+it('a wiped member with --bootstrap serves nothing until its old peers return, and then has their keys', async (t) => {
+  const cluster = await startCluster({ size: 3 });
+  t.after(() => cluster.stop());
+  const [founder, second] = [cluster.member('node1'), cluster.member('node2')];
+  expectStatus(await founder.call({ method: 'PUT', path: '/key/a', body: { value: 'kept' } }), 201);
+  await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
+  founder.wipe();
+
+  // The reminder comes after six seconds, which is long after the time limit of a member that only joins.
+  founder.start('--service-raft-timeout', '2s');
+  await founder.waitLog(new RegExp(`waiting for the members in --join.*no member responds at ${second.address}`));
+  expectStatus(await founder.call({ method: 'PUT', path: '/key/b', body: { value: 'x' } }), 503);
+
+  for (const other of cluster.members) if (other !== founder) other.start();
+  await cluster.waitReady();
+  const read = await founder.call({ method: 'GET', path: '/key/a' });
+  assert.equal(read.kind === 'answer' && read.body, '{ "a" : "kept" }');
+});
+
+it('three wiped members of five that expect three wait for the other two', async (t) => {
+  const cluster = await startCluster({ size: 5 });
+  t.after(() => cluster.stop());
+  const [wiped, kept] = [cluster.members.slice(0, 3), cluster.members.slice(3)];
+  await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
+  const join = cluster.members.map(({ address }) => address).join();
+  for (const member of wiped) {
+    member.wipe();
+    member.start('--bootstrap=false', '--bootstrap-expect', '3', '--join', join);
+  }
+
+  const absent = kept.map(({ address }) => address).join(', ');
+  for (const member of wiped) {
+    await member.waitLog(new RegExp(`waiting for the members in --join.*no member responds at ${absent}`));
+    expectStatus(await member.call({ method: 'GET', path: '/readyz' }), 503);
+  }
+
+  // A first start of five is the same, until the other two turn out to be empty.
+  for (const member of kept) {
+    member.wipe();
+    member.start();
+  }
+  await cluster.waitReady();
+});
+
+it('a wiped member that bootstrapped beside --join-also stops reporting ready when its old peers return', async () => {
   const cluster = await startCluster({ size: 3 });
   try {
     const founder = cluster.member('node1');
     expectStatus(await founder.call({ method: 'PUT', path: '/key/a', body: { value: 'kept' } }), 201);
     await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
     founder.wipe();
+    const envFile = `${founder.dataDirectory}.env`;
+    writeFileSync(envFile, readFileSync(envFile, 'utf8').replace('SERVICE_RAFT_JOIN_ADDR', 'QUORATE_JOIN_ALSO'));
     founder.start();
-    await founder.waitLog(/waiting for them, because they may belong to a cluster/);
-    expectStatus(await founder.call({ method: 'PUT', path: '/key/b', body: { value: 'x' } }), 503);
     await founder.waitReady();
     expectStatus(await founder.call({ method: 'GET', path: '/readyz' }), 200);
     for (const other of cluster.members) if (other !== founder) other.start();
@@ -83,7 +126,7 @@ it('a wiped member without join addresses does not bootstrap again while its old
   await first.kill('SIGKILL');
   first.wipe();
   const outdated = `${first.address},${await unusedAddress()}`;
-  for (const flags of [[], ['--service-raft-join-addr', outdated, '--service-raft-timeout', '2s']]) {
+  for (const flags of [[], ['--join-also', outdated]]) {
     first.start(...flags);
     await first.waitLog(/a running cluster dials this peer address.*--join/);
     expectStatus(await first.call(put), 503);
