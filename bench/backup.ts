@@ -89,7 +89,11 @@ async function round(hasBackup: boolean, seconds: number): Promise<Round> {
   const keyFile = join(root, 'key');
   writeFileSync(keyFile, randomBytes(32).toString('hex'));
   const url = `${values.url ?? pathToFileURL(root).href}/${randomBytes(8).toString('hex')}`;
-  const member = await open({ dir: join(root, 'data'), ...(hasBackup && { backup: { url, keyFile } }) });
+  const member = await open({
+    dir: join(root, 'data'),
+    restore: 'never',
+    ...(hasBackup && { backup: { url, keyFile } }),
+  });
   try {
     return await measure(member, seconds);
   } finally {

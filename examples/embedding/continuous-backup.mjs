@@ -5,7 +5,7 @@ import { open } from 'quorate';
 // In production:
 // { url: 's3://my-bucket/my-app', keyFile: './backup.key', s3: { region: 'eu-central-1' } }
 mkdirSync('./backup', { recursive: true });
-const backup = { url: pathToFileURL('./backup').href, intervalMs: 100 };
+const backup = { url: pathToFileURL('./backup').href, keyFile: 'none', intervalMs: 100 };
 
 const first = await open({ dir: './data', backup, restore: 'if-empty' });
 await first.kv.put('greeting', 'hello');

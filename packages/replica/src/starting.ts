@@ -6,6 +6,7 @@ export { restoredToken, type StaticIds } from './member/arguments/member-ids.js'
 export { machineMemory } from './member/arguments/memory-quota.js';
 export { type HostCallbacks, type MemberSettings, memberSettings, openOptions } from './member/arguments/options.js';
 export { backupReader } from './member/backup/backup-reader.js';
+export { requireBackupSettings } from './member/backup/ended-backup.js';
 export { writeSnapshotFile } from './member/backup/snapshot-file.js';
 export { unusableDirectoryError } from './member/interface/data-directory.js';
 export { open } from './member/member.js';

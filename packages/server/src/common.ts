@@ -3,7 +3,7 @@
  * data directory.
  */
 
-export { backupProblems, backupSummary, endedBackupProblems, isFirstStart } from './common/backup-problems.js';
+export { backupProblems, backupSummary, isFirstStart } from './common/backup-problems.js';
 export { checkProblems } from './common/check-problems.js';
 export { errorFields } from './common/error-fields.js';
 export { memberIdText } from './common/member-id.js';

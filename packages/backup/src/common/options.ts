@@ -11,11 +11,8 @@ export const BACKUP_INTERVAL_MS: Bounds = { min: 100, default: 1_000, max: 3_600
 export interface BackupOptions {
   /** `s3://bucket/prefix`, or `file:///directory`. Each cluster needs its own prefix. */
   readonly url: string;
-  /**
-   * File with the encryption keys, one a line: the first encrypts, and any may decrypt. S3 requires a file, or `none`
-   * for no encryption.
-   */
-  readonly keyFile?: string | undefined;
+  /** File with the encryption keys, one a line: the first encrypts, and any may decrypt. Or `none` for no encryption. */
+  readonly keyFile: string;
   /** Milliseconds for which every revision stays restorable. Default 7 days. */
   readonly keepMs?: number | undefined;
   /** Milliseconds between uploads. Default 1,000. A longer interval costs fewer requests, and risks more writes. */

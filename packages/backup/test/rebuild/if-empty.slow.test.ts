@@ -1,4 +1,4 @@
-/** Tests `restore: 'if-empty'` with members in this process, and a backup in a directory. */
+/** Tests empty members in this process, with and without `restore`, beside a backup in a directory. */
 import assert from 'node:assert/strict';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -45,7 +45,7 @@ class Site {
     const opened = open({
       dir: path.join(this.root, name),
       name,
-      backup: { url: this.url, intervalMs: 100 },
+      backup: { url: this.url, keyFile: 'none', intervalMs: 100 },
       restore: 'if-empty',
       electionMs: STEADY_ELECTION_MS,
       segmentBytes: 65_536,
@@ -59,12 +59,13 @@ class Site {
   }
 
   /** Returns a function that opens a member of a static cluster of three. */
-  async list(): Promise<(name: (typeof NAMES)[number]) => Promise<MemberStore>> {
+  async list(options: Partial<OpenOptions> = {}): Promise<(name: (typeof NAMES)[number]) => Promise<MemberStore>> {
     const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
     const members = NAMES.map((name, at) => ({ name, peerUrls: [`http://${addresses[at]}`] }));
     const cluster = { token: 'the same', members, state: 'new' } as const;
     return (name) =>
       this.open(name, {
+        ...options,
         cluster,
         clientAddress: `${name}:2379`,
         peer: { listen: addresses[NAMES.indexOf(name)] as string },
@@ -182,7 +183,7 @@ for (const restore of ['if-empty', 'never'] as const) {
     const history = await site.save();
     const copy = path.join(site.root, 'copy');
     cpSync(site.bucket, copy, { recursive: true });
-    await (await site.open('a', { backup: { url: pathToFileURL(copy).href } })).close();
+    await (await site.open('a', { backup: { url: pathToFileURL(copy).href, keyFile: 'none' } })).close();
     // The identity of a member that belongs to no cluster yet, as before the restore's last write.
     await assert.rejects(site.open('b', { name: 'a', join: () => Promise.reject(new Error('no cluster')) }));
     cpSync(path.join(site.root, 'b', 'identity.json'), path.join(site.root, 'a', 'identity.json'));
@@ -259,6 +260,52 @@ it('a majority of members can bootstrap a static cluster if there is no backup t
   await waitUntil(() => b.cluster.status().backup?.state === 'ok', 'the first full');
   assert.equal(await saved(await start('a')), 'live');
   assert.deepEqual(site.restorers, []);
+});
+
+const UNSET = { restore: undefined } as const;
+const HOLDS_BACKUP = /holds a backup, so this member will not create an empty store.*restore: 'required'/;
+
+it('a member without `restore` waits for an unreadable bucket, and refuses to start beside a backup', async (t) => {
+  const site = new Site(t);
+  await site.save();
+  renameSync(site.bucket, `${site.bucket}.unmounted`);
+  const opening = site.open('a', UNSET);
+  await site.saw(/a waiting-to-restore the bucket cannot be read.*does not exist/);
+  renameSync(`${site.bucket}.unmounted`, site.bucket);
+  await assert.rejects(opening, HOLDS_BACKUP);
+  assert.equal(await saved(await site.open('a', { restore: 'required' })), 'yes');
+});
+
+it('a listed member without `restore` refuses beside a backup, without waiting for all others', async (t) => {
+  const site = new Site(t);
+  await site.save();
+  const start = await site.list(UNSET);
+  await assert.rejects(Promise.race([start('b'), start('c')]), HOLDS_BACKUP);
+});
+
+it('a late member without `restore` joins the cluster whose backup it finds', async (t) => {
+  const site = new Site(t);
+  const start = await site.list(UNSET);
+  const [b] = await Promise.all([start('b'), start('c')]);
+  await b.kv.put('saved', 'live');
+  await waitUntil(() => b.cluster.status().backup?.state === 'ok', 'the first full');
+  assert.equal(b.cluster.status().backup?.warning, undefined);
+  assert.equal(await saved(await start('a')), 'live');
+});
+
+it('a member does not restore a backup that lacks a change of users in its rescued file', async (t) => {
+  const site = new Site(t);
+  const first = await site.open('a', {
+    auth: { rootPassword: 'a good password', users: [{ name: 'anna', password: 'her password' }] },
+  });
+  await waitUntil(() => first.cluster.status().backup?.state === 'ok', 'the first full');
+  await first.close({ timeoutMs: 30_000 });
+
+  const second = await site.open('a', { backup: 'none', restore: undefined });
+  await second.auth.deleteUser('anna');
+  rmSync(path.join(site.root, 'a'), { recursive: true });
+  await second.stopped;
+  await assert.rejects(site.open('a'), /a\.rescued-.* may lack the last changes of users/);
 });
 
 it("open() rejects restore: 'if-empty' without the `backup` option", async () => {

@@ -19,8 +19,8 @@ function machine(t: TestContext) {
   return {
     point: at('point'),
     start: async (name: string, place = 'point', more: Partial<OpenOptions> = {}) => {
-      const backup = { url: pathToFileURL(at(place)).href };
-      const member = await open({ dir: at(name), backup, trace: { event: () => {} }, ...more });
+      const backup = { url: pathToFileURL(at(place)).href, keyFile: 'none' };
+      const member = await open({ dir: at(name), backup, restore: 'never', trace: { event: () => {} }, ...more });
       members.push(member);
       const status = () => member.cluster.status().backup;
       const isOk = async () => {

@@ -1,7 +1,7 @@
 /** Tests the option `backup` of real members, with a directory as the bucket. */
 
 import assert from 'node:assert/strict';
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -21,6 +21,7 @@ const QUIET = { event: () => {} };
 function setUp(t: TestContext): { readonly root: string; readonly backup: BackupOptions } {
   const root = mkdtempSync(join(tmpdir(), 'quorate-upload-'));
   t.after(() => rmSync(root, { recursive: true }));
+  mkdirSync(join(root, 'bucket'));
   const keyFile = join(root, 'key');
   writeFileSync(keyFile, 'ab'.repeat(32));
   return { root, backup: { url: pathToFileURL(join(root, 'bucket')).href, keyFile } };
@@ -81,6 +82,8 @@ test('a member started from an outdated copy of a data directory uploads to a ne
 
 test('an unwritable bucket causes a warning and does not make close() hang', async (t) => {
   const { root, backup } = setUp(t);
+  await (await open({ dir: join(root, 'data') })).close();
+  rmSync(join(root, 'bucket'), { recursive: true });
   writeFileSync(join(root, 'bucket'), 'a file in the place of the directory');
   // Other test files share this process, and may cause warnings too.
   const warnings: string[] = [];
@@ -98,7 +101,8 @@ test('invalid backup options make open() fail with a reason that reveals no secr
   const { root, backup } = setUp(t);
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [{ url: 's3://user:secret@bucket' }, /backup\.url must be s3:\/\/bucket\/prefix or file:\/\/\/directory$/],
-    [{ url: 's3://bucket' }, /backup\.keyFile is required for S3/],
+    [{ url: 's3://bucket' }, /backup\.keyFile must be the path of a key file, or 'none'/],
+    [{ url: backup.url }, /backup\.keyFile must be the path of a key file, or 'none'/],
     [{ ...backup, keepMs: 1 }, /backup\.keepMs is 1; expected/],
     [{ ...backup, keyFile: join(root, 'none.key') }, /backup: .*none\.key/],
     [{ ...backup, s3: { secretAccessKey: 'a secret' } }, /secretAccessKey must be a string without spaces$/],

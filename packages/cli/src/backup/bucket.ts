@@ -49,11 +49,12 @@ export function bucketSettings(io: CliIo, flags: BucketFlags, others: readonly S
   };
   const sources = { flags: given, env: io.env, envFile, readFile: new SettingsFiles(envFile).read };
   const { config, errors, warnings } = parseSettings(sources, [...BACKUP_KEYS, ...others]);
-  // Discard this check's warnings: they only matter to a member that writes the backup.
-  if (config.backupUrl !== undefined && errors.length === 0) checkBackupRelations(config, errors, []);
+  // A reader of a directory exposes nothing without a key. The check's warnings, too, only matter to a writer.
+  const checked = config.backupUrl?.startsWith('file:') ? { ...config, backupKeyFile: 'none' } : config;
+  if (config.backupUrl !== undefined && errors.length === 0) checkBackupRelations(checked, errors, []);
   warn(io, warnings);
   if (errors.length > 0) throw new CliFailure(EXIT.usage, errors.join('\nquorate: '));
-  return config;
+  return config.backupUrl === 'none' ? { ...config, backupUrl: undefined } : config;
 }
 
 /**

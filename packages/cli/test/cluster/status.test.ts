@@ -44,14 +44,13 @@ test("status and /cluster/status show a member's release", async (t) => {
   assert.equal(members[0].release, QUORATE_VERSION);
 });
 
-test('status --strict fails for a follower that stores nothing, but only remarks on a backup that has ended', async (t) => {
+test('status --strict fails for a follower that stores nothing', async (t) => {
   const alone = openStandalone();
   t.after(() => alone.close());
   let more = {};
   const cluster = { ...alone.cluster, status: () => ({ ...alone.cluster.status(), ...more }) };
   const { address } = await runEtcd(t, { cluster });
   const rows = [
-    [{ hasBackupEnded: true }, 0, /the continuous backup has ended, .* delete the file backup-place/],
     [{ stuckFollowers: ['b'] }, 1, /b responds, but stores no writes: .* Check the MTU/],
     [{ diskHang: { operation: 'sync', milliseconds: 31_000 } }, 1, /is stalled: a sync began 31 s ago/],
     [{ commitStall: { waitedMs: 9_000, lacking: [], hasLostConnection: false } }, 1, /not stored at a majority/],

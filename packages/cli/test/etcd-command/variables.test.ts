@@ -13,9 +13,13 @@ function plan(env: Readonly<Record<string, string>>): EtcdCommandPlan {
 }
 
 test('quorate-etcd passes QUORATE_BACKUP_* variables to the member', () => {
-  const planned = plan({ QUORATE_BACKUP_URL: 'file:///backups', QUORATE_BACKUP_KEEP: '2d' });
+  const planned = plan({
+    QUORATE_BACKUP_URL: 'file:///backups',
+    QUORATE_BACKUP_KEY_FILE: 'key',
+    QUORATE_BACKUP_KEEP: '2d',
+  });
   assert.ok(planned.ok);
-  const expected = { url: 'file:///backups', keepMs: 172_800_000, intervalMs: 1_000, s3: {} };
+  const expected = { url: 'file:///backups', keyFile: 'key', keepMs: 172_800_000, intervalMs: 1_000, s3: {} };
   assert.deepEqual(memberOptions(planned.config).backup, expected);
 });
 
@@ -26,7 +30,7 @@ test('invalid environment variables are rejected without revealing their values'
     QUORATE_BACKUP_S3_SESSION_TOKEN_FILE: 'file',
   });
   assert.deepEqual(planned.ok || planned.errors, [
-    'QUORATE_BACKUP_URL (environment): invalid value; allowed: s3://bucket/prefix or file:///directory, without a password or a query',
+    'QUORATE_BACKUP_URL (environment): invalid value; allowed: s3://bucket/prefix or file:///directory, without a password or a query, or none',
     'QUORATE_BACKUP_S3_SESSION_TOKEN_FILE (environment): QUORATE_BACKUP_S3_SESSION_TOKEN is also set (environment); set only one of the two',
   ]);
 });

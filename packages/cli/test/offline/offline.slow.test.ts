@@ -185,6 +185,7 @@ test('bad input gets one line that names the cause', async () => {
     at('cut', 'wal', '0000000000000001.log'),
     readFileSync(at('cut/wal/0000000000000001.log')).subarray(0, 600),
   );
+  mkdirSync(at('bucket'));
   const backedUp = await open({ dir: at('other'), backup: { url: pathToFileURL(at('bucket')).href, keyFile: 'none' } });
   await waitUntil(() => backedUp.cluster.status().backup?.state === 'ok', 'the backup exists');
   await backedUp.close();

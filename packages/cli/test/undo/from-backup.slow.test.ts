@@ -23,6 +23,7 @@ async function backedUp(t: TestContext, restored?: { QUORATE_BACKUP_URL: string 
   const backup = restored ?? { QUORATE_BACKUP_URL: pathToFileURL(path.join(dir, 'bucket')).href };
   const env = {
     ...backup,
+    QUORATE_BACKUP_KEY_FILE: 'none',
     ...(restored && { QUORATE_RESTORE: 'required' }),
     SERVER_ADDRESS: '127.0.0.1:0',
     SERVICE_RAFT_ADDR: `127.0.0.1:${(await freePorts(1))[0]}`,

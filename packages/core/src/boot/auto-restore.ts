@@ -44,11 +44,14 @@ interface FormerCluster {
 }
 
 export class AutoRestore {
+  /** False if the member only looks for a backup, and refuses to start beside one. */
+  readonly mayRestore: boolean;
   readonly #io: AutoRestoreIo;
   /** Set while a member of the former cluster responds. */
   #runningFormerCluster: FormerCluster | undefined;
 
-  constructor(io: AutoRestoreIo) {
+  constructor(io: AutoRestoreIo, mayRestore: boolean) {
+    this.mayRestore = mayRestore;
     this.#io = io;
   }
 

@@ -59,6 +59,8 @@ export interface BootOptions
   readonly dateMs?: number;
   /** Whether the member restores its backup instead of bootstrapping an empty cluster. */
   readonly restores?: boolean;
+  /** Whether the member looks for a backup even if it does not restore. The step that would rebuild it then refuses. */
+  readonly checksBackup?: boolean;
   /** Overrides of BOOTSTRAP_TIMES, for simulations. */
   readonly times?: Partial<BootstrapTimes>;
   /** Protocol versions that this member supports. Default: VERSIONS. */
@@ -214,7 +216,8 @@ function* readOrCreateIdentity(options: BootOptions, { disk, platform, random }:
 
 /** Joins or creates a cluster for a member whose data directory is empty. */
 function* findMembership(options: BootOptions, io: BootIo, identity: Identity): BootSequence<InitialMembership> {
-  const autoRestore = options.restores === true ? new AutoRestore(io) : undefined;
+  const { restores = false, checksBackup = false } = options;
+  const autoRestore = restores || checksBackup ? new AutoRestore(io, restores) : undefined;
   for (;;) {
     const membership = yield* tryJoinOrBootstrap(options, io, identity, autoRestore);
     if (membership !== undefined) return membership;

@@ -65,7 +65,7 @@ export interface BootstrapContext {
   readonly wasMember: boolean;
   /** True if the `join` callback supplied the list. */
   readonly isFromJoin?: boolean;
-  /** Set if the member restores an existing backup instead of creating an empty cluster. */
+  /** Set if the member looks for a backup before it creates an empty cluster. */
   readonly autoRestore?: AutoRestore | undefined;
 }
 
@@ -125,7 +125,7 @@ export function* startFromMemberList(
   const attempt = { ...context, io, times, identity, list, self, query };
   // A member that will refuse to bootstrap must not respond as empty first, or another member would count it towards a
   // majority.
-  const mayRestore = context.autoRestore !== undefined;
+  const mayRestore = context.autoRestore?.mayRestore === true;
   if (others.length > 0 || mayRestore) yield { kind: 'before-bootstrap', isAlone: false, mayRestore };
 
   const outcome = yield* awaitListedMembers(attempt);
@@ -159,7 +159,7 @@ function awaitListedMembers(attempt: BootstrapAttempt): BootSequence<PollOutcome
 
   return pollPeers(io, times, query, (views, elapsedMs, isRefused): BootstrapVerdict<PollOutcome> => {
     const isLastCall = elapsedMs >= times.waitForAllMs;
-    if (autoRestore !== undefined && !wasMember && views.some(isRestored)) {
+    if (autoRestore?.mayRestore === true && !wasMember && views.some(isRestored)) {
       const isComplete = isLastCall || views.length === query.others.length;
       return unlessOutdated(attempt, elapsedMs, decideJoin(joiningPlan(self, list), views, isComplete));
     }
@@ -180,6 +180,8 @@ function awaitRestore(attempt: BootstrapAttempt): BootSequence<PollOutcome> {
   const [first] = list.members.map(({ name }) => name).toSorted();
   return pollPeers(io, times, query, (views, elapsedMs): BootstrapVerdict<PollOutcome> => {
     if (views.some(({ isMember }) => isMember)) return { kind: 'go', value: 'begun' };
+    // The backup is not one that the other members have just begun, so a member that may not restore can refuse now.
+    if (attempt.autoRestore?.mayRestore !== true) return { kind: 'go', value: 'all-empty' };
 
     const isEmpty = (id: number): boolean =>
       id === self.id || views.some((view) => view.memberId === id && view.clusterId === list.clusterId);

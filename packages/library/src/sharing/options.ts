@@ -6,6 +6,7 @@ import {
   type MemberSettings,
   memberSettings,
   openOptions,
+  requireBackupSettings,
   unusableDirectoryError,
 } from '@quorate/replica/starting';
 import type { SharedOptions } from './types.js';
@@ -63,7 +64,8 @@ export function sharedOptions(given: ClusterOptions): OpenOptions {
 export function greetingOf(options: OpenOptions): Greeting {
   const settings = memberSettings(options);
   const compared = Object.fromEntries(COMPARED_OPTIONS.map((option) => [option, settings[option]]));
-  return { ...compared, pid: process.pid, name: settings.name, backupUrl: settings.backup?.url } as Greeting;
+  const backupUrl = settings.backup === 'none' ? undefined : settings.backup?.url;
+  return { ...compared, pid: process.pid, name: settings.name, backupUrl } as Greeting;
 }
 
 /**
@@ -71,6 +73,7 @@ export function greetingOf(options: OpenOptions): Greeting {
  * can be restarted with new options one at a time.
  */
 export function compareWithHost(options: OpenOptions, host: Greeting): void {
+  requireBackupSettings(options);
   const own = greetingOf(options);
   if (own.name !== host.name) {
     const [owner, given] = [host.name, own.name].map((name) => JSON.stringify(name));

@@ -1,16 +1,23 @@
 /** Tests continuous backup of a shared data directory. */
 import assert from 'node:assert/strict';
-import { renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { ContinuousBackup } from '@quorate/backup';
+import type { BackupOptions } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit';
 import { Scene } from './support.js';
 
+function backupIn(scene: Scene, intervalMs?: number): BackupOptions {
+  const bucket = path.join(scene.root, 'bucket');
+  mkdirSync(bucket);
+  return { url: pathToFileURL(bucket).href, keyFile: 'none', intervalMs };
+}
+
 test("a process that takes over as host continues the previous host's backup", async (t) => {
   const scene = new Scene(t);
-  const backup = { url: pathToFileURL(path.join(scene.root, 'bucket')).href, intervalMs: 100 };
+  const backup = backupIn(scene, 100);
   const [host, guest] = [await scene.open({ backup }), await scene.open({ backup })];
   await guest.kv.put('a', 'b');
   await waitUntil(() => host.backupStatus()?.state === 'ok', 'the first full');
@@ -19,7 +26,11 @@ test("a process that takes over as host continues the previous host's backup", a
   await host.close();
   await waitUntil(() => (guest.backupStatus()?.uploadedIndex ?? 0) > uploadedIndex, 'an upload of the next host');
   assert.equal(guest.backupStatus()?.timeline, timeline);
-  await scene.open();
+
+  // A process without the option would end the backup when it becomes the host.
+  assert.ok(existsSync(path.join(scene.dir, 'backup-place')));
+  await assert.rejects(scene.open(), /has had a continuous backup.*backup: 'none'/);
+  await scene.open({ backup: 'none' });
   await waitUntil(
     () => scene.warnings.some((text) => /backupUrl is file:.* in the host but not set in this process/.test(text)),
     'a warning',
@@ -29,7 +40,7 @@ test("a process that takes over as host continues the previous host's backup", a
 test('open() can be aborted while it is waiting for the backup bucket to become available', async (t) => {
   const scene = new Scene(t);
   const bucket = path.join(scene.root, 'bucket');
-  const backup = { url: pathToFileURL(bucket).href, intervalMs: 100 };
+  const backup = backupIn(scene, 100);
   const first = await scene.open({ backup });
   await first.kv.put('a', 'b');
   await waitUntil(() => first.backupStatus()?.state === 'ok' && first.backupStatus()?.pendingMs === 0, 'the upload');
@@ -56,7 +67,7 @@ test('open() can be aborted while it is waiting for the backup bucket to become 
 test('only the last process to close a shared store waits for the backup to catch up', async (t) => {
   const { mock } = t.mock.method(ContinuousBackup.prototype, 'catchUp');
   const scene = new Scene(t);
-  const backup = { url: pathToFileURL(path.join(scene.root, 'bucket')).href };
+  const backup = backupIn(scene);
   const [host, guest] = [await scene.open({ backup }), await scene.open({ backup })];
   await host.close();
   assert.equal(mock.callCount(), 0);

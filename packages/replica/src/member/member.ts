@@ -8,11 +8,11 @@
 import { type BootResult, type BootSequence, type BootstrapMode, boot } from '@quorate/core';
 import { nodePlatform, systemClock, systemRandom, systemWallClock, waitAtMost } from '@quorate/io/node';
 import { type Transport, withFreePort } from '@quorate/transport/tcp';
-import { IDENTITY_FILE } from '@quorate/wal';
 import { invalidArgument } from './arguments/kinds.js';
 import { ValidatingMember } from './arguments/member.js';
-import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
+import { type MemberSettings, memberSettings, type OpenOptions, restoresBackup } from './arguments/options.js';
 import { backupReader } from './backup/backup-reader.js';
+import { requireBackupSettings } from './backup/ended-backup.js';
 import type { StartBackup } from './backup/start-uploads.js';
 import { deferredErrorHandler } from './door.js';
 import { guardedTrace } from './guarded-trace.js';
@@ -24,7 +24,6 @@ import { peerTransport } from './peer-transport.js';
 import { privilegedDoor } from './privileged-door.js';
 import { withRepair } from './repair/repair.js';
 import { Journal } from './reports/journal.js';
-import { warnOfRescuedFile } from './rescued-files.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
 import { refuseCopy } from './start/copy-guard.js';
 import { guardFromEtcd } from './start/etcd-guard.js';
@@ -55,10 +54,7 @@ export async function open(
 async function openOnce(settings: MemberSettings, mayAttach: boolean): Promise<BareMember> {
   const directory = await OpenDirectory.lock(settings.dir, mayAttach);
   try {
-    // A server has its own check.
-    if (settings.beforeBootstrap === undefined && !directory.disk.list('').includes(IDENTITY_FILE)) {
-      await warnOfRescuedFile(directory.path);
-    }
+    requireBackupSettings({ dir: directory.path, backup: settings.backup });
     const member = await openSecured(directory, settings);
     return new ValidatingMember(member, privilegedDoor(member.door));
   } catch (error) {
@@ -114,7 +110,8 @@ async function openIn(
         forceNewCluster,
         dateMs: systemWallClock.dateMs(),
         bootstrapMode: startModeOf(settings),
-        restores: readBackup !== undefined,
+        restores: restoresBackup(settings),
+        checksBackup: readBackup !== undefined,
         onSync: times.synced,
         onWrite: times.written,
       },
@@ -169,7 +166,8 @@ async function openIn(
 }
 
 async function backupStarter({ backup, trace }: MemberSettings, dir: string): Promise<StartBackup | undefined> {
-  return backup && (await (await import('./backup/start-uploads.js')).prepareBackup(backup, dir, trace !== undefined));
+  if (typeof backup !== 'object') return undefined;
+  return await (await import('./backup/start-uploads.js')).prepareBackup(backup, dir, trace !== undefined);
 }
 
 function startModeOf({ join, cluster }: MemberSettings): BootstrapMode {

@@ -10,8 +10,8 @@
  * complete. A directory that was moved to another disk is a copy, and may lack the last writes, which the backup has.
  *
  * In a shared directory, every process gets the error as the warning QUORATE_BACKGROUND. Calls wait until their
- * deadline for the directory to return. If a restarted process creates an empty store there, the others warn, and use
- * that store.
+ * deadline for the directory to return. If the backup is deleted and a restarted process creates an empty store there,
+ * the others warn, and use that store.
  */
 import { createHash } from 'node:crypto';
 import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
@@ -31,7 +31,6 @@ export interface RescuedMember extends ClusterAndMemberIds {
   readonly peerAddress: string;
   /** Index of the log's last entry at the member's start. */
   readonly startIndex: number;
-  readonly isStopping?: () => boolean;
 }
 
 const REPLACE_ADVICE =
@@ -61,7 +60,7 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
 
   const failures: string[] = [];
   for (const folder of new Set([dirname(dir), tmpdir()])) {
-    const file = join(folder, rescuedFileName(dir, memberId, member.isStopping?.() === true));
+    const file = join(folder, rescuedFileName(dir, memberId));
     try {
       writeBackup(file, state, member);
       const location =

@@ -1,51 +1,48 @@
 /**
- * Names the backups that rescue.ts saves, and decides what they mean for a server with an empty data directory. A
- * supervisor restarts a server that has lost its directory, and a new store would then hide the loss.
+ * Names the backups that rescue.ts saves, and decides what they mean for a member with an empty data directory. A
+ * supervisor restarts a program that has lost its directory, and a new store would then hide the loss.
  *
- * | the file beside the directory            | a new store | an automatic restore | joining a cluster |
- * |------------------------------------------|-------------|----------------------|-------------------|
- * | was saved after a request to stop        | warning     | warning              | warning           |
- * | has no later revision than the bucket    | refused     | warning              | warning           |
- * | has a later one, or cannot be compared   | refused     | refused              | warning           |
+ * | the file beside the directory          | a new store | an automatic restore | joining a cluster |
+ * |----------------------------------------|-------------|----------------------|-------------------|
+ * | has nothing that the bucket lacks      | refused     | allowed              | allowed           |
+ * | has more, or cannot be compared        | refused     | refused              | allowed           |
  */
 import { createReadStream } from 'node:fs';
 import { readdir, realpath } from 'node:fs/promises';
 import path from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import type { BackupOptions } from '@quorate/backup/options';
+import { type OpenOptions, restoresBackup } from './arguments/options.js';
 import { inspectSnapshot } from './start/restore.js';
 
-const STOPPED_SUFFIX = '.stopped.db';
-
-export function rescuedFileName(dir: string, memberId: number, isStopping: boolean): string {
-  return `${path.basename(dir)}.rescued-${Date.now()}-${memberId.toString(16)}${isStopping ? STOPPED_SUFFIX : '.db'}`;
+export function rescuedFileName(dir: string, memberId: number): string {
+  return `${path.basename(dir)}.rescued-${Date.now()}-${memberId.toString(16)}.db`;
 }
 
 export interface RescuedFile {
   readonly file: string;
-  /** The reason why the server must not create a cluster, if any. */
+  /** The reason why the member must not create a cluster, if any. */
   readonly refusal?: string;
 }
 
-interface RestoreSource {
-  readonly backup: BackupOptions;
-  readonly signal: AbortSignal;
+interface StartingMember extends Pick<OpenOptions, 'backup' | 'restore' | 'signal'> {
   /** Receives the reason while the bucket cannot be read. */
   readonly waiting: (problem: string) => void;
 }
 
-/** Returns the rescued file that matters, if any. `restoreFrom` is the backup of a server that restores by itself. */
-export async function findRescuedFile(dataDir: string, restoreFrom?: RestoreSource): Promise<RescuedFile | undefined> {
+/** Returns the newest rescued file, if any. */
+export async function findRescuedFile(dataDir: string, member: StartingMember): Promise<RescuedFile | undefined> {
   const { dir, base } = path.parse(await realpath(dataDir).catch(() => dataDir));
   // The member's user need not have permission to list the parent directory.
   const all = await readdir(dir).catch((): string[] => []);
   const names = all.filter((name) => name.startsWith(`${base}.rescued-`) && name.endsWith('.db')).toSorted();
-  const newest = names.findLast((name) => !name.endsWith(STOPPED_SUFFIX)) ?? names.at(-1);
+  const newest = names.at(-1);
   if (newest === undefined) return undefined;
 
   const file = path.join(dir, newest);
-  if (file.endsWith(STOPPED_SUFFIX)) return { file };
-  const effect = restoreFrom === undefined ? 'will not create an empty store' : await restoreRefusal(file, restoreFrom);
+  const { backup } = member;
+  const mayRestore = restoresBackup(member) && typeof backup === 'object';
+  const effect = mayRestore ? await restoreRefusal(file, backup, member) : 'will not create an empty store';
   if (effect === undefined) return { file };
 
   const refusal =
@@ -59,19 +56,11 @@ export async function findRescuedFile(dataDir: string, restoreFrom?: RestoreSour
   return { file, refusal };
 }
 
-/** An embedded store only warns, because tests remove the directories of open stores and open them again. */
-export async function warnOfRescuedFile(dataDir: string): Promise<void> {
-  const { file } = (await findRescuedFile(dataDir)) ?? {};
-  if (file === undefined) return;
-  const advice =
-    'to get that data back, see "A removed directory" in docs/operating/emergencies/member-differs.md. ' +
-    'Delete the file only if you do not need the data';
-  process.emitWarning(`this store is starting without its earlier data, which is in ${file}: ${advice}`, {
-    code: 'QUORATE_DIRECTORY',
-  });
-}
-
-async function restoreRefusal(file: string, { backup, signal, waiting }: RestoreSource): Promise<string | undefined> {
+async function restoreRefusal(
+  file: string,
+  backup: BackupOptions,
+  { signal, waiting }: StartingMember,
+): Promise<string | undefined> {
   try {
     const { currentTimeline, openArchive, readCatalog } = await import('@quorate/backup');
     const archive = await openArchive(backup, { mustExist: true, waiting });
@@ -80,8 +69,16 @@ async function restoreRefusal(file: string, { backup, signal, waiting }: Restore
     const timeline = currentTimeline(catalog);
     const { highestRevision } = timeline instanceof Error ? catalog : timeline;
 
-    const { revision } = await inspectSnapshot(createReadStream(file));
-    if (revision <= highestRevision) return undefined;
+    const { clusterId, index, revision } = await inspectSnapshot(createReadStream(file));
+    if (revision < highestRevision) return undefined;
+    if (revision === highestRevision) {
+      // A change of users, roles or leases has no revision, so only the log shows whether it was uploaded.
+      const isUploaded =
+        !(timeline instanceof Error) && timeline.record?.clusterId === clusterId && index <= timeline.lastIndex;
+      return isUploaded
+        ? undefined
+        : 'will not restore the continuous backup, which may lack the last changes of users';
+    }
     return `will not restore the continuous backup, which ends at revision ${highestRevision} instead of ${revision}`;
   } catch (error) {
     return `will not restore the continuous backup, which could not be compared with that file (${messageOf(error)})`;

@@ -1,11 +1,7 @@
 /** Tests the warnings of an embedded store that has no trace. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { test } from 'node:test';
 import { removedFailure } from '@quorate/core';
-import { open } from '../../src/index.js';
 import { warningTrace } from '../../src/member/warning-trace.js';
 
 test('an unreachable member causes a warning after five minutes, and then daily', (t) => {
@@ -30,16 +26,6 @@ test('a member emits a warning when it halts, unless it was removed from the clu
     mock.calls.map((call) => call.arguments),
     [['the disk failed', { code: 'QUORATE_MEMBER' }]],
   );
-});
-
-test('open() warns about an emergency backup next to the data directory only when it creates a new store', async (t) => {
-  const root = mkdtempSync(path.join(tmpdir(), 'quorate-warnings-'));
-  t.after(() => rmSync(root, { recursive: true }));
-  writeFileSync(path.join(root, 'data.rescued-1-1.db'), '');
-  const { mock } = t.mock.method(process, 'emitWarning', () => {});
-
-  for (let start = 0; start < 2; start++) await (await open({ dir: path.join(root, 'data') })).close();
-  assert.equal(mock.calls.filter((call) => String(call.arguments[0]).includes('data.rescued-1-1.db')).length, 1);
 });
 
 test('a leader warns of a stall and of a follower that stores nothing', (t) => {

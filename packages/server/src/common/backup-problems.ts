@@ -26,16 +26,6 @@ export function backupProblems(views: readonly MemberBackupStatus[]): readonly P
   return [...new Map(problems.map((one) => [`${one.title} ${one.remedy}`, one])).values()];
 }
 
-/** Reports a backup that no member continues. It may have been ended on purpose, so the cluster counts as healthy. */
-export function endedBackupProblems(
-  views: readonly Pick<MemberStatus, 'name' | 'backup' | 'hasBackupEnded'>[],
-): readonly Problem[] {
-  const names = views.filter(({ hasBackupEnded }) => hasBackupEnded).map(({ name }) => name);
-  if (names.length === 0 || views.some(({ backup }) => backup !== undefined)) return [];
-  const remedy = `restart the members with their QUORATE_BACKUP_* settings, but never give those to a copy for staging or tests. For such a copy, or if the backup was ended on purpose, delete the file backup-place in the data directory of ${names.join(', ')}; this message then clears at the next restart`;
-  return [{ title: 'the continuous backup has ended, because no member has backup settings', remedy }];
-}
-
 /** Whether a problem only says that `if-empty` found no backup. A healthy cluster says so after its first start. */
 export function isFirstStart({ remedy }: Problem): boolean {
   return remedy.startsWith('nothing was restored');

@@ -4,12 +4,12 @@ import { boolean, choice, duration, type Kind, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 
 export interface BackupConfig {
-  /** Undefined if the member takes no backups. */
+  /** Undefined or `none` if the member takes no backups. */
   readonly backupUrl: string | undefined;
   readonly backupKeyFile: string | undefined;
   readonly backupKeepMs: number;
   readonly backupIntervalMs: number;
-  readonly restore: 'never' | 'if-empty' | 'required';
+  readonly restore: 'never' | 'if-empty' | 'required' | undefined;
   readonly backupS3Endpoint: string | undefined;
   readonly backupS3Region: string | undefined;
   readonly backupS3Addressing: 'path' | 'host' | undefined;
@@ -29,7 +29,7 @@ export interface AwsVariables {
 const DAY_MS = 86_400_000;
 const retentionRange = duration(60_000, 3_650 * DAY_MS);
 /** The patterns allow no user or password, because the URLs appear in the log and the status. */
-const BACKUP_URL = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
+const BACKUP_URL = /^(?:none|s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
 const BACKUP_ENDPOINT = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;
 
 const retention: Kind<number> = {
@@ -47,14 +47,15 @@ const file = text("a file path, not the file's contents", /^(?!["'\s]|(?:[\da-fA
 export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNullable<BackupConfig[K]>> } = {
   backupUrl: setting(
     'QUORATE_BACKUP_URL',
-    text('s3://bucket/prefix or file:///directory, without a password or a query', BACKUP_URL),
+    text('s3://bucket/prefix or file:///directory, without a password or a query, or none', BACKUP_URL),
     'destination for continuous backup: s3://bucket/prefix or file:///directory; ' +
-      'the leader uploads every write, so use the same value on all members',
+      'the leader uploads every write, so use the same value on all members. ' +
+      'A member that has had a backup starts only with a destination, or with `none`',
   ),
   backupKeyFile: setting(
     'QUORATE_BACKUP_KEY_FILE',
     file,
-    'file containing backup encryption keys, one per line, or `none` to disable encryption (must be set for S3). ' +
+    'file containing backup encryption keys, one per line, or `none` to disable encryption (required for a backup). ' +
       'The first key encrypts new backups, and all keys can decrypt',
   ),
   backupKeepMs: setting(
@@ -74,10 +75,10 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
   restore: setting(
     'QUORATE_RESTORE',
     choice('never', 'if-empty', 'required'),
-    'whether to restore the latest backup when a new cluster is created: "never", "if-empty" (restore if a ' +
-      'backup exists) or "required" (wait until a backup exists). This setting has no effect on an existing ' +
+    'what empty members do if a backup exists: "if-empty" (restore it), "required" (restore it, and wait until one ' +
+      'exists) or "never" (start empty). Without this setting, they refuse to start. It has no effect on an existing ' +
       'cluster',
-    { default: 'never', option: 'restore' },
+    { option: 'restore' },
   ),
   backupS3Endpoint: setting(
     'QUORATE_BACKUP_S3_ENDPOINT',
@@ -115,12 +116,14 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
   ),
 };
 
-/** Maps the settings to the option `backup` of open(). Returns undefined without QUORATE_BACKUP_URL. */
+/** Maps the settings to the option `backup` of open(). Returns undefined without a destination. */
 export function backupOptions(config: Partial<BackupConfig> & AwsVariables): BackupOptions | undefined {
-  if (config.backupUrl === undefined) return undefined;
+  if (config.backupUrl === undefined || config.backupUrl === 'none') return undefined;
   return {
     url: config.backupUrl,
-    ...given({ keyFile: config.backupKeyFile, keepMs: config.backupKeepMs, intervalMs: config.backupIntervalMs }),
+    // open() refuses a missing key file. A command that only reads a directory needs none.
+    keyFile: config.backupKeyFile as string,
+    ...given({ keepMs: config.backupKeepMs, intervalMs: config.backupIntervalMs }),
     s3: given({
       endpoint: config.backupS3Endpoint,
       region: config.backupS3Region,
@@ -147,24 +150,22 @@ export function checkBackupRelations(
   warnings: string[],
 ): void {
   const { backupUrl, backupKeyFile, backupS3AccessKeyId: id, backupS3SecretAccessKey: secret } = config;
-  if (backupUrl === undefined) {
-    if ((config.restore ?? 'never') !== 'never' && 'backupUrl' in config) {
-      errors.push(`QUORATE_RESTORE is "${config.restore}", which requires QUORATE_BACKUP_URL`);
-    }
-    if ((backupKeyFile ?? config.backupS3Endpoint ?? id ?? config.backupS3CredentialsFile) !== undefined) {
-      warnings.push('no backup is taken, because QUORATE_BACKUP_URL is not set');
+  if (backupUrl === undefined || backupUrl === 'none') {
+    // An invalid URL has its own error.
+    if (!('backupUrl' in config)) return;
+    const isPrepared = (backupKeyFile ?? config.backupS3Endpoint ?? id ?? config.backupS3CredentialsFile) !== undefined;
+    if ((config.restore ?? 'never') !== 'never') {
+      errors.push(`QUORATE_RESTORE is "${config.restore}", which requires QUORATE_BACKUP_URL to name a backup`);
+    } else if (backupUrl === undefined && isPrepared) {
+      errors.push('the backup settings lack QUORATE_BACKUP_URL: set it to the destination, or to `none` for no backup');
     }
     return;
   }
 
   if (config.debug === true) warnings.push('QUORATE_BACKUP_URL is ignored: a member with SERVICE_DEBUG has no log');
-  if (backupUrl.startsWith('s3:') && backupKeyFile === undefined) {
+  if (backupKeyFile === undefined) {
     errors.push(
-      'a backup to S3 requires QUORATE_BACKUP_KEY_FILE: set it to the path of a key file, or to `none` to disable encryption',
-    );
-  } else if (backupKeyFile === undefined) {
-    warnings.push(
-      'the backup is not encrypted, and whoever can read it can also sign tokens: set QUORATE_BACKUP_KEY_FILE to a file with keys, or to none',
+      'a backup requires QUORATE_BACKUP_KEY_FILE: set it to the path of a key file, or to `none` to disable encryption',
     );
   }
 

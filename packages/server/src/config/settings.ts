@@ -431,7 +431,7 @@ export const RELOADABLE_KEYS: readonly SettingKey[] = settingKeys.filter((key) =
 /** Maps the settings to the member's OpenOptions. */
 export function memberOptions(config: Config): Partial<OpenOptions> {
   const given = settingKeys.filter((key) => settings[key].option !== undefined && config[key] !== undefined);
-  const backup = backupOptions(config);
+  const backup = config.backupUrl === 'none' ? config.backupUrl : backupOptions(config);
   return { ...Object.fromEntries(given.map((key) => [settings[key].option, config[key]])), ...(backup && { backup }) };
 }
 

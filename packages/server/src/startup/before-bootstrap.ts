@@ -15,9 +15,7 @@ const NEW_STORE_WARNING =
   'the data directory is empty, and neither --peer-listen nor --join is set: creating a new store, which runs alone';
 const RESCUED_BACKUP_WARNING =
   'a rescued backup lies beside the data directory: if this member joins a cluster that has the data, delete that backup';
-const UNUSED_BACKUP_ADVICE =
-  'the member starts without that file: to get its data back, see "A removed directory" in docs/operating/emergencies/member-differs.md. ' +
-  'Delete the file only if you do not need the data';
+const UNUSED_BACKUP_ADVICE = 'the continuous backup has all of its data: delete the file once the member serves';
 const JOIN_ADVICE = 'restart the member with the client addresses of the others in --join';
 const ETCD_JOIN_ADVICE =
   'remove and add the member with etcdctl, and restart it with all members in --initial-cluster and with --initial-cluster-state existing';
@@ -49,8 +47,7 @@ export function beforeBootstrap(config: Config, server: StartingServer): NonNull
 /** Warns of a rescued backup, and returns the reason if it forbids a new cluster. */
 export async function checkRescuedFile(config: Config, log: Log, signal: AbortSignal): Promise<string | undefined> {
   const waiting = (reason: string): void => log.warn({ reason }, 'waiting to compare a rescued backup with the bucket');
-  const backup = config.restore === 'never' ? undefined : memberOptions(config).backup;
-  const found = await findRescuedFile(config.raftStoreDir ?? '.', backup && { backup, signal, waiting });
+  const found = await findRescuedFile(config.raftStoreDir ?? '.', { ...memberOptions(config), signal, waiting });
   if (found !== undefined) {
     log.warn({ file: found.file, advice: found.refusal ?? UNUSED_BACKUP_ADVICE }, RESCUED_BACKUP_WARNING);
   }

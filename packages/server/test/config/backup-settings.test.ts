@@ -67,14 +67,21 @@ test('QUORATE_HISTORY_KEEP accepts a duration in days', () => {
   assert.equal(result.ok && result.config.historyRetentionMs, 7.5 * 86_400_000);
 });
 
-test('invalid backup settings are rejected, and settings that have no effect cause a warning', () => {
-  assert.match(problemsOf({ QUORATE_BACKUP_URL: 's3://bucket' }), /^a backup to S3 requires QUORATE_BACKUP_KEY_FILE/);
+test('invalid or incomplete backup settings are rejected', () => {
+  assert.match(problemsOf({ QUORATE_BACKUP_URL: 's3://bucket' }), /^a backup requires QUORATE_BACKUP_KEY_FILE/);
   assert.match(problemsOf({ QUORATE_BACKUP_URL: '/backups' }), /^QUORATE_BACKUP_URL.*file:\/\/\/directory/);
   assert.match(problemsOf({ ...S3, QUORATE_BACKUP_S3_ACCESS_KEY_ID: 'id' }), /^set both/);
-  assert.match(problemsOf({ QUORATE_BACKUP_KEY_FILE: 'key' }), /^warned: no backup is taken/);
+  assert.match(problemsOf({ QUORATE_BACKUP_KEY_FILE: 'key' }), /^the backup settings lack QUORATE_BACKUP_URL/);
   const directory = { QUORATE_BACKUP_URL: 'file:///backups' };
-  assert.match(problemsOf(directory), /^warned: the backup is not encrypted, and whoever can read it can also sign/);
+  assert.match(problemsOf(directory), /^a backup requires QUORATE_BACKUP_KEY_FILE/);
   assert.equal(problemsOf({ ...directory, QUORATE_BACKUP_KEY_FILE: 'none' }), 'warned: ');
+});
+
+test('QUORATE_BACKUP_URL=none turns the other backup settings off, but contradicts a restore', () => {
+  const none = { QUORATE_BACKUP_URL: 'none', QUORATE_BACKUP_KEY_FILE: 'key' };
+  const result = parse(none);
+  assert.equal(result.ok && memberOptions(result.config).backup, 'none');
+  assert.match(problemsOf({ ...none, QUORATE_RESTORE: 'required' }), /requires QUORATE_BACKUP_URL/);
 });
 
 test('a secret passed in a URL or path setting is rejected without being echoed', () => {

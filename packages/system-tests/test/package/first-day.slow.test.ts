@@ -71,7 +71,11 @@ async function embed(day: TestContext, library: { readonly open: typeof open }):
     await counter.kill();
     const url = pathToFileURL(at('my backup')).href;
     mkdirSync(at('my backup'));
-    const store = await library.open({ dir: at('counted'), backup: { url, intervalMs: 100 }, restore: 'if-empty' });
+    const store = await library.open({
+      dir: at('counted'),
+      backup: { url, keyFile: 'none', intervalMs: 100 },
+      restore: 'if-empty',
+    });
     const count = await store.kv.increment('count');
     await store.close();
     assert.ok(count > counter.output.split('.').length - 1);

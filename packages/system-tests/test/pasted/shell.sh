@@ -8,11 +8,11 @@
 #   operators-year.slow.test.ts and member-differs.slow.test.ts.
 # - helm and kubectl, because so is a new release for each paste. Namespace.follow() pastes twice with the real ones, for
 #   chart-kubernetes.slow.test.ts.
-# - systemctl, docker, crictl, npm, quorate-etcd as a service, and the programs for users and groups, because they would change
+# - systemctl, docker, crictl, npm, quorate-etcd as a service, and the programs for users, groups and mounts, because they would change
 #   the machine that runs the test. No test pastes twice with the real ones.
 # - date and hostname, so that each run is the same. mv and install are real behind a wrapper.
 REAL='awk cat cd chmod cmp cp cut diff etcdctl grep gzip head ln ls mkdir openssl rm rmdir sed sort tail tar tee touch truncate wc'
-STAND_INS='chgrp chown crictl date docker groupadd helm hostname install kill kubectl mv npm quorate quorate-etcd sleep systemctl systemd-sysusers wait'
+STAND_INS='chgrp chown crictl date docker groupadd helm hostname install kill kubectl mountpoint mv npm quorate quorate-etcd sleep systemctl systemd-sysusers wait'
 HARMFUL='^(mv|rm|cp|ln|install|tee|truncate|sed -i|systemctl (stop|restart)|helm (upgrade|rollback|uninstall)|kubectl .*delete'
 HARMFUL+='|docker .*(rm|down|prune|up)|quorate (del|import|compact|undo|[a-z]+ (remove|prune|delete))) '
 
@@ -54,10 +54,10 @@ fake_hostname() { echo node1; }
 fake_crictl() { if [[ $1 = ps && -e $ROOT/etc/kubernetes/manifests/${4//[$^]/}.yaml ]]; then echo 1f2e; fi; }
 fake_docker() { echo "output $RANDOM$RANDOM"; }
 
-# Only root may give a file to another group.
+# Only root may give a file to another user or group.
 fake_install() {
   local words=()
-  while (($#)); do if [[ $1 = -g ]]; then shift; else words+=("$1"); fi; shift; done
+  while (($#)); do if [[ $1 = -[go] ]]; then shift; else words+=("$1"); fi; shift; done
   real install "${words[@]}"
 }
 

@@ -18,6 +18,7 @@ it('a three-member cluster recovers its data from a backup after losing every di
     QUORATE_EXPECT: '3',
     SERVICE_RAFT_LEADER: 'false',
     QUORATE_BACKUP_URL: pathToFileURL(bucket).href,
+    QUORATE_BACKUP_KEY_FILE: 'none',
     QUORATE_BACKUP_INTERVAL: '200ms',
     QUORATE_RESTORE: 'if-empty',
   };

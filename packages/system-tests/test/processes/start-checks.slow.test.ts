@@ -76,7 +76,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     assert.match((await start('data')).text, READY);
   });
 
-  test(`${program} warns and starts with an empty store if its data directory was deleted during shutdown`, async (t) => {
+  test(`${program} refuses to create an empty store if its data directory was deleted during shutdown`, async (t) => {
     const { cwd, start } = await machine(t, program);
     const { child, ended } = await start('data');
     // The server is frozen, so that it cannot exit before its directory is gone.
@@ -87,8 +87,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     await ended;
 
     const { text } = await start('data');
-    assert.match(text, READY);
-    assert.match(text, /data\.rescued-\S+\.stopped\.db/);
+    assert.match(text, /data\.rescued-\S+\.db, so it will not create an empty store/);
   });
 
   test(`${program} warns at startup if the quota exceeds available memory`, async (t) => {
@@ -124,11 +123,25 @@ test('open(), "snapshot restore" and --tls-auto reject a data directory with an 
   assert.match((await run([...shortLived('quorate'), 'snapshot', 'restore', 'a.db', '--data-dir=~/data'])).text, TILDE);
 });
 
+test('a server neither ends its backup nor starts empty beside it, unless it is told to', async (t) => {
+  const { cwd, start } = await machine(t, 'serve');
+  mkdirSync(path.join(cwd, 'bucket'));
+  const flags = [`--backup-url=file://${cwd}/bucket`, '--backup-key-file=none'];
+  const first = await start('data', ...flags);
+  await waitUntil(() => first.text.includes('backup-full'), 'the bucket has a backup');
+  first.child.kill('SIGTERM');
+  await first.ended;
+
+  assert.match((await start('data')).text, /has had a continuous backup.*QUORATE_BACKUP_URL=none/);
+  assert.match((await start('empty', ...flags)).text, /holds a backup.*QUORATE_RESTORE=required/);
+  assert.match((await start('data', '--backup-url=none')).text, READY);
+});
+
 test('restoring from a bucket succeeds with a warning if the local emergency backup is not newer', async (t) => {
   const { cwd, address, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, 'bucket'));
   const url = `file://${cwd}/bucket`;
-  const flags = [`--backup-url=${url}`, '--restore=if-empty'];
+  const flags = [`--backup-url=${url}`, '--backup-key-file=none', '--restore=if-empty'];
   const { ended } = await start('data', ...flags);
   await quorate(['put', 'order', 'paid', '-e', address]);
   const dryRun = () => quorate(['backup', 'restore', '--revision', '2', '--dry-run'], { QUORATE_BACKUP_URL: url });
@@ -143,11 +156,11 @@ test('restoring from a bucket succeeds with a warning if the local emergency bac
 test('restoring from a bucket is refused if the local emergency backup contains newer data', async (t) => {
   const { cwd, address, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, 'bucket'));
-  const flags = [`--backup-url=file://${cwd}/bucket`, '--restore=if-empty'];
+  const flags = [`--backup-url=file://${cwd}/bucket`, '--backup-key-file=none', '--restore=if-empty'];
   const uploading = await start('data', ...flags);
   await waitUntil(() => uploading.text.includes('backup-full'), 'the bucket has a backup');
   await uploading.stop();
-  const { ended } = await start('data');
+  const { ended } = await start('data', '--backup-url=none');
   await quorate(['put', 'order', 'paid', '-e', address]);
   rmSync(path.join(cwd, 'data'), { recursive: true, maxRetries: 3 });
   await ended;
@@ -163,7 +176,7 @@ test("an abandoned timeline's higher revision does not hide the newer data of a 
   const { cwd, address, start } = await machine(t, 'serve');
   const [dir, file] = [path.join(cwd, 'data'), path.join(cwd, 'old.db')];
   mkdirSync(path.join(cwd, 'bucket'));
-  const flags = [`--backup-url=file://${cwd}/bucket`, '--restore=if-empty'];
+  const flags = [`--backup-url=file://${cwd}/bucket`, '--backup-key-file=none', '--restore=if-empty'];
   const first = await start('data', ...flags);
   await waitUntil(() => first.text.includes('backup-full'), 'the bucket has a backup');
   await quorate(['snapshot', 'save', file, '-e', address]);
@@ -176,7 +189,7 @@ test("an abandoned timeline's higher revision does not hide the newer data of a 
   const restored = await start('data', ...flags);
   await waitUntil(() => restored.text.includes('backup-full'), 'the bucket has a second timeline');
   await restored.stop();
-  const { ended } = await start('data');
+  const { ended } = await start('data', '--backup-url=none');
   await quorate(['put', 'order', 'paid', '-e', address]);
   rmSync(dir, { recursive: true, maxRetries: 3 });
   await ended;

@@ -43,7 +43,7 @@ describe(`rolling upgrade from the previous release (${PREVIOUS})`, () => {
   /** The present client's messages, and what its one subscription has got through all restarts. */
   const [published, heard]: [string[], unknown[]] = [[], []];
   const news = () => (stores[1] as ClientStore).channel('app/news').text();
-  const backup = { QUORATE_BACKUP_URL: `file://${dir}/backup` };
+  const backup = { QUORATE_BACKUP_URL: `file://${dir}/backup`, QUORATE_BACKUP_KEY_FILE: 'none' };
   let cluster: ProcessCluster;
   let agent: Agent;
 

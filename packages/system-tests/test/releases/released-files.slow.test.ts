@@ -48,7 +48,7 @@ class Site {
   async member<T>(dir: string, work: (store: MemberStore) => Promise<T>, backup?: Site['backup']): Promise<T> {
     // The history would otherwise be compacted as the files age.
     const options = { dir: this.at(dir), name: 'node1', historyMode: 'off', segmentBytes: 65_536 } as const;
-    const store = await open({ ...options, ...(backup && { backup: { ...backup, intervalMs: 100 } }) });
+    const store = await open({ ...options, backup: backup ? { ...backup, intervalMs: 100 } : 'none' });
     try {
       await waitUntil(() => store.cluster.status().clusterVersion === VERSIONS.highest, 'the version rises');
       if (backup) await waitUntil(() => store.cluster.status().backup?.state === 'ok', 'the backup goes on');
@@ -94,7 +94,11 @@ for (const version of frozenVersions('data')) {
 
     it('stored passwords, locks, rate limits, schedules and queues still work on the current server', async (t) => {
       const site = new Site(t, version, 'plain');
-      const env = { SERVICE_RAFT_STORE_DIR: site.at('data'), QUORATE_SEGMENT_BYTES: '65536' };
+      const env = {
+        SERVICE_RAFT_STORE_DIR: site.at('data'),
+        QUORATE_SEGMENT_BYTES: '65536',
+        QUORATE_BACKUP_URL: 'none',
+      };
       const cluster = await ProcessCluster.create({ size: 1, command: shortLivedCommand, env });
       const member = cluster.member('node1');
       let app: ClientStore | undefined;

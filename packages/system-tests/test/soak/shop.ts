@@ -137,7 +137,7 @@ try {
   const cluster = await ProcessCluster.start({
     size: 3,
     command: serveCommand,
-    env: { QUORATE_BACKUP_URL: pathToFileURL(backup).href, QUORATE_BACKUP_KEEP: '1m' },
+    env: { QUORATE_BACKUP_URL: pathToFileURL(backup).href, QUORATE_BACKUP_KEY_FILE: 'none', QUORATE_BACKUP_KEEP: '1m' },
   });
   let problems: readonly string[];
   try {

@@ -36,7 +36,7 @@ const S3_CHECKS: FieldChecks<BackupS3Options> = {
 
 const BACKUP_CHECKS: FieldChecks<BackupOptions> = {
   url: secretString('s3://bucket/prefix or file:///directory', BACKUP_URL),
-  keyFile: file,
+  keyFile: secretString("the path of a key file, or 'none' for no encryption", /^[^\0]+$/),
   keepMs: checks.optional(checks.integer(BACKUP_KEEP_MS.min, BACKUP_KEEP_MS.max)),
   intervalMs: checks.optional(checks.integer(BACKUP_INTERVAL_MS.min, BACKUP_INTERVAL_MS.max)),
   s3: checks.optional(checks.record(S3_CHECKS)),
@@ -44,12 +44,5 @@ const BACKUP_CHECKS: FieldChecks<BackupOptions> = {
 
 const checkFields = checks.record(BACKUP_CHECKS);
 
-export const backupOptions: Check<BackupOptions> = (name, value) => {
-  const options = checkFields(name, value);
-  if (options.url.startsWith('s3:') && options.keyFile === undefined) {
-    throw invalidArgument(
-      `${name}.keyFile is required for S3: specify the path to a key file, or 'none' for no encryption`,
-    );
-  }
-  return options;
-};
+export const backupOptions: Check<BackupOptions | 'none'> = (name, value) =>
+  value === 'none' ? value : checkFields(name, value);

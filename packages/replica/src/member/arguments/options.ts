@@ -189,12 +189,16 @@ export interface OpenOptions extends OptionalTuning {
    * grants. It also updates changed passwords and enables authentication. It never removes anything.
    */
   readonly auth?: AuthOptions | undefined;
-  /** Uploads every write to S3 or a directory, so that any revision of the last days can be restored. */
-  readonly backup?: BackupOptions | undefined;
   /**
-   * With `if-empty`, members that would bootstrap a new cluster restore the latest state of `backup` instead, if there
-   * is one. open() waits while the bucket cannot be read. `required` also waits while there is no backup, so use it
-   * after the first start. Give all members the same value. Default `never`.
+   * Uploads every write to S3 or a directory, so that any revision of the last days can be restored. A data directory
+   * that has had a backup opens only with this option, and `'none'` opens it without uploads.
+   */
+  readonly backup?: BackupOptions | 'none' | undefined;
+  /**
+   * What members do that would bootstrap a new cluster although `backup` holds a backup. By default, open() rejects.
+   * `if-empty` restores the latest state, and `required` also waits while there is no backup, so use it after the first
+   * start. `never` starts empty, and is the only value that does not wait while the bucket cannot be read. Give all
+   * members the same value.
    */
   readonly restore?: 'never' | 'if-empty' | 'required' | undefined;
   /** host:port of the HTTP interface, published to other members. */
@@ -286,8 +290,6 @@ const TICKS_PER_HEARTBEAT_MIN = 5;
 
 /** Callbacks that a server or a shared directory adds to the options. They are not part of the public API. */
 export interface HostCallbacks {
-  /** Whether the server was told to stop. It closes its member only after its connections. */
-  readonly isStopping?: () => boolean;
   /** Whether another process waits to take the directory over, so that close() leaves overdue work to it. */
   readonly hasSuccessor?: () => boolean;
   /** The validity of the certificates of the server's client port, for the status. */
@@ -308,6 +310,10 @@ export interface MemberSettings
   readonly requestTimeoutTicks: number;
 }
 
+export function restoresBackup({ restore }: Pick<OpenOptions, 'restore'>): boolean {
+  return restore === 'if-empty' || restore === 'required';
+}
+
 /**
  * Validates the options of open() and fills in the defaults. Throws a QuorateError `invalid-argument` that names the
  * wrong option, its value and what is allowed.
@@ -317,7 +323,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...(openOptions(given) as Omit<OpenOptions, keyof Tuning> & Partial<Tuning>) };
   const { heartbeatMs, electionMs, requestTimeoutMs, quotaBytes, userLeasesMax, historyBytesMax } = options;
 
-  if ((options.restore ?? 'never') !== 'never' && options.backup === undefined) {
+  if (restoresBackup(options) && typeof options.backup !== 'object') {
     throw invalidArgument(`restore: '${options.restore}' requires the "backup" option, which specifies the bucket`);
   }
   checks.integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
@@ -422,7 +428,6 @@ const OPEN_CHECKS: FieldChecks<OpenOptions & HostCallbacks> = {
   beforeBootstrap: checks.optional(checks.callback()),
   clientCertificate: checks.optional(checks.callback()),
   hasSuccessor: checks.optional(checks.callback()),
-  isStopping: checks.optional(checks.callback()),
   locate: checks.optional(checks.callback()),
   heartbeatMs: checks.optional(checks.integer(TICKS_PER_HEARTBEAT_MIN, 60_000)),
   electionMs: checks.optional(checks.integer(5 * TICKS_PER_HEARTBEAT_MIN, 600_000)),

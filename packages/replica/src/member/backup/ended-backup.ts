@@ -1,18 +1,18 @@
-/** Notices that a member starts without the backup settings that it had before, as after a deploy that lost a file. */
+/** Keeps a start that has lost its backup settings, as after a deploy without one file, from ending the backup. */
+import { existsSync } from 'node:fs';
 import { BACKUP_PROGRESS_FILE } from '@quorate/backup/options';
-import type { Disk, Tracer } from '@quorate/io';
+import type { OpenOptions } from '../arguments/options.js';
+import { unusableDirectoryError } from '../interface/data-directory.js';
 
-/** Call this for a member without backup settings. Warns and returns true if the member has had a backup. */
-export function reportEndedBackup(
-  { disk, path }: { readonly disk: Disk; readonly path: string },
-  trace: Tracer,
-): boolean {
-  if (!disk.list('').includes(BACKUP_PROGRESS_FILE)) return false;
+export function hasHadBackup(dir: string): boolean {
+  return existsSync(`${dir}/${BACKUP_PROGRESS_FILE}`);
+}
 
-  const problem = 'this member had a continuous backup, but has started without backup settings, so it uploads nothing';
-  const advice =
-    `if this is intended, or the member is a copy for staging or tests, delete ${path}/${BACKUP_PROGRESS_FILE}. ` +
-    'Otherwise, start it with those settings again';
-  trace.event('backup-warning', { warning: `${problem}: ${advice}` });
-  return true;
+/** `none` leaves the directory's record in place, so a script that passes it once does not lift the rule. */
+export function requireBackupSettings({ dir, backup }: Pick<OpenOptions, 'dir' | 'backup'>): void {
+  if (backup !== undefined || !hasHadBackup(dir)) return;
+  throw unusableDirectoryError(
+    new Error(`${dir} has had a continuous backup, but this start has no backup settings`),
+    ". Give them again. To run without a backup, as a copy for staging must, set QUORATE_BACKUP_URL=none (in open(), backup: 'none')",
+  );
 }

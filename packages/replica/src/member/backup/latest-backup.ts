@@ -1,5 +1,5 @@
 /**
- * Reads the backup for a member that starts with `restore: 'if-empty'` or `'required'` (core/src/boot/auto-restore.ts).
+ * Reads the backup for a member that is about to create a cluster (core/src/boot/auto-restore.ts).
  *
  * A bucket that cannot be read makes the member wait, because the member cannot tell whether there is a backup. A
  * backup that is damaged or ambiguous fails the start, because somebody has to choose the moment.

@@ -23,12 +23,13 @@ import { parseAddress, QueryListener, QueryRefused, queryPeer, type Transport } 
 import type { OpenOptions } from '../arguments/options.js';
 import { abortable } from '../interface/cancellation.js';
 import { awaitDiskOperation } from '../interface/data-directory.js';
+import { findRescuedFile } from '../rescued-files.js';
 import { checkJoinResult } from './join-result.js';
 import type { OpenDirectory } from './open-directory.js';
 
 const ASK_TIMEOUT_MS = 1_000;
 
-export interface StartOptions extends Pick<OpenOptions, 'join' | 'beforeBootstrap' | 'signal'> {
+export interface StartOptions extends Pick<OpenOptions, 'join' | 'beforeBootstrap' | 'signal' | 'backup' | 'restore'> {
   readonly folder: OpenDirectory;
   readonly transport: Transport;
   /** Addresses at which this member listens for others. */
@@ -38,7 +39,7 @@ export interface StartOptions extends Pick<OpenOptions, 'join' | 'beforeBootstra
    * start.
    */
   readonly hasFixedPort: boolean;
-  /** Performs the step `read-backup`. Absent unless the member restores. */
+  /** Performs the step `read-backup`. Absent if the member ignores any backup. */
   readonly readBackup?: ((isWhole: boolean) => Promise<ReadBackupResult>) | undefined;
 }
 
@@ -72,7 +73,7 @@ function runStepUnlessDiskFails(
 }
 
 async function runStep(step: BootStep, options: StartOptions, listener: StartListener): Promise<BootStepResult> {
-  const { join, beforeBootstrap = refuseIfDialled, signal } = options;
+  const { join, beforeBootstrap = (findCaller) => refuseNewCluster(findCaller, options), signal } = options;
   switch (step.kind) {
     case 'join':
       return await abortable(signal, 'rejected', async () => checkJoinResult(await join?.(step.request)));
@@ -112,12 +113,19 @@ async function runStep(step: BootStep, options: StartOptions, listener: StartLis
   return undefined;
 }
 
-async function refuseIfDialled(findCaller: () => Promise<ConnectingPeer | undefined>): Promise<void> {
-  if ((await findCaller()) === undefined) return;
-  throw new StartRefused(
-    'the data directory is empty, but a running cluster dials this peer address, so this member will not bootstrap a second one. ' +
-      'To join that cluster, open the member with the join option. To start a new cluster, stop that cluster first',
-  );
+/** The checks of open(). A server makes the same ones, but waits for its operator while it is dialled. */
+async function refuseNewCluster(findCaller: () => Promise<unknown>, options: StartOptions): Promise<void> {
+  if ((await findCaller()) !== undefined) {
+    throw new StartRefused(
+      'the data directory is empty, but a running cluster dials this peer address, so this member will not bootstrap a second one. ' +
+        'To join that cluster, open the member with the join option. To start a new cluster, stop that cluster first',
+    );
+  }
+
+  const waiting = (reason: string): void =>
+    process.emitWarning(`open() is waiting for the backup: ${reason}`, { code: 'QUORATE_BACKUP' });
+  const { refusal } = (await findRescuedFile(options.folder.path, { ...options, waiting })) ?? {};
+  if (refusal !== undefined) throw new StartRefused(refusal);
 }
 
 async function queryPeers(

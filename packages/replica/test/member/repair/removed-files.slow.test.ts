@@ -147,6 +147,16 @@ describe('emergency backup after file loss', { concurrency: 3 }, () => {
     assert.equal(fs.existsSync(dir), false);
   });
 
+  it('open() creates no empty store until the backup is deleted', async (t) => {
+    const { dir, member } = await filled(t);
+    fs.rmSync(dir, { recursive: true });
+    await member.stopped;
+    const refusal = await open({ dir }).then((store) => store.close(), String);
+    const file = /saved the data in (.+\.db), so it will not create an empty store/.exec(refusal ?? '')?.[1];
+    fs.rmSync(file ?? assert.fail(refusal ?? 'the store has opened'));
+    await (await open({ dir })).close();
+  });
+
   it("the backup is saved in the temporary directory if the data directory's parent was deleted", async (t) => {
     const { dir, member } = await filled(t);
     fs.rmSync(path.dirname(dir), { recursive: true });

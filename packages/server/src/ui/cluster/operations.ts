@@ -6,7 +6,7 @@ import type { BackupStatus, CheckStatus } from '@quorate/replica';
 import type { SlowRequest } from '@quorate/replica/serving';
 import type { Problem } from '@quorate/ui/protocol/cluster';
 import type { BackupView, CheckView, Phase, SlowRequestView } from '@quorate/ui/protocol/operations';
-import { backupProblems, endedBackupProblems } from '../../common/backup-problems.js';
+import { backupProblems } from '../../common/backup-problems.js';
 import { checkProblems } from '../../common/check-problems.js';
 import { memberIdText } from '../../common/member-id.js';
 import { fileProblems, MEMBER_DIFFERS_PAGE, stuckMemberProblems } from '../../common/problems.js';
@@ -128,9 +128,6 @@ export function advisories({ status, members }: PollRound, dateMs: number = Date
   if (status.check?.result === 'not-checked' && status.members.length > 1) {
     problems.push(...checkProblems(status.check).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));
   }
-
-  const ended = endedBackupProblems(members.flatMap(({ report }) => report?.status ?? []));
-  problems.push(...ended.map((one): Problem => ({ ...one, level: 'warn', page: 'backups' })));
 
   if (dateMs - (status.backup?.verifiedMs ?? status.backup?.earliestMs ?? dateMs) > UNVERIFIED_WARNING_MS) {
     const title = 'no test restore has succeeded in the last two days';

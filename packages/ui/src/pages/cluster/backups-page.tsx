@@ -36,7 +36,7 @@ const SETUP = {
   Server:
     '# At every member. Make the key with: openssl rand -hex 32\nQUORATE_BACKUP_URL=s3://my-bucket/quorate\nQUORATE_BACKUP_KEY_FILE=/etc/quorate/backup/keys\nQUORATE_BACKUP_S3_CREDENTIALS_FILE=/etc/quorate/backup/credentials\nQUORATE_RESTORE=if-empty',
   Embedded:
-    "const store = await open({\n  dir: 'data',\n  backup: { url: 'file:///mnt/backup' },\n  restore: 'if-empty',\n});",
+    "const store = await open({\n  dir: 'data',\n  backup: { url: 'file:///mnt/backup/app', keyFile: 'backup.key' },\n  restore: 'if-empty',\n});",
   Helm: 'continuousBackup:\n  url: s3://my-bucket/quorate\n  keySecret: quorate-backup-keys\n  s3:\n    credentialsSecret: quorate-backup-access',
 };
 

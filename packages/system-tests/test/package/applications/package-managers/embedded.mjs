@@ -10,7 +10,7 @@ async function show(step, options) {
 }
 
 mkdirSync('bucket');
-const backup = { url: pathToFileURL('bucket').href, intervalMs: 100 };
+const backup = { url: pathToFileURL('bucket').href, keyFile: 'none', intervalMs: 100 };
 const store = await open({ dir: 'original', backup });
 await store.kv.put('colour', 'blue');
 // A file of this size is also synced while it is written.
