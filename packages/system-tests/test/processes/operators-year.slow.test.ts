@@ -113,7 +113,7 @@ async function tlsAndUsers(cluster: ExampleCluster, page: Page): Promise<void> {
   await restartInTurn(cluster);
   for (const at of [2, 3]) await cluster.paste(step(at));
   await restartInTurn(cluster);
-  await cluster.paste(new Page('users').commands('Enable authentication'));
+  await cluster.run("quorate auth status | grep 'is enabled'");
   for (const at of [1, 2]) await cluster.paste(page.commands('Add a client', at));
   await cluster.run('quorate user add bob --no-password; quorate user grant-role bob root');
   expected.users = ['alice', 'bob', 'root'];

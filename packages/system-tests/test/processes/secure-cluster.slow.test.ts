@@ -130,6 +130,7 @@ test('the member list advertises working https URLs when TLS is enabled', async 
       SERVICE_RAFT_STORE_DIR: dataDirectory,
       SERVICE_RAFT_LEADER: 'true',
       QUORATE_TLS_DIR: certificates,
+      QUORATE_ROOT_CERTIFICATE: 'false',
     },
   });
   t.after(async () => {

@@ -200,7 +200,7 @@ test("an abandoned timeline's higher revision does not hide the newer data of a 
 test('the error for a missing certificate file says which setting refers to the file', async (t) => {
   const { start } = await machine(t, 'serve');
   assert.match(
-    (await start('data', '--tls-dir=tls')).text,
+    (await start('data', '--tls-dir=tls', '--root-certificate')).text,
     /--tls-dir .*a\.member\.crt cannot be read.*`quorate certificates a`/,
   );
   assert.match(
