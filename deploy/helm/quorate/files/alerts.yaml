@@ -166,6 +166,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use its new certificate for {{ $labels.port }}"
           description: The old one stays in use. The member's log has the reason. See docs/operating/security.md#renewal.
+      - alert: QuorateRevocationListOverdue
+        expr: quorate_tls_revocation_list_expiry_seconds{job="quorate"} < 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The revocation list of {{ $labels.instance }} for {{ $labels.port }} is overdue"
+          description: The list may lack later revocations. Give the member a new one. See docs/operating/security.md#revocation.
+      - alert: QuorateAuditLinesLost
+        expr: increase(quorate_audit_lines_lost_total{job="quorate"}[1h]) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has dropped lines of its audit log"
+          description: The disk of the audit log is full or too slow. See docs/operating/users.md#audit-log.
       - alert: QuorateDiskHangs
         expr: quorate_disk_hang_seconds{job="quorate"} > 0
         labels:

@@ -30,6 +30,7 @@ const ROUND_TRIPS = 'etcd_network_peer_round_trip_time_seconds';
 const HTTP_ERRORS = 'quorate_http_requests_total{route="/key",code="503"}';
 const GRPC_ERRORS = 'grpc_server_handled_total{grpc_type="unary",grpc_code="Unavailable"}';
 const EXPIRY = 'quorate_tls_certificate_expiry_seconds{port="client"}';
+const LIST_EXPIRY = 'quorate_tls_revocation_list_expiry_seconds{port="client"}';
 const RELOADS = 'quorate_tls_reload_failures_total{port="client"}';
 const REFUSALS = 'quorate_budget_refusals_total{resource="bytes"}';
 const DIFFERENCES = 'quorate_checks_total{result="different"}';
@@ -61,6 +62,8 @@ export function healthy(member: number, minute: number): Scrape {
     quorate_slow_requests_total: minute,
     quorate_disk_hang_seconds: 0,
     quorate_settings_reload_failed: 0,
+    quorate_audit_lines_lost_total: 0,
+    [LIST_EXPIRY]: 86_400,
     quorate_backup_pending_seconds: 1,
     quorate_backup_healthy: 1,
     quorate_backup_verified_timestamp_seconds: 60 * minute,
@@ -234,6 +237,16 @@ export const SCENARIOS: readonly Scenario[] = [
     name: 'a new certificate is invalid',
     change: atOne((minute) => ({ [RELOADS]: Number(minute > 3) })),
     warnings: ['CertificateRefused'],
+  },
+  {
+    name: 'a revocation list is overdue',
+    change: atOne(() => ({ [LIST_EXPIRY]: -60 })),
+    warnings: ['RevocationListOverdue'],
+  },
+  {
+    name: 'the audit log loses lines',
+    change: atOne((minute) => ({ quorate_audit_lines_lost_total: Number(minute > 3) })),
+    warnings: ['AuditLinesLost'],
   },
   {
     name: 'new settings are invalid',
