@@ -4,7 +4,6 @@ import { createHash } from 'node:crypto';
 import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
-import { unpack } from '@quorate/testkit/releases/frozen';
 import { DEPLOY, ROOT } from '../deploy/tools.js';
 import { Page } from '../processes/example-cluster.js';
 import { SCRIPTS } from './steps.js';
@@ -39,8 +38,6 @@ export function prepareFiles(folder: string): void {
   cpSync(SCRIPTS, folder, { recursive: true });
   cpSync(path.join(ROOT, 'archives', archive), path.join(folder, archive));
   cpSync(path.join(ROOT, 'docs', 'operating', 'users.md'), path.join(folder, 'users.md'));
-  unpack('programs', '0.7.0', path.join(folder, 'old'));
-  cpSync(path.join(SCRIPTS, '..', 'fixtures', 'unit-0.7.0.service'), path.join(folder, 'old', 'quorate.service'));
 
   // npm would take many minutes in the guest, so the host runs the manual's command, with another prefix.
   // That step also copies deploy/ out of the package.

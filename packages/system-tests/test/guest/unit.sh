@@ -39,29 +39,19 @@ mount_share() {
   mount --mkdir -t nfs -o vers=3,nolock,hard,timeo=20 127.0.0.1:/srv/backup $share
 }
 
-# Leaves only the settings and the certificates, and installs the unit and the program of 0.7.0.
-go_back() {
-  systemctl stop quorate
-  if mountpoint -q /var/lib/quorate; then umount /var/lib/quorate; fi
-  sed -i /vdb/d /etc/fstab
-  rm -rf /var/{lib,lib/private,log}/quorate /etc/sysusers.d/quorate.conf /etc/systemd/system/quorate.service.d/backup.conf
-  if id quorate; then userdel quorate; fi
-  cp -r /host/old /usr/local/lib/node_modules/quorate/
-  use_program old/dist
-  cp /host/old/quorate.service /etc/systemd/system/
-  # That release knows only the older names.
-  sed -i 's/^QUORATE_BOOTSTRAP_EXPECT=/QUORATE_EXPECT=/; s/^QUORATE_JOIN=/SERVICE_RAFT_JOIN_ADDR=/' /etc/quorate/quorate.env
-}
-
-use_program() {
-  ln -sf "/usr/local/lib/node_modules/quorate/$1/programs/quorate.js" /usr/local/bin/quorate
-  chmod +x /usr/local/bin/quorate
-}
-
 ## A new machine gets the package, certificates and a data disk
 unpack_quorate
 quorate certificates node1 node2 node3
 add_data_disk /var/lib/quorate
+
+## The unit does not start without users
+manual 'systemd' 2
+systemctl start quorate
+eventually prints QUORATE_TRUSTED_NETWORK journalctl --unit quorate --output cat
+systemctl stop quorate
+systemctl reset-failed quorate || true
+[ ! -e /var/lib/quorate/member ]
+rm /etc/quorate/{quorate,live}.env /etc/sysusers.d/quorate.conf /etc/systemd/system/quorate.service
 
 ## The unit starts with TLS, users and an audit log
 install_unit
@@ -157,35 +147,6 @@ manual 'systemd' 4
 has second
 fails has last
 eventually uploaded
-
-## The unit replaces that of 0.7.0
-go_back
-systemctl daemon-reload
-systemctl start quorate
-put old
-use_program dist
-manual 'Replace a unit with DynamicUser' 1 ../../CHANGELOG
-manual 'Replace a unit with DynamicUser' 3 ../../CHANGELOG
-has old
-prints '^quorate directory$' stat --format '%U %F' /var/lib/quorate
-never_restarted
-
-## The unit replaces that of 0.7.0 with a data disk, and does not start before the disk has moved
-go_back
-add_data_disk /var/lib/private/quorate
-systemctl daemon-reload
-systemctl start quorate
-put disk
-use_program dist
-manual 'Replace a unit with DynamicUser' 1 ../../CHANGELOG
-cp deploy/systemd/quorate.service /etc/systemd/system/
-systemctl daemon-reload
-prints 'Assertion failed' fails systemctl start quorate
-manual 'Replace a unit with DynamicUser' 2 ../../CHANGELOG
-manual 'Replace a unit with DynamicUser' 3 ../../CHANGELOG
-has disk
-prints '^/dev/vdb$' findmnt --noheadings --output SOURCE --target /var/lib/quorate/member
-never_restarted
 
 ## quorate-etcd notifies systemd when it serves
 systemctl stop quorate

@@ -18,7 +18,7 @@ import { Machine, STEP_MS_MAX } from '../machine.js';
 import { prepareImage } from '../prepare.js';
 import { main, prepare, runParts, timed } from '../run.js';
 import { KUBELET } from '../steps.js';
-import { writeImages } from './images.js';
+import { PREVIOUS_TAG, writeImages } from './images.js';
 
 const LINK = 'guest';
 /** node.sh has the same addresses, and directories for as many volumes. */
@@ -60,7 +60,7 @@ async function runInNamespace(folder: string): Promise<void> {
   const previous = previousRelease();
   const plane = new ControlPlane(folder, HOST);
   const machine = new Machine(prepareImage(), folder, LINK);
-  const env = { ...plane.env, VERSION: QUORATE_VERSION, PREVIOUS: previous };
+  const env = { ...plane.env, VERSION: QUORATE_VERSION, PREVIOUS: previous, PREVIOUS_TAG };
   await timed('The control plane and the node start', async () => {
     makeLink();
     for (const program of NODE_PROGRAMS.map((name) => path.join(TOOLS, name))) {

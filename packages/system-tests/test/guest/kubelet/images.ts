@@ -13,6 +13,8 @@ import { type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
 
 /** The repository in the manual's commands. */
 const REPOSITORY = 'registry.example/quorate';
+/** Not a version, because the code keeps the previous release's version until the next release. */
+export const PREVIOUS_TAG = 'previous';
 const COMMON = { User: '65532:65532', Env: ['PATH=/usr/local/bin:/usr/bin'] };
 const QUORATE = { ...COMMON, Entrypoint: ['/usr/local/bin/quorate'], Cmd: ['serve'] };
 
@@ -51,9 +53,9 @@ export function writeImages(host: string, previous: ReleaseVersion): void {
   });
   const images = [
     image(`${REPOSITORY}:${QUORATE_VERSION}`, QUORATE, [present]),
+    image(`${REPOSITORY}:${PREVIOUS_TAG}`, QUORATE, [present, frozen]),
     image('registry.example/sandbox:1', { ...COMMON, Entrypoint: ['/usr/bin/sleep', 'infinity'] }, [present]),
   ];
-  if (previous !== QUORATE_VERSION) images.push(image(`${REPOSITORY}:${previous}`, QUORATE, [present, frozen]));
   writeFileSync(path.join(layout, 'manifest.json'), JSON.stringify(images));
   execFileSync('tar', ['-cf', `${layout}.tar`, '-C', layout, '.']);
 }

@@ -3,7 +3,7 @@
 scale() {
   local before
   before=$(containers "${@:2}")
-  helm upgrade quorate deploy/helm/quorate --reuse-values --wait --set "replicaCount=$1"
+  helm upgrade quorate deploy/helm/quorate --reuse-values --set "replicaCount=$1"
   settles_at "$1"
   [ "$(containers "${@:2}")" = "$before" ]
   writer_is_exact
