@@ -29,6 +29,7 @@ CMD ["/usr/local/bin/etcd"]
 FROM programs AS quorate
 RUN install -d -o 65532 -g 65532 /data
 # Other members need the address by which they reach this one: QUORATE_ADVERTISE and QUORATE_PEER_ADVERTISE.
+# The member starts only with QUORATE_ROOT_PASSWORD, certificates or QUORATE_TRUSTED_NETWORK=true.
 # The program knows these defaults (IMAGE_DEFAULTS), and leaves the peer port closed for a member that runs alone.
 ENV QUORATE_LISTEN=:2379 \
     QUORATE_PEER_LISTEN=:2380 \

@@ -78,8 +78,11 @@ metadata:
     app.kubernetes.io/version: 0.15.0
     helm.sh/chart: quorate-0.15.0
 data:
+  # The first pods bootstrap the cluster together, once every pod of the next list has responded as empty.
   QUORATE_EXPECT: "3"
-  SERVICE_RAFT_JOIN_ADDR: quorate-0.quorate-headless:2379,quorate-1.quorate-headless:2379,quorate-2.quorate-headless:2379,quorate-3.quorate-headless:2379,quorate-4.quorate-headless:2379,quorate:2379
+  SERVICE_RAFT_JOIN_ADDR: quorate-0.quorate-headless:2379,quorate-1.quorate-headless:2379,quorate-2.quorate-headless:2379
+  # These need not respond: further pods that may have been members, and the Service, which leads only to ready pods.
+  QUORATE_JOIN_ALSO: quorate-3.quorate-headless:2379,quorate-4.quorate-headless:2379,quorate:2379
 
 ---
 # Source: quorate/templates/scripts.yaml
@@ -335,7 +338,7 @@ metadata:
   # The next `helm upgrade` reads these, to refuse a change that would cost the majority.
   annotations:
     quorate/members: "3"
-    quorate/pod-checksum: "0d3a681ae483ecc35fa7f43bda1c433244fda1267f7ab99c20f29f361b4c3ea1"
+    quorate/pod-checksum: "8dc8bce7eeac2fef9ffb6c546a692c8dfed65d5a0816527e57039fa895cc94d8"
 spec:
   replicas: 3
   serviceName: quorate-headless
@@ -436,6 +439,14 @@ spec:
               value: localhost:2379
             - name: QUORATE_SETTINGS_FILE
               value: /settings/live.env
+            - name: QUORATE_ROOT_PASSWORD_FILE
+              value: /auth/root-password
+            - name: QUORATE_JOIN_TOKEN_FILE
+              value: /auth/join-token
+            - name: QUORATE_USER
+              value: root
+            - name: QUORATE_PASSWORD_FILE
+              value: /auth/root-password
           ports:
             - name: client
               containerPort: 2379
@@ -486,6 +497,9 @@ spec:
             - name: scripts
               mountPath: /scripts
               readOnly: true
+            - name: auth
+              mountPath: /auth
+              readOnly: true
       volumes:
         - name: settings
           configMap:
@@ -493,6 +507,9 @@ spec:
         - name: scripts
           configMap:
             name: quorate-scripts
+        - name: auth
+          secret:
+            secretName: quorate-auth
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain

@@ -75,7 +75,7 @@ jobs:
         run: |
           cp -r deploy/helm/quorate "$RUNNER_TEMP/chart"
           sed -i "s|^  repository: quorate$|  repository: $IMAGE|" "$RUNNER_TEMP/chart/values.yaml"
-          helm template "$RUNNER_TEMP/chart" | grep -F "image: $IMAGE:${GITHUB_REF_NAME#v}"
+          helm template "$RUNNER_TEMP/chart" --set trustedNetwork=true | grep -F "image: $IMAGE:${GITHUB_REF_NAME#v}"
           helm package "$RUNNER_TEMP/chart" --destination archives/chart
       - uses: actions/upload-artifact@v6
         with:

@@ -1,5 +1,5 @@
 # Three members on one machine: docker compose -f deploy/compose/compose.yaml up -d
-# They are reachable from this machine only: localhost:2379, localhost:2381 and localhost:2383.
+# Clients connect to localhost:2379, localhost:2381 and localhost:2383. docs/operating/deploying.md, "Docker Compose", has the steps.
 name: quorate
 
 x-member: &member
@@ -28,9 +28,15 @@ x-cluster: &cluster
   # All members have this setting. Once all three report that they belong to no cluster, they bootstrap one together.
   QUORATE_BOOTSTRAP_EXPECT: "3"
   QUORATE_JOIN: node1:2379,node2:2379,node3:2379
-  # For users from the first start, set both in your shell or in .env beside this file. The token needs 16 characters.
-  QUORATE_ROOT_PASSWORD:
-  QUORATE_JOIN_TOKEN:
+  # Ports that are published on loopback do not keep out whoever reaches a container's own address, so both secrets are required.
+  # To run without users all the same, replace the next four variables with QUORATE_TRUSTED_NETWORK: "true".
+  QUORATE_ROOT_PASSWORD: ${QUORATE_ROOT_PASSWORD:?put a password for root into .env beside compose.yaml}
+  QUORATE_JOIN_TOKEN: ${QUORATE_JOIN_TOKEN:?put a secret of at least 16 characters into .env beside compose.yaml}
+  # Commands in a container act as root: docker compose exec node1 quorate status
+  QUORATE_USER: root
+  QUORATE_PASSWORD: ${QUORATE_ROOT_PASSWORD}
+  # This one is set only while a running cluster gets another token.
+  QUORATE_JOIN_TOKEN_PROOF:
 
 services:
   node1:

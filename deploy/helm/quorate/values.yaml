@@ -64,6 +64,7 @@ tls:
 
 auth:
   # Every call needs a user, from the first start on. The chart's backups and scaling act as root.
+  # The chart needs either this value or trustedNetwork.
   enabled: false
   # At least 8 characters. Default: generated, in the Secret <fullname>-auth. Another value does not change root's password in the cluster.
   rootPassword: ""
@@ -72,6 +73,9 @@ auth:
   joinToken: ""
   # Your own Secret in place of the two values, with the keys root-password and join-token.
   existingSecret: ""
+
+# Runs without users: every pod that reaches the members can read and write all keys. With TLS, it needs a client certificate for that.
+trustedNetwork: false
 
 # The web page at /ui/ of the clients' port.
 ui:
@@ -228,7 +232,7 @@ backup:
 
 # The leader uploads every write within about a second. This is independent of `backup` above.
 continuousBackup:
-  # s3://bucket/prefix, or file:///archive with existingClaim. Give each release a prefix of its own. "" turns it off.
+  # s3://bucket/prefix, or file:///archive with existingClaim. Give each release a prefix of its own. "none" ends a backup.
   url: ""
   # Your Secret with the key `keys`: the encryption keys, one a line. The chart makes none, because it would be lost with the cluster.
   keySecret: ""
@@ -253,7 +257,7 @@ continuousBackup:
   # Further variables of the members and the verify job. For IRSA, set QUORATE_BACKUP_S3_AWS_SDK to "true" here, and name the role in
   # serviceAccount.annotations.
   extraEnvVars: []
-  # Pods that are all empty restore the backup, and do not bootstrap an empty cluster. They wait while the bucket cannot be read.
+  # Pods that are all empty restore the backup. False: they refuse to start beside a backup. They wait while the bucket cannot be read.
   restoreIfEmpty: true
   # With restoreIfEmpty, empty pods also wait while the bucket holds no backup. Turn it on once the first backup is there.
   restoreRequired: false

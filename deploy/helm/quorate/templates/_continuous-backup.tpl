@@ -4,12 +4,14 @@ Continuous backup: the settings and files that the members and the verify job sh
 `helm upgrade --reuse-values` from an older chart has only the keys of `continuousBackup` that it sets, hence the defaults here.
 */}}
 
-{{/* The values with their defaults, as YAML. Fails for values that would stop every pod. Empty without a URL. */}}
+{{/* The values with their defaults, as YAML. Fails for values that would stop every pod. Empty without a URL, and for `none`. */}}
 {{- define "quorate.continuousBackup" -}}
 {{- $verify := dict "enabled" true "schedule" "43 3 * * *" "deadlineSeconds" 7200 -}}
 {{- $defaults := dict "restoreIfEmpty" true "restoreSeconds" 3600 "s3" dict "verify" $verify -}}
 {{- $backup := mergeOverwrite $defaults (deepCopy (.Values.continuousBackup | default dict)) -}}
-{{- if $backup.url -}}
+{{- if eq (toString $backup.url) "none" -}}
+{{- /* The other values may stay, so that one value ends the backup. */ -}}
+{{- else if $backup.url -}}
 {{- if eq (empty $backup.keySecret) (empty $backup.unencrypted) -}}
 {{- fail "continuousBackup needs either keySecret, the name of a Secret with the key `keys`, or unencrypted=true" -}}
 {{- end -}}
@@ -21,7 +23,7 @@ Continuous backup: the settings and files that the members and the verify job sh
 {{- end -}}
 {{- toYaml $backup -}}
 {{- else if or $backup.keySecret $backup.existingClaim $backup.s3.credentialsSecret -}}
-{{- fail "continuousBackup has no effect without continuousBackup.url" -}}
+{{- fail "continuousBackup has no effect without continuousBackup.url. To end a backup, set continuousBackup.url=none" -}}
 {{- end -}}
 {{- end -}}
 

@@ -1,5 +1,5 @@
 {{/*
-Refuses upgrades that Kubernetes cannot carry out safely. Both guards take:
+Refuses upgrades that Kubernetes cannot carry out safely. These guards take:
 
   root        the chart's context
   installed   the StatefulSet in the cluster
@@ -26,6 +26,17 @@ Refuses upgrades that Kubernetes cannot carry out safely. Both guards take:
 {{- fail (printf "Kubernetes cannot change the size (%s) or the storage class in a StatefulSet. Enlarge each claim with `kubectl patch pvc`, run `kubectl delete statefulset %s --cascade=orphan`, and upgrade again. See \"Change the volumes\" in the chart's README.md" $size $.installed.metadata.name) -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* A restarted pod would demand the first join token of pods that lack it, and would never become ready. */}}
+{{- define "quorate.guardFirstToken" -}}
+{{- $before := .installed.spec.template.spec.containers | toJson | upper | replace "-" "_" | replace `"__` `"QUORATE_` -}}
+{{- $wasOpen := not (regexMatch `QUORATE_(JOIN_TOKEN(_FILE)?|PEER_TLS_CA_FILE)["=]` $before) -}}
+{{- $isStaged := regexMatch `QUORATE_(QUORATE_)?JOIN_TOKEN_PROOF` (include "quorate.extraSettings" .root) -}}
+{{- $isServing := gt (int (.installed.status).readyReplicas) 1 -}}
+{{- if and .rolls $isServing $wasOpen (include "quorate.hasJoinToken" .root) (not $isStaged) -}}
+{{- fail "The running pods have no join token, so a restarted pod with one could not reach them. Add QUORATE_JOIN_TOKEN_PROOF=optional to extraEnvVars for one upgrade. See \"Add users\" in the chart's README.md" -}}
 {{- end -}}
 {{- end -}}
 
@@ -81,6 +92,19 @@ Refuses upgrades that Kubernetes cannot carry out safely. Both guards take:
 {{- end -}}
 {{- if and $leaving (or $restarts (and $isRestarting (lt $wanted $replicas))) -}}
 {{- fail (printf "Pods would restart while others leave, which can lose the quorum. Upgrade with replicaCount=%d first, wait for `kubectl rollout status statefulset %s`, and then change only replicaCount. After a scale-down, wait until its pods are gone" $replicas $name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Refuses a release that every pod could read. Takes `root`, and `installed`, which is empty at the first install. */}}
+{{- define "quorate.guardAccess" -}}
+{{- if not (or (.root.Values.auth).enabled .root.Values.trustedNetwork) -}}
+{{- if not .installed -}}
+{{- fail "Without users, every pod that reaches the members can read and write all keys. Set auth.enabled=true, or trustedNetwork=true to accept that" -}}
+{{- else if contains "/auth/root-password" (toJson .installed.spec.template) -}}
+{{- fail "The installed release has users, but these values lack auth.enabled=true. Add --reuse-values, or Helm drops your earlier values" -}}
+{{- else -}}
+{{- fail "The installed release has no users, so every pod that reaches the members can read and write all keys. Set trustedNetwork=true to upgrade it as it is. \"Add users\" in the chart's README.md closes it afterwards" -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

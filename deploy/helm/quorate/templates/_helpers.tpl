@@ -85,30 +85,16 @@ the chart, because the limit could be below that release's request or data.
 {{- end -}}
 
 {{/*
-Members that bootstrap the cluster together: three, or all where there are fewer. More pods join them.
-A release without replicas counts as three, because it may be scaled up with kubectl.
-*/}}
-{{- define "quorate.founders" -}}
-{{- min 3 (int .Values.replicaCount | default 3) -}}
-{{- end -}}
-
-{{/*
-The pods, and then the client Service. Empty first pods must find the later ones, or they bootstrap a second cluster, and the Service leads
-only to pods that are ready. The list has at least five pods, so that `kubectl scale` works up to five.
-A single replica has no later pods, and would wait for ever in a network that does not refuse connections to an empty Service.
+The client addresses of the pods with the numbers from `from` to below `to`. Also takes `root`, the chart's context.
 With TLS the pods have their long names, because Node.js matches no certificate's wildcard against a name of two labels. The short names
 let rendered manifests work in any namespace.
 */}}
-{{- define "quorate.joinAddresses" -}}
-{{- $name := include "quorate.fullname" . -}}
-{{- $isSingle := eq (int .Values.replicaCount) 1 -}}
-{{- $domain := ternary "" (printf ".%s.svc" .Release.Namespace) (empty (include "quorate.clientSecret" .)) -}}
+{{- define "quorate.podAddresses" -}}
+{{- $name := include "quorate.fullname" .root -}}
+{{- $domain := ternary "" (printf ".%s.svc" .root.Release.Namespace) (empty (include "quorate.clientSecret" .root)) -}}
 {{- $addresses := list -}}
-{{- range $ordinal := until (ternary 1 (max 5 .Values.replicaCount) $isSingle | int) -}}
+{{- range $ordinal := untilStep (int .from) (int .to) 1 -}}
 {{- $addresses = append $addresses (printf "%s-%d.%s-headless%s:2379" $name $ordinal $name $domain) -}}
-{{- end -}}
-{{- if not $isSingle -}}
-{{- $addresses = append $addresses (printf "%s:%d" $name (int .Values.service.port)) -}}
 {{- end -}}
 {{- join "," $addresses -}}
 {{- end -}}

@@ -85,6 +85,10 @@ spec:
           value: localhost:2379
         - name: QUORATE_SETTINGS_FILE
           value: /settings/live.env
+        {{- if eq (toString (.Values.continuousBackup).url) "none" }}
+        - name: QUORATE_BACKUP_URL
+          value: none
+        {{- end }}
         {{- with $backup }}
         {{- include "quorate.continuousBackupEnv" . | trim | nindent 8 }}
         {{- if .restoreIfEmpty }}

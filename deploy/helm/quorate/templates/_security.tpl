@@ -25,7 +25,8 @@ the client port has no TLS at which to show it.
 {{- define "quorate.hasJoinToken" -}}
 {{- $auth := .Values.auth | default dict -}}
 {{- $isPeerTlsAlone := and (include "quorate.peerSecret" .) (not (include "quorate.clientSecret" .)) -}}
-{{- $isWanted := or $auth.enabled $auth.joinToken $auth.existingSecret $isPeerTlsAlone -}}
+{{- $hasOwnRoot := regexMatch `QUORATE_ROOT_PASSWORD(_FILE)?["=]` (include "quorate.extraSettings" .) -}}
+{{- $isWanted := or $auth.enabled $hasOwnRoot $auth.joinToken $auth.existingSecret $isPeerTlsAlone -}}
 {{- $isGiven := regexMatch `QUORATE_JOIN_TOKEN(_FILE)?["=]` (include "quorate.extraSettings" .) -}}
 {{- if and $isWanted (not $isGiven) }}true{{ end -}}
 {{- end -}}
@@ -39,6 +40,10 @@ the client port has no TLS at which to show it.
 
 {{/* Settings of `quorate serve`. The files in a Secret are named as cert-manager names them. */}}
 {{- define "quorate.serverSecurityEnv" -}}
+{{- if .Values.trustedNetwork }}
+- name: QUORATE_TRUSTED_NETWORK
+  value: "true"
+{{- end }}
 {{- if include "quorate.clientSecret" . }}
 - name: QUORATE_TLS_CERT_FILE
   value: /tls/client/tls.crt
@@ -94,6 +99,16 @@ the client port has no TLS at which to show it.
 - name: QUORATE_PASSWORD_FILE
   value: /auth/root-password
 {{- end }}
+{{- end -}}
+
+{{/*
+Call this with the chart's context and `cure` before generating a secret. `helm template` sees no installed Secret, so each run would
+replace the token and the CAs of a running cluster. Only then is the result of a list empty: a cluster responds even without any item.
+*/}}
+{{- define "quorate.guardGenerating" -}}
+{{- if not (lookup "v1" "Secret" .root.Release.Namespace "") -}}
+{{- fail (printf "Helm has no access to the cluster here, as under Argo CD, so each rendering would replace the generated secrets. Supply your own in %s, or run Helm with --dry-run=server" .cure) -}}
+{{- end -}}
 {{- end -}}
 
 {{/*

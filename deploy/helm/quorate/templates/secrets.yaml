@@ -9,10 +9,18 @@
 {{- if and $auth.existingSecret (or $auth.rootPassword $auth.joinToken) }}
 {{- fail "auth.existingSecret holds root's password and the join token: leave auth.rootPassword and auth.joinToken empty" }}
 {{- end }}
+{{- if and .Values.tls.clientSecret (eq .Values.tls.clientSecret .Values.tls.peerSecret) (not (regexMatch `PEER_TLS_ALLOWED_` (include "quorate.extraSettings" .))) }}
+{{- fail "With one Secret for both ports, every client could act as a member: give tls.peerSecret a Secret with a CA of its own" }}
+{{- end }}
 
 {{- if and (include "quorate.authSecret" .) (not $auth.existingSecret) }}
 {{- $secret := include "quorate.authSecret" . }}
 {{- $installed := (lookup "v1" "Secret" $namespace $secret).data | default dict }}
+{{- $needsPassword := and $auth.enabled (not $auth.rootPassword) }}
+{{- $needsToken := and (include "quorate.hasJoinToken" .) (not $auth.joinToken) }}
+{{- if and (or $needsPassword $needsToken) (not $installed) }}
+{{- include "quorate.guardGenerating" (dict "root" . "cure" "auth.existingSecret") }}
+{{- end }}
 {{- $data := dict }}
 {{- range $key, $given := dict "root-password" $auth.rootPassword "join-token" $auth.joinToken }}
 {{- $_ := set $data $key (coalesce ($given | default "" | b64enc) (get $installed $key) (randAlphaNum 32 | b64enc)) }}
@@ -24,6 +32,9 @@
 {{- /* No pod mounts the CAs' keys. The files are named as `quorate certificates` names them, so that it can issue and revoke with them. */}}
 {{- $secret := printf "%s-ca" $name }}
 {{- $data := (lookup "v1" "Secret" $namespace $secret).data | default dict }}
+{{- if not $data }}
+{{- include "quorate.guardGenerating" (dict "root" . "cure" "tls.clientSecret and tls.peerSecret") }}
+{{- end }}
 {{- range $file := list "ca" "members-ca" }}
 {{- if not (hasKey $data (printf "%s.key" $file)) }}
 {{- $ca := genCA (printf "%s %s" $name $file) 3650 }}

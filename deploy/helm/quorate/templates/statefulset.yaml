@@ -3,11 +3,14 @@
 {{- $strategy := (.Values.updateStrategy).type | default "RollingUpdate" -}}
 {{- $checksum := list $strategy (fromYaml $pod) | toJson | sha256sum -}}
 {{- $size := .Values.replicaCount -}}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- include "quorate.guardAccess" (dict "root" . "installed" $installed) -}}
+{{- with $installed -}}
 {{- $sizeBefore := .spec.replicas | default (dig "annotations" "quorate/members" 0 .metadata) | int -}}
 {{- $size = $size | default $sizeBefore -}}
 {{- $change := dict "root" $ "installed" . "members" $sizeBefore "checksum" $checksum "rolls" (eq $strategy "RollingUpdate") -}}
 {{- include "quorate.guardVolumes" $change -}}
+{{- include "quorate.guardFirstToken" $change -}}
 {{- include "quorate.guardMajority" $change -}}
 {{- end -}}
 apiVersion: apps/v1

@@ -9,6 +9,7 @@ import { test } from 'node:test';
 import { freePorts } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { parseAllDocuments } from 'yaml';
+import { Release, VALUES } from '../deploy/release.js';
 import { CHART, ROOT, Tool } from '../deploy/tools.js';
 import { ExampleCluster } from '../processes/example-cluster.js';
 import { startPrometheus } from './prometheus.js';
@@ -26,10 +27,14 @@ test('Prometheus can scrape queue metrics over TLS with the ServiceMonitor setti
   };
   const manual = readFileSync(path.join(ROOT, 'deploy/helm/quorate/README.md'), 'utf8');
   const values = write('values.yaml', /```yaml\n(metrics:[^`]+)/.exec(manual)?.[1] ?? '');
-  const rendered = await new Tool('helm').run('template', 'quorate', CHART, '--set=tls.generate=true', '-f', values);
-  const objects = parseAllDocuments(rendered).map((document) => document.toJS());
+  const helm = new Tool('helm');
+  const monitor = ['--set=trustedNetwork=true', '--show-only=templates/monitoring.yaml', '-f', values];
+  const objects = parseAllDocuments(await helm.run('template', CHART, ...monitor)).map((document) => document.toJS());
+  const release = await Release.open(helm);
+  t.after(() => release.close());
+  await release.install(...VALUES['with TLS and users']);
   const mount = ({ name, key }: { readonly name: string; readonly key: string }): string =>
-    write(`${name}-${key}`, Buffer.from(objects.find((one) => one?.metadata.name === name).data[key], 'base64'));
+    write(`${name}-${key}`, release.secret(name)[key] ?? assert.fail(`${name} lacks ${key}`));
 
   // The certificate names 127.0.0.1, but no address of a pod.
   const target = `127.0.0.2:${(await freePorts(1))[0]}`;

@@ -27,7 +27,7 @@ export function selectorsOf(query: string): readonly string[] {
 
 /** Returns the rules of a release whose job is `store`. */
 export async function rulesOfChart(namespace: string): Promise<string> {
-  const values = '--set=metrics.prometheusRule.enabled=true,fullnameOverride=store';
+  const values = '--set=metrics.prometheusRule.enabled=true,fullnameOverride=store,trustedNetwork=true';
   const only = '--show-only=templates/monitoring.yaml';
   return stringify(parse(await new Tool('helm').run('template', CHART, '-n', namespace, values, only)).spec, {
     lineWidth: 0,

@@ -172,6 +172,17 @@ function upgrades(): void {
       assert.match(await space.field('pod/quorate-0', '.spec.affinity'), /podAntiAffinity/);
       assert.equal(await space.field('serviceaccount/quorate', '.metadata.name'), 'quorate');
     });
+
+    it(`an open release of chart ${version} is upgraded only with trustedNetwork`, async (t) => {
+      const space = await open(t);
+      const chart = path.join(folder, `open-${version}`);
+      unpack('chart', version, chart);
+      await space.install('persistence.enabled=false', chart);
+      await space.settle();
+      await assert.rejects(space.upgrade(''), /Set trustedNetwork=true to upgrade it as it is/);
+      await space.upgrade('trustedNetwork=true');
+      await space.settle();
+    });
   }
 }
 
@@ -242,6 +253,21 @@ async function forces(t: TestContext): Promise<void> {
   assert.deepEqual(await volumeIds(space), after);
 }
 
+async function addsUsers(t: TestContext): Promise<void> {
+  const space = await installed(t, 'persistence.enabled=false');
+  await assert.rejects(space.upgrade('auth.enabled=true'), /Add QUORATE_JOIN_TOKEN_PROOF=optional/);
+  for (const step of [1, 2]) await space.follow('Add users', step, CHART_README);
+  const env = await space.field('pod/quorate-0', '.spec.containers[0].env[*].name');
+  assert.match(env, /QUORATE_ROOT_PASSWORD_FILE QUORATE_JOIN_TOKEN_FILE/);
+  assert.doesNotMatch(env, /TRUSTED_NETWORK|PROOF/);
+}
+
+async function installsByManual(t: TestContext): Promise<void> {
+  const space = await open(t);
+  await space.follow('Install', 2);
+  assert.match(await space.field('secret/quorate-auth', '.data'), /join-token.*root-password/);
+}
+
 async function servesAsDependency(t: TestContext): Promise<void> {
   const space = await open(t);
   const parent = path.join(folder, 'shop');
@@ -249,7 +275,7 @@ async function servesAsDependency(t: TestContext): Promise<void> {
   const dependencies = [{ name: 'quorate', version: '*', condition: 'quorate.enabled' }];
   const chart = { apiVersion: 'v2', name: 'shop', version: '1.0.0', dependencies };
   writeFileSync(path.join(parent, 'Chart.yaml'), JSON.stringify(chart));
-  await space.install('quorate.enabled=true,global.team=shop', parent);
+  await space.install('quorate.enabled=true,quorate.trustedNetwork=true,global.team=shop', parent);
   await space.settle();
   await space.shell(`helm upgrade quorate '${parent}' --set quorate.enabled=false`);
   assert.equal(await space.shell('kubectl get statefulsets --output name'), '');
@@ -298,7 +324,7 @@ describe('Helm chart on Kubernetes', { skip, concurrency: 2 }, () => {
     folder = mkdtempSync(path.join(tmpdir(), 'quorate-kubernetes-'));
     plane = new ControlPlane(folder);
     await plane.start();
-    await plane.addVolumes(90 + 4 * frozenVersions('chart').length);
+    await plane.addVolumes(95 + 4 * frozenVersions('chart').length);
   });
   after(async () => {
     await plane.stop();
@@ -311,6 +337,8 @@ describe('Helm chart on Kubernetes', { skip, concurrency: 2 }, () => {
   it('a node drain is blocked only if it would break quorum', drains);
   it('a backup is restored into a volume of the configured size', restores);
   it('forcing a survivor keeps its volume, and repeated steps do not bring the flag back', forces);
+  it('the manual installs a release with generated secrets', installsByManual);
+  it('an open release gets its join token before it gets users', addsUsers);
   it('the chart works as a dependency of another chart', servesAsDependency);
   it('the chart supports the values that Helm charts commonly provide', takesUsualValues);
   it('no hook fails when the chart is uninstalled', uninstallsQuietly);

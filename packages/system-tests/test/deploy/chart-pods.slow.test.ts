@@ -188,6 +188,6 @@ test(
   (t) => {
     const keys = Buffer.from(randomBytes(32).toString('hex')).toString('base64');
     const secret = JSON.stringify({ kind: 'Secret', metadata: { name: 'keys' }, data: { keys } });
-    return withRelease(t, ['--set', 'replicaCount=1', ...CONTINUOUS], survivesEverything, secret);
+    return withRelease(t, [...VALUES.plain, '--set', 'replicaCount=1', ...CONTINUOUS], survivesEverything, secret);
   },
 );

@@ -8,6 +8,11 @@ import { ON_LINUX } from './places.js';
 import type { Pods } from './pods.js';
 import { VALUES } from './release.js';
 
+const FIVE = [...VALUES.plain, '--set', 'replicaCount=5,extraArgs[0]=--quorate-log-level=debug'];
+/** The log line of a round that has found both other bootstrap members empty, and has still not bootstrapped a cluster. */
+const OTHERS_ARE_EMPTY =
+  /quorate-1\S+ this member has not joined a cluster.*quorate-2\S+ this member has not joined a cluster/;
+
 /** Returns a caller with a token, so that a member does not hash the password for each client after each start. */
 async function loggedIn({ credentials: { tls, rootPassword: password }, cluster }: Pods): Promise<Caller> {
   const body = { name: 'root', password };
@@ -65,17 +70,39 @@ async function waitsForLaterPods({ pods }: Installed): Promise<void> {
   for (const name of first) pods.kill(name, { losesVolume: true, staysAway: true });
   await pods.cluster.waitFor(() => pods.ready.length === 0, 'the Service has no pod');
   pods.bringBack();
-  // This round has found both other bootstrap members empty, and has still not bootstrapped a cluster.
-  const round = /quorate-1\S+ this member has not joined a cluster.*quorate-2\S+ this member has not joined a cluster/;
   const founder = pods.cluster.member('quorate-0');
   const since = founder.logPosition;
-  const hasWaited = (): boolean => founder.logLines(since).some((line) => round.test(line));
+  const hasWaited = (): boolean => founder.logLines(since).some((line) => OTHERS_ARE_EMPTY.test(line));
   await pods.cluster.waitFor(() => hasWaited() || pods.ready.length > 0, 'the first pods have met', 60_000);
   assert.deepEqual(pods.ready, []);
 }
 
+async function waitsForAbsentPods({ pods }: Installed): Promise<void> {
+  const clusterId = await pods.clusterId();
+  const first = ['quorate-0', 'quorate-1', 'quorate-2'];
+  for (const name of pods.names) pods.kill(name, { losesVolume: first.includes(name), staysAway: true });
+  await Promise.all(pods.cluster.members.map(({ exited }) => exited));
+  const founder = pods.cluster.member('quorate-0');
+  const since = founder.logPosition;
+  pods.bringBack(first);
+
+  const hasWaited = (): boolean => founder.logLines(since).filter((line) => OTHERS_ARE_EMPTY.test(line)).length > 1;
+  await pods.cluster.waitFor(() => hasWaited() || pods.ready.length > 0, 'the first pods have met', 60_000);
+  assert.deepEqual(pods.ready, []);
+
+  pods.bringBack();
+  const keepsCluster = async (): Promise<boolean> =>
+    (await pods.cluster.member('quorate-4').status())?.clusterId === clusterId;
+  await pods.cluster.waitFor(keepsCluster, 'the last pod is back with its data');
+  assert.deepEqual(pods.ready, []);
+}
+
+test('three wiped pods of five do not bootstrap a new cluster while the other two are down', ON_LINUX, (t) =>
+  withRelease(t, FIVE, waitsForAbsentPods),
+);
+
 test('pods with wiped volumes do not bootstrap a new cluster while the remaining pods lack a quorum', ON_LINUX, (t) =>
-  withRelease(t, ['--set', 'replicaCount=5,extraArgs[0]=--quorate-log-level=debug'], waitsForLaterPods),
+  withRelease(t, FIVE, waitsForLaterPods),
 );
 
 test('no write is lost during scaling, volume loss or pod crashes', ON_LINUX, (t) =>

@@ -10,6 +10,7 @@ import { type Container, Release, VALUES } from './release.js';
 import { CHART, DEPLOY, ROOT, toolFor } from './tools.js';
 
 const RENDERED = path.join(DEPLOY, 'kubernetes.yaml');
+const OPEN = VALUES.plain;
 const SECURE = VALUES['with TLS and users'];
 
 /** Defines a test that gets a Kubernetes without any release. */
@@ -38,17 +39,41 @@ for (const mode of MODES) {
 }
 
 test('kubernetes.yaml matches the rendered chart', async (t) => {
-  const rendered = await toolFor(t, 'helm')?.run(
-    'template',
-    'quorate',
-    CHART,
-    '--namespace',
-    'quorate',
-    '--skip-tests',
-  );
+  const flags = '--namespace quorate --skip-tests --set auth.enabled=true,auth.existingSecret=quorate-auth';
+  const rendered = await toolFor(t, 'helm')?.run('template', 'quorate', CHART, ...flags.split(' '));
   if (rendered === undefined) return;
-  const advice = 'helm template quorate deploy/helm/quorate --namespace quorate --skip-tests > deploy/kubernetes.yaml';
+  const advice = `helm template quorate deploy/helm/quorate ${flags} > deploy/kubernetes.yaml`;
   assert.equal(readFileSync(RENDERED, 'utf8'), rendered, advice);
+});
+
+test('kubernetes.yaml has users and a join token, and holds no secret', () => {
+  const text = readFileSync(RENDERED, 'utf8');
+  for (const name of ['QUORATE_ROOT_PASSWORD_FILE', 'QUORATE_JOIN_TOKEN_FILE']) assert.ok(text.includes(name), name);
+  assert.doesNotMatch(text, /QUORATE_TRUSTED_NETWORK|^kind: Secret$/m);
+});
+
+helmTest('the chart renders a release without users only if the network is declared as trusted', async (release) => {
+  for (const values of ['replicaCount=3', 'tls.generate=true']) {
+    await assert.rejects(release.install('--set', values), /Set auth\.enabled=true, or trustedNetwork=true/);
+  }
+  await release.install(...OPEN);
+  assert.equal(variableOf(release, 'QUORATE_TRUSTED_NETWORK'), 'true');
+  await assert.rejects(release.install(), /Set trustedNetwork=true to upgrade it as it is/);
+
+  await release.install(...SECURE);
+  assert.equal(variableOf(release, 'QUORATE_TRUSTED_NETWORK'), undefined);
+  await assert.rejects(release.install('--set', 'replicaCount=5'), /has users.*Add --reuse-values/);
+});
+
+test('the chart generates no secret where Helm cannot see the installed ones', async (t) => {
+  const helm = toolFor(t, 'helm');
+  if (helm === undefined) return;
+  const render = (values: string): Promise<string> => helm.run('template', CHART, '--set', values);
+  await assert.rejects(render('auth.enabled=true'), /Supply your own in auth\.existingSecret/);
+  await assert.rejects(render('trustedNetwork=true,tls.generate=true'), /own in tls\.clientSecret and tls\.peerSecret/);
+
+  const given = 'auth.enabled=true,auth.rootPassword=a good password,auth.joinToken=the-token-of-all-members';
+  assert.equal(await render(given), await render(given));
 });
 
 test('the files in deploy/ use the current version', () => {
@@ -106,11 +131,24 @@ helmTest('user-supplied secrets replace generated ones', async (release) => {
 });
 
 helmTest('the chart provides a default join token when only peer TLS is configured', async (release) => {
-  await release.install('--set', 'tls.peerSecret=back');
+  await release.install(...OPEN, '--set', 'tls.peerSecret=back');
   assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), '/auth/join-token');
   assert.equal(variableOf(release, 'QUORATE_ROOT_PASSWORD_FILE'), undefined);
-  await release.install('--set', 'tls.peerSecret=back,extraEnvVars[0].name=QUORATE_JOIN_TOKEN,extraEnvVars[0].value=x');
+  await release.install(
+    ...OPEN,
+    '--set',
+    'tls.peerSecret=back,extraEnvVars[0].name=QUORATE_JOIN_TOKEN,extraEnvVars[0].value=x',
+  );
   assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), undefined);
+});
+
+helmTest('members get a join token if a further setting gives them users', async (release) => {
+  await release.install(
+    ...OPEN,
+    '--set',
+    'extraEnvVars[0].name=QUORATE_ROOT_PASSWORD_FILE,extraEnvVars[0].value=/mine',
+  );
+  assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), '/auth/join-token');
 });
 
 helmTest('members use the generated join token by default when authentication is enabled', async (release) => {
@@ -135,17 +173,24 @@ helmTest('the chart rejects values that would be ignored or would break every po
       /leave auth\.rootPassword and auth\.joinToken empty/,
     'serviceAccount.create=false': /needs serviceAccount\.name/,
     'auth.joinToken=short': /joinToken.*does not match/i,
+    'tls.clientSecret=both,tls.peerSecret=both': /a CA of its own/,
     'tls.clientRevocationList=x': /needs tls\.generate or tls\.clientSecret/,
     'continuousBackup.url=s3://bucket/prefix': /needs either keySecret, .* or unencrypted=true/,
     'continuousBackup.url=file:///archive,continuousBackup.unencrypted=true': /existingClaim .* need each other/,
     'continuousBackup.keySecret=keys': /no effect without continuousBackup\.url/,
     'tls.peerRevocationList=x': /needs tls\.generate or tls\.peerSecret/,
   };
-  for (const [values, cause] of Object.entries(refused)) await assert.rejects(release.install('--set', values), cause);
+  for (const [values, cause] of Object.entries(refused)) {
+    await assert.rejects(release.install(...OPEN, '--set', values), cause);
+  }
 });
 
 helmTest('the backup job has a deadline, even with values reused from an older chart', async (release) => {
-  await release.install('--set', 'auth=null,tls.generate=null,backup.deadlineSeconds=null,backup.enabled=true');
+  await release.install(
+    ...OPEN,
+    '--set',
+    'auth=null,tls.generate=null,backup.deadlineSeconds=null,backup.enabled=true',
+  );
   assert.equal(release.get('CronJob', 'quorate-backup').spec.jobTemplate.spec.activeDeadlineSeconds, 3600);
 });
 
@@ -161,28 +206,38 @@ helmTest('members get a default memory limit unless the Helm values configure me
     'extraArgs={--quota,8GiB}': undefined,
   };
   for (const [values, limit] of Object.entries(limits)) {
-    await release.install('--set', values);
+    await release.install(...OPEN, '--set', values);
     assert.equal(memberOf(release).resources?.limits?.['memory'], limit, values);
   }
 });
 
-helmTest('the list of join addresses includes every pod', async (release) => {
-  const addresses = {
-    'replicaCount=7': /,quorate-6\.[^,]+,quorate:2379$/,
-    'replicaCount=1': /^quorate-0\.quorate-headless:2379$/,
-  };
-  for (const [values, expected] of Object.entries(addresses)) {
-    await release.install('--set', values);
-    assert.match(release.get('ConfigMap', 'quorate-bootstrap').data['SERVICE_RAFT_JOIN_ADDR'] ?? '', expected);
+helmTest('every pod must respond before a bootstrap, but the spare pods and the Service need not', async (release) => {
+  // A stopped release keeps the list of the release before it.
+  const lists = [
+    [1, '1', '0', '1,2,3,4,quorate:2379'],
+    [0, '3', '0,1,2', '3,4,quorate:2379'],
+    [3, '3', '0,1,2', '3,4,quorate:2379'],
+    [5, '3', '0,1,2,3,4', 'quorate:2379'],
+    [0, '3', '0,1,2,3,4', 'quorate:2379'],
+    [7, '3', '0,1,2,3,4,5,6', 'quorate:2379'],
+  ] as const;
+  for (const [replicas, ...expected] of lists) {
+    await release.install(...OPEN, '--set', `replicaCount=${replicas}`);
+    const { data } = release.get('ConfigMap', 'quorate-bootstrap');
+    const values = ['QUORATE_EXPECT', 'SERVICE_RAFT_JOIN_ADDR', 'QUORATE_JOIN_ALSO'].map((name) =>
+      data[name]?.replace(/quorate-(\d)\.quorate-headless:2379/g, '$1'),
+    );
+    assert.deepEqual(values, expected);
   }
 });
 
 helmTest("the chart's web UI values are passed to the members as settings", async (release) => {
   const settings = (): unknown[] =>
     ['', '_NAME', '_COLOR', '_FRAME_ANCESTORS'].map((end) => variableOf(release, `QUORATE_UI${end}`));
-  await release.install();
+  await release.install(...OPEN);
   assert.deepEqual(settings(), [undefined, undefined, undefined, undefined]);
   await release.install(
+    ...OPEN,
     '--set',
     'ui.mode=on,ui.name=prod,ui.color=red,ui.frameAncestors={https://a.example,https://b.example}',
   );
@@ -192,7 +247,7 @@ helmTest("the chart's web UI values are passed to the members as settings", asyn
 helmTest('the members and the backup verification job get the same continuous backup settings', async (release) => {
   const values = 'url=s3://bucket/prefix keySecret=keys keep=30d interval=5s s3.endpoint=https://s3.example';
   const flags = `${values} s3.region=north s3.addressing=path s3.caSecret=ca s3.credentialsSecret=access`.split(' ');
-  const on = ['--set', flags.map((value) => `continuousBackup.${value}`).join(',')];
+  const on = [...OPEN, '--set', flags.map((value) => `continuousBackup.${value}`).join(',')];
   // Null stands for the reused values of an older chart.
   await release.install(...on, '--set', 'continuousBackup.verify=null,continuousBackup.restoreSeconds=null');
   const job = release.get('CronJob', 'quorate-verify').spec.jobTemplate.spec.template.spec;
@@ -226,10 +281,15 @@ helmTest('the members and the backup verification job get the same continuous ba
   );
   assert.deepEqual(start(), [undefined, 300]);
   assert.deepEqual(release.get('NetworkPolicy', 'quorate-egress').spec.egress?.at(-1), { ports: [{ port: 443 }] });
+
+  await release.install(...on, '--set', 'continuousBackup.url=none');
+  assert.deepEqual(start(), [undefined, 300]);
+  const left = memberOf(release).env?.filter(({ name }) => name.startsWith('QUORATE_BACKUP_'));
+  assert.deepEqual(left, [{ name: 'QUORATE_BACKUP_URL', value: 'none' }]);
 });
 
 test('the chart renders no alert rules when the replica count is zero', async (t) => {
-  const values = '--set=metrics.prometheusRule.enabled=true,replicaCount=0';
+  const values = '--set=metrics.prometheusRule.enabled=true,replicaCount=0,trustedNetwork=true';
   const rendered = await toolFor(t, 'helm')?.run('template', CHART, values);
   if (rendered !== undefined) assert.doesNotMatch(rendered, /kind: PrometheusRule/);
 });
@@ -241,7 +301,7 @@ test('every setting mentioned in deploy/ exists', () => {
     ),
   );
   // These are the variables of the commands and of Compose, and prefixes in templates.
-  const others = /^QUORATE_(?:ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD_FILE|IMAGE|BACKUP_SECRETS|BACKUP_)$/;
+  const others = /^QUORATE_(?:ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD|PASSWORD_FILE|IMAGE|BACKUP_SECRETS|BACKUP_)$/;
   const named = readdirSync(DEPLOY, { recursive: true, withFileTypes: true })
     .filter((file) => file.isFile() && file.name !== '.env')
     .flatMap((file) => readFileSync(path.join(file.parentPath, file.name), 'utf8').match(/\bQUORATE_\w+/g) ?? []);

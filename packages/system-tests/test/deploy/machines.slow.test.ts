@@ -23,6 +23,13 @@ const STATE = '/var/lib/quorate';
 /** Ids that stand for the unit's user, and for its supplementary group. */
 const [SERVICE_USER, KEYS_GROUP] = [61_234, 61_235];
 
+const ROOT_PASSWORD = 'a good password';
+const SECRETS: Env = { QUORATE_ROOT_PASSWORD: ROOT_PASSWORD, QUORATE_JOIN_TOKEN: 'the-token-of-all-members' };
+
+function assignments(env: Env): string[] {
+  return Object.entries(env).map(([name, value]) => `${name}=${value}`);
+}
+
 async function threeHosts(t: TestContext): Promise<{ readonly cluster: ProcessCluster; readonly network: Network }> {
   const cluster = await ProcessCluster.create({ size: 0, command: shortLivedCommand });
   t.after(() => cluster.stop());
@@ -52,9 +59,8 @@ async function expectKept(cluster: ProcessCluster, name: string): Promise<void> 
 test('the Compose files pass docker-compose validation, and give the members QUORATE_RESTORE', async (t) => {
   const compose = toolFor(t, 'docker-compose');
   if (compose === undefined) return;
-  await compose.run('-f', COMPOSE_FILE, 'config', '--quiet');
   const files = ['compose', 'backup', 'live-settings'].flatMap((name) => ['-f', `${DEPLOY}/compose/${name}.yaml`]);
-  const shell = ['QUORATE_BACKUP_URL=s3://bucket/prefix', 'QUORATE_BACKUP_SECRETS=/secrets'];
+  const shell = [...assignments(SECRETS), 'QUORATE_BACKUP_URL=s3://bucket/prefix', 'QUORATE_BACKUP_SECRETS=/secrets'];
   await new Tool('env').run(...shell, compose.file, ...files, '--profile', 'tools', 'config', '--quiet');
 
   for (const [variables, expected] of [
@@ -70,32 +76,38 @@ test('the Compose files pass docker-compose validation, and give the members QUO
   }
 });
 
-const SHELLS: Readonly<Record<string, Env>> = {
-  plain: {},
-  'with users': { QUORATE_ROOT_PASSWORD: 'a good password', QUORATE_JOIN_TOKEN: 'the-token-of-all-members' },
-};
+test('Compose starts nothing without a root password and a join token', async (t) => {
+  const compose = toolFor(t, 'docker-compose');
+  if (compose === undefined) return;
+  for (const missing of Object.keys(SECRETS)) {
+    const shell = assignments({ ...SECRETS, [missing]: '' });
+    const config = new Tool('env').run(...shell, compose.file, '-f', COMPOSE_FILE, 'config');
+    await assert.rejects(config, new RegExp(`variable ${missing} is missing`));
+  }
+});
 
-for (const [mode, shell] of Object.entries(SHELLS)) {
-  test(`${mode}: the Compose containers form one cluster, even after losing a volume`, ON_LINUX, async (t) => {
-    const { cluster, network } = await threeHosts(t);
-    const { services } = parse(readFileSync(COMPOSE_FILE, 'utf8'), { merge: true }) as {
-      readonly services: Readonly<Record<string, { readonly environment: Readonly<Record<string, string | null>> }>>;
-    };
-    const rootPassword = shell['QUORATE_ROOT_PASSWORD'];
-    for (const [name, { environment }] of Object.entries(services)) {
-      // Compose takes a variable without a value from the shell.
-      const given = Object.entries(environment).map(([variable, text]) => [variable, text ?? shell[variable]]);
-      const env = Object.fromEntries(given.filter(([, text]) => text !== undefined)) as Env;
-      const place = new Place(network, name, { '/data': path.join(cluster.folder, name) }, { ...env, ...STEADY_ENV });
-      cluster.members.push(place.member(shortLivedCommand(), '/data', callerWith({ rootPassword })));
-    }
-    await keepsOut(cluster, rootPassword === undefined ? [] : [callerWith({})], () =>
-      survivesLostDisk(cluster, () => {
-        for (const member of cluster.members) member.start();
-      }),
-    );
+test('the Compose containers form one closed cluster, even after losing a volume', ON_LINUX, async (t) => {
+  const compose = toolFor(t, 'docker-compose');
+  if (compose === undefined) return;
+  const { cluster, network } = await threeHosts(t);
+  const config = await new Tool('env').run(...assignments(SECRETS), compose.file, '-f', COMPOSE_FILE, 'config');
+  const { services } = parse(config) as {
+    readonly services: Readonly<Record<string, { readonly environment: Readonly<Record<string, string | null>> }>>;
+  };
+  const places = Object.entries(services).map(([name, { environment }]) => {
+    const env = Object.fromEntries(Object.entries(environment).filter(([, text]) => text !== null)) as Env;
+    const place = new Place(network, name, { '/data': path.join(cluster.folder, name) }, { ...env, ...STEADY_ENV });
+    cluster.members.push(place.member(shortLivedCommand(), '/data', callerWith({ rootPassword: ROOT_PASSWORD })));
+    return place;
   });
-}
+
+  await keepsOut(cluster, [callerWith({})], () =>
+    survivesLostDisk(cluster, () => {
+      for (const member of cluster.members) member.start();
+    }),
+  );
+  assert.match((await places[0]?.run(['quorate', 'get', 'a', '--endpoint', 'node1:2379'])) ?? '', /kept/);
+});
 
 function systemdFile(name: string): string {
   return readFileSync(path.join(DEPLOY, 'systemd', name), 'utf8');
@@ -154,7 +166,8 @@ for (const mode of MODES) {
       const [first, ...others] = NAMES.map((name) => {
         const own = parseEnv(values('Environment').join('\n').replaceAll('%H', name));
         const mounts = { [STATE]: path.join(cluster.folder, name), '/etc/quorate': etc };
-        const env = { ...own, ...parseEnv(systemdFile('quorate.env')), ...STEADY_ENV } as Env;
+        const settings = systemdFile('quorate.env').replace(/^#(?=QUORATE_TRUSTED)/m, mode === 'plain' ? '' : '#');
+        const env = { ...own, ...parseEnv(settings), ...STEADY_ENV } as Env;
         const place = new Place(network, name, mounts, env);
         cluster.members.push(place.member(command, STATE, caller));
         return place;
@@ -201,7 +214,11 @@ test(
     mkdirSync(path.join(etc, 'backup'));
     writeFileSync(path.join(etc, 'backup', 'keys'), randomBytes(32).toString('hex'));
     const own = [...systemdFile('quorate.service').matchAll(/^Environment=(.*)$/gm)].map(([, line]) => line);
-    const alone = ['QUORATE_BOOTSTRAP_EXPECT=1', 'QUORATE_BACKUP_URL=file:///mnt/quorate-backup'];
+    const alone = [
+      'QUORATE_TRUSTED_NETWORK=true',
+      'QUORATE_BOOTSTRAP_EXPECT=1',
+      'QUORATE_BACKUP_URL=file:///mnt/quorate-backup',
+    ];
     const shipped = systemdFile('backup.env').replaceAll(/^QUORATE_BACKUP_S3.*/gm, '');
     const env = parseEnv([...own, shipped, ...alone].join('\n').replaceAll('%H', 'node1')) as Env;
     const owned = {

@@ -97,8 +97,10 @@ export class Namespace {
     return output;
   }
 
+  /** The present chart gets `trustedNetwork`, without which it would demand users. */
   install(values: string, chart: string = CHART): Promise<string> {
-    return this.shell(`helm install quorate '${chart}' --set '${values}'`);
+    const access = chart === CHART ? '--set trustedNetwork=true' : '';
+    return this.shell(`helm install quorate '${chart}' ${access} --set '${values}'`);
   }
 
   upgrade(values: string, flags = ''): Promise<string> {

@@ -25,6 +25,9 @@ const PROBE_EVERY_MS = 400;
  */
 const SETTLE_TIMEOUT_MS = 180_000;
 
+/** The programs of images that do not hold the present code, by the image's name. */
+type Entrypoints = Readonly<Record<string, readonly string[]>>;
+
 interface Pod {
   readonly spec: PodSpec;
   readonly place: Place;
@@ -45,13 +48,15 @@ export class Pods {
   readonly caller: Caller;
   readonly #release: Release;
   readonly #instead: Env;
+  readonly #entrypoints: Entrypoints;
   readonly #network: Network;
   readonly #pods = new Map<string, Pod>();
 
-  private constructor(cluster: ProcessCluster, release: Release, instead: Env) {
+  private constructor(cluster: ProcessCluster, release: Release, instead: Env, entrypoints: Entrypoints) {
     this.cluster = cluster;
     this.#release = release;
     this.#instead = instead;
+    this.#entrypoints = entrypoints;
     this.#network = new Network(cluster.folder);
     const [files, auth] = [`${NAME}-client`, `${NAME}-auth`].map((name) =>
       release.has('Secret', name) ? release.secret(name) : undefined,
@@ -62,8 +67,9 @@ export class Pods {
   }
 
   /** Starts the pods of an installed release. `instead` overrides or adds environment variables of the members. */
-  static async start(release: Release, instead: Env = {}): Promise<Pods> {
-    const pods = new Pods(await ProcessCluster.create({ size: 0, command: shortLivedCommand }), release, instead);
+  static async start(release: Release, instead: Env = {}, entrypoints: Entrypoints = {}): Promise<Pods> {
+    const cluster = await ProcessCluster.create({ size: 0, command: shortLivedCommand });
+    const pods = new Pods(cluster, release, instead, entrypoints);
     await pods.follow();
     return pods;
   }
@@ -119,8 +125,8 @@ export class Pods {
     void pod.member.kill('SIGKILL');
   }
 
-  bringBack(): void {
-    for (const pod of this.#pods.values()) pod.isAway = false;
+  bringBack(names: readonly string[] = this.names): void {
+    for (const name of names) this.#pod(name).isAway = false;
   }
 
   /** Replaces one pod, as `kubectl delete pod` would. The new pod has the same volume. */
@@ -241,7 +247,8 @@ export class Pods {
   #create(name: string): void {
     const { spec } = this.#set.template;
     const place = this.#placeOf(name, spec, this.#instead);
-    const member = place.member(commandOf(spec.containers[0]), '/data', this.caller);
+    const [container] = spec.containers;
+    const member = place.member(commandOf(container, this.#entrypoints[container.image]), '/data', this.caller);
     const state = { isDeleted: false, isAway: false, isReady: false, hasLostVolume: false };
     const pod: Pod = { spec, place, member, ...state, ended: Promise.resolve() };
     this.#pods.set(name, pod);
@@ -301,6 +308,6 @@ export class Pods {
   }
 }
 
-function commandOf({ command = [ENTRYPOINT], args = [] }: Container): readonly string[] {
-  return [...command, ...args];
+function commandOf({ command, args = [] }: Container, entrypoint: readonly string[] = [ENTRYPOINT]): readonly string[] {
+  return [...(command ?? entrypoint), ...args];
 }

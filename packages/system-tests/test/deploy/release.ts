@@ -19,11 +19,12 @@ const TOKEN = 'a-token';
 
 /** The arguments of `helm install` for each mode. */
 export const VALUES: Readonly<Record<Mode, readonly string[]>> = {
-  plain: [],
+  plain: ['--set', 'trustedNetwork=true'],
   'with TLS and users': ['--set', 'tls.generate=true,auth.enabled=true'],
 };
 
 export interface Container {
+  readonly image: string;
   readonly command?: readonly string[];
   readonly args?: readonly string[];
   readonly env?: readonly {
@@ -98,6 +99,8 @@ function discovery(url: string): object | undefined {
 export class Release {
   /** The service account's files, as a pod gets them. */
   readonly account: string;
+  /** The directory of the chart that install() renders. */
+  chart: string = CHART;
   readonly #helm: Tool;
   readonly #folder = mkdtempSync(path.join(tmpdir(), 'quorate-release-'));
   readonly #objects = new Map<string, Manifest>();
@@ -151,7 +154,7 @@ export class Release {
     writeFileSync(kubeconfig, JSON.stringify(config), { mode: 0o600 });
     const helm = [`KUBECONFIG=${kubeconfig}`, `KUBECACHEDIR=${this.#folder}`, this.#helm.file];
     const flags = ['--namespace', NAMESPACE, '--dry-run=server', '--disable-openapi-validation', '--take-ownership'];
-    this.apply(await new Tool('env').run(...helm, 'template', 'quorate', CHART, ...flags, ...values));
+    this.apply(await new Tool('env').run(...helm, 'template', 'quorate', this.chart, ...flags, ...values));
   }
 
   /** Like `kubectl apply`. */
@@ -178,6 +181,7 @@ export class Release {
   }
 
   #objectAt(url: string): object | undefined {
+    if (url === `/api/v1/namespaces/${NAMESPACE}/secrets`) return { apiVersion: 'v1', kind: 'SecretList', items: [] };
     const [, secret] = new RegExp(`^/api/v1/namespaces/${NAMESPACE}/secrets/(.+)$`).exec(url) ?? [];
     const [, set] = new RegExp(`^/apis/apps/v1/namespaces/${NAMESPACE}/statefulsets/(.+)$`).exec(url) ?? [];
     return discovery(url) ?? this.#objects.get(`Secret/${secret}`) ?? this.#objects.get(`StatefulSet/${set}`);

@@ -7,6 +7,8 @@ export interface Mistake {
   readonly before?: (n: number) => string;
   /** The message that names the cause. Without a message, all three members must form one cluster. */
   readonly says?: RegExp;
+  /** Whether the cluster has no users. */
+  readonly isOpen?: boolean;
   /** The machines that print the message. Default: all. */
   readonly at?: readonly number[];
 }
@@ -57,6 +59,13 @@ const asEtcd =
    --initial-cluster ${list('node#=http://node#:2380')}`;
 
 export const MISTAKES: Readonly<Record<string, Mistake>> = {
+  'the secrets are left out': { typed: drop('env-file'), says: /QUORATE_ROOT_PASSWORD/ },
+  'the join token is left out': {
+    typed: unchanged,
+    before: () => 'sed -i /JOIN_TOKEN/d secrets.env',
+    says: /QUORATE_JOIN_TOKEN/,
+  },
+  'the network is trusted in place of the secrets': { typed: swap('env-file', '--trusted-network'), isOpen: true },
   'both ports listen on the host name': {
     typed: all(set('listen', 'node#:2379'), set('peer-listen', 'node#:2380')),
     says: /127\.0\.1\.1.*--listen 0\.0\.0\.0:2379 --advertise node\d:2379/,
@@ -158,7 +167,8 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     says: /is not in the cert's list.*--host/,
   },
   'each member has its own join token': {
-    typed: after('QUORATE_JOIN_TOKEN=0123456789abcdef0123456789abcde#'),
+    typed: unchanged,
+    before: (n) => `sed -i '/JOIN_TOKEN/s/$/${n}/' secrets.env`,
     says: /QUORATE_JOIN_TOKEN/,
   },
   'the first member has run alone before': { typed: unchanged, before: (n) => (n === 1 ? triedAlone(n) : '') },
@@ -194,7 +204,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     ),
     says: /ETCD_INITIAL_CLUSTER lists members.*quorate-etcd/,
   },
-  'etcd: its command line is passed to quorate-etcd': { typed: asEtcd('10.0.0.#') },
+  'etcd: its command line is passed to quorate-etcd': { typed: asEtcd('10.0.0.#'), isOpen: true },
   'etcd: quorate-etcd listens on localhost': { typed: asEtcd('localhost'), says: /not only on loopback/ },
   'Consul: a flag for each join address': { typed: swap('join', list('--join 10.0.0.#:2379', ' ')) },
   'Consul: join addresses without ports': { typed: set('join', list('10.0.0.#')), says: /host:port/ },
