@@ -28,10 +28,6 @@ spec:
         - quorate-0
         - --initial-advertise-peer-urls
         - http://quorate-0.quorate-headless.quorate.svc:2380
-        # These flags keep revisions and fencing tokens from going backwards.
-        - --bump-revision
-        - '1000000000'
-        - --mark-compacted
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true

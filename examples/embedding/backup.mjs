@@ -8,12 +8,7 @@ const saved = await original.saveSnapshot(file);
 console.log(saved.keys); // => 1
 await original.close();
 
-await restore({
-  source: createReadStream(file),
-  dir: './data-new',
-  name: 'a',
-  bumpRevision: 1_000_000,
-});
+await restore({ source: createReadStream(file), dir: './data-new', name: 'a' });
 
 const restored = await open({ dir: './data-new', name: 'a' });
 console.log(String((await restored.kv.get('greeting'))?.value)); // => hello

@@ -8,6 +8,7 @@ export { MemoryBucket } from './bucket/memory-bucket.js';
 export type { BackupTarget } from './bucket/target.js';
 export { ArchiveError, type ArchiveErrorKind, BucketError } from './common/errors.js';
 export type { Moment } from './common/moment.js';
+export { REVISION_GAP } from './common/options.js';
 export { Archive } from './format/archive.js';
 export { BackupKey } from './format/keys.js';
 export { parseTimelineName, TIMELINES_FOLDER } from './format/names.js';
@@ -29,7 +30,6 @@ export { isBackupGrowing, recordLatestRestore } from './rebuild/live-cluster-gua
 export { memberListWithParentTimeline, prepareForNewCluster } from './rebuild/new-cluster.js';
 export { parseOnlyCheck } from './rebuild/read-full-backup.js';
 export { currentTimeline, type RebuildOptions, type RebuildResult, rebuild } from './rebuild/rebuild.js';
-export { REVISION_GAP } from './rebuild/revision-gap.js';
 export { verify } from './rebuild/verify.js';
 export { deleteTimeline, planPrune, withoutTimelines } from './retention.js';
 export type { UploadIo } from './upload/context.js';

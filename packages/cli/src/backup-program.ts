@@ -35,7 +35,7 @@ interface RestoreFlags extends StatusFlags {
   readonly initialCluster?: string;
   readonly initialClusterToken: string;
   readonly initialAdvertisePeerUrls?: string;
-  readonly bumpRevision: number;
+  readonly bumpRevision?: number;
   readonly markCompacted?: boolean;
 }
 
@@ -182,10 +182,12 @@ function addRestore(snapshot: Command, io: CliIo): void {
       'etcd-cluster',
     )
     .option('--initial-advertise-peer-urls <list>', "this member's peer URLs (default: those in --initial-cluster)")
-    .addOption(
-      new Option('--bump-revision <n>', 'increase the restored revision by this amount; requires --mark-compacted')
-        .argParser(parseCount)
-        .default(0),
+    .option(
+      '--bump-revision <n>',
+      'increase the restored revision by this amount, which requires --mark-compacted; 0 keeps the history, but gives ' +
+        "out revisions again (default: a billion, plus a million for each second of the file's age; " +
+        '0 for a file that etcd wrote; several members must otherwise be given one amount)',
+      parseCount,
     )
     .option(
       '--mark-compacted',

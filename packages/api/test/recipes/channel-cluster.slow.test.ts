@@ -119,7 +119,7 @@ test('subscribers are notified of a gap after a restore, even if the cluster id 
     for (const [index, member] of servers.members.entries()) {
       const flags = ['name', 'data-dir', 'initial-cluster'].map((flag) => `--${flag}=${servers.flagsOf(index)[flag]}`);
       member.wipe();
-      const { code, err } = await quorate(['snapshot', 'restore', file, ...flags], {});
+      const { code, err } = await quorate(['snapshot', 'restore', file, ...flags, '--bump-revision=0'], {});
       assert.equal(code, 0, err);
       member.start();
     }

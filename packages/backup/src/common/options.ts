@@ -1,4 +1,4 @@
-/** The options and the status of continuous backup. Every member loads this file, so it imports nothing. */
+/** The options, the status and the constants of backups. Every member loads this file, so it imports nothing. */
 
 const DAY_MS = 86_400_000;
 
@@ -92,3 +92,23 @@ export interface BackupStatus {
 
 /** The file in the data directory of a member that has had a backup. See upload/progress-file.ts. */
 export const BACKUP_PROGRESS_FILE: string = 'backup-place';
+
+/**
+ * A restored cluster starts at least this far above the backup's highest revision. The lost cluster may have gone on
+ * without its bucket, and its revisions are in use as fencing tokens. A billion is more than an hour of writes at the
+ * highest rate.
+ */
+export const REVISION_GAP = 1_000_000_000;
+/**
+ * A restore also raises the revision by this much per millisecond of the backup's age, which is faster than any cluster
+ * writes. A restored cluster may be lost before its first backup, and the next restore, which reads the same backup,
+ * must begin above that cluster's revisions.
+ */
+const REVISIONS_PER_MS = 1_000;
+/** The backup's age counts up to a year, so a wrong clock uses up less than 1 % of REVISION_MAX. */
+const AGE_MAX_MS = 365 * DAY_MS;
+
+/** Returns the amount by which a restore raises the revision of a backup of this age. */
+export function revisionBump(ageMs: number): number {
+  return REVISION_GAP + REVISIONS_PER_MS * Math.min(AGE_MAX_MS, Math.max(0, Math.floor(ageMs)));
+}

@@ -9,17 +9,8 @@ import { MemberList } from '@quorate/core';
 import type { TraceEvents } from '@quorate/io';
 import { type Command, REVISION_MAX, type Store, SYSTEM } from '@quorate/store';
 import { ArchiveError } from '../common/errors.js';
+import { revisionBump } from '../common/options.js';
 import type { RebuildResult } from './rebuild.js';
-import { REVISION_GAP } from './revision-gap.js';
-
-/**
- * A restore also raises the revision by this much per millisecond of the backup's age, which is faster than any cluster
- * writes. A restored cluster may be lost before its first upload, and the next restore, which reads the same bucket,
- * must begin above that cluster's revisions.
- */
-const REVISIONS_PER_MS = 1_000;
-/** The backup's age counts up to a year, so a wrong clock uses up less than 1 % of REVISION_MAX. */
-const AGE_MAX_MS = 365 * 86_400_000;
 
 const KEYS_PER_SWEEP_STEP = 20_000;
 
@@ -37,8 +28,7 @@ export async function prepareForNewCluster(
 ): Promise<TraceEvents['restored']> {
   const { state, moment, timeline, highestRevision, newestTimeMs } = rebuilt;
   const { store } = state;
-  const ageMs = Math.min(AGE_MAX_MS, Math.max(0, Math.floor(nowMs - newestTimeMs)));
-  const raisedRevision = Math.max(highestRevision, store.revision) + REVISION_GAP + ageMs * REVISIONS_PER_MS;
+  const raisedRevision = Math.max(highestRevision, store.revision) + revisionBump(nowMs - newestTimeMs);
   if (raisedRevision > REVISION_MAX) {
     throw new ArchiveError(
       'out-of-range',

@@ -13,6 +13,7 @@ import { tryDecodeCommand } from '@quorate/store';
 import { ArchiveError } from '../common/errors.js';
 import { describeMoment, type Moment } from '../common/moment.js';
 import type { BackupStatus } from '../common/options.js';
+import { REVISION_GAP } from '../common/options.js';
 import type { Archive } from '../format/archive.js';
 import type { LogEntry } from '../format/log-file.js';
 import { type Catalog, readCatalog, type Timeline } from '../read/catalog.js';
@@ -22,7 +23,6 @@ import { RestoreReader } from '../read/restore-reader.js';
 import { divergedUploaderWarnings } from './diagnose-mismatch.js';
 import { omittedAuthChangeWarnings } from './omitted-auth-changes.js';
 import { loadFullBackup, requireSupportedVersion } from './read-full-backup.js';
-import { REVISION_GAP } from './revision-gap.js';
 import { entriesUntil } from './timestamps.js';
 
 /** Entries to apply before yielding to the event loop. */

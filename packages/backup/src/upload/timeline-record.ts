@@ -4,6 +4,7 @@
 
 import { type Branch, encodePublication } from '@quorate/core';
 import { ArchiveError, catchArchiveError } from '../common/errors.js';
+import { REVISION_GAP } from '../common/options.js';
 import type { Archive } from '../format/archive.js';
 import type { LogFileRef } from '../format/names.js';
 import { readNotes, recordAutoBranch, recordBranch, recordUnprovenOrigin } from '../format/notes.js';
@@ -12,7 +13,6 @@ import { readTimelines } from '../read/catalog.js';
 import { isFinished, isUsable, listFullBackups } from '../read/full-backups.js';
 import { otherTimelines } from '../read/lineage.js';
 import { readTail, type TimelineTail } from '../read/ownership.js';
-import { REVISION_GAP } from '../rebuild/revision-gap.js';
 import type { LeaderContext } from './context.js';
 
 /**

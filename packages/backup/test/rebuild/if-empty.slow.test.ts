@@ -9,8 +9,8 @@ import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { Link } from '@quorate/testkit/servers/link';
+import { REVISION_GAP } from '../../src/common/options.js';
 import { openArchive } from '../../src/open.js';
-import { REVISION_GAP } from '../../src/rebuild/revision-gap.js';
 import { CLUSTER_ID, History, put } from './history.js';
 
 const NAMES = ['a', 'b', 'c'] as const;

@@ -4,12 +4,12 @@ import { describe, it } from 'node:test';
 import { type Command, rangeOf } from '@quorate/store';
 import type { MemoryBucket } from '../../src/bucket/memory-bucket.js';
 import { BucketError } from '../../src/common/errors.js';
+import { REVISION_GAP } from '../../src/common/options.js';
 import { Archive } from '../../src/format/archive.js';
 import { parseKeys } from '../../src/format/keys.js';
 import type { RestoreTarget } from '../../src/read/plan.js';
 import { prepareForNewCluster } from '../../src/rebuild/new-cluster.js';
 import { type RebuildResult, rebuild } from '../../src/rebuild/rebuild.js';
-import { REVISION_GAP } from '../../src/rebuild/revision-gap.js';
 import { verify } from '../../src/rebuild/verify.js';
 import { bytesOf, History, put, START_MS } from './history.js';
 

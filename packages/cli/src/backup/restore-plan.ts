@@ -20,7 +20,7 @@ export interface RestoreFlags {
   readonly initialClusterToken: string;
   /** This member's peer URLs. Defaults to its URLs in `initialCluster`. */
   readonly initialAdvertisePeerUrls: string | undefined;
-  readonly bumpRevision: number;
+  readonly bumpRevision?: number | undefined;
   readonly markCompacted: boolean;
 }
 
@@ -28,7 +28,7 @@ export interface RestoredClusterPlan {
   readonly clusterId: number;
   readonly name: string;
   readonly members: readonly RestoredMember[];
-  readonly bumpRevision: number;
+  readonly bumpRevision?: number | undefined;
 }
 
 /** Cluster id, member id and log position recorded in a backup. */
@@ -38,7 +38,7 @@ const PEER_URL_DEFAULT = 'http://localhost:2380';
 
 /** Plans the restore. Throws a CliFailure with EXIT.usage if the flags are invalid. */
 export function planRestore(flags: RestoreFlags, saved: SavedPosition): RestoredClusterPlan {
-  const { name, bumpRevision, markCompacted } = flags;
+  const { name, bumpRevision = 0, markCompacted } = flags;
   if (bumpRevision > 0 !== markCompacted) {
     throw usageError(
       '--bump-revision and --mark-compacted must be used together: skipped revisions must be marked as compacted',
@@ -72,7 +72,7 @@ export function planRestore(flags: RestoreFlags, saved: SavedPosition): Restored
   return {
     clusterId: ids.clusterId,
     name,
-    bumpRevision,
+    bumpRevision: flags.bumpRevision,
     members: ids.members.map(({ id, name: memberName, peerUrls }) => ({
       id,
       name: memberName,

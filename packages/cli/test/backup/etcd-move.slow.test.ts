@@ -306,7 +306,9 @@ it('a backup from release 0.3.0 can be restored and converted', async (t) => {
   });
   assert.ok(piped.stdout.equals(readFileSync(converted)));
   for (const source of [file, converted]) {
-    const servers = await start(t, QUORATE_ETCD, (flags) => succeeds('snapshot', 'restore', source, ...flags));
+    const servers = await start(t, QUORATE_ETCD, (flags) =>
+      succeeds('snapshot', 'restore', source, ...flags, '--bump-revision=0'),
+    );
     await as(servers, 'root', async ({ kv, leases }) => {
       assert.deepEqual(
         [String((await kv.get('a'))?.value), String((await kv.get('a', { revision: 2 }))?.value)],

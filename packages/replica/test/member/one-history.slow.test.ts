@@ -47,7 +47,7 @@ class Machines {
     for (const name of names) {
       const dir = path.join(this.#root, name);
       rmSync(dir, { recursive: true, force: true });
-      await restore({ source: backup, dir, name, clusterId: 99, members, requireDigest: false });
+      await restore({ source: backup, dir, name, clusterId: 99, members, requireDigest: false, bumpRevision: 0 });
     }
   }
 

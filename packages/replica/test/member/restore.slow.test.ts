@@ -11,7 +11,7 @@ import { after, describe, it } from 'node:test';
 import { RestoredDirectory } from '@quorate/core';
 import { type DiskDone, DiskError, LockRenewer } from '@quorate/io';
 import type { Store } from '@quorate/store';
-import { freePorts } from '@quorate/testkit';
+import { freePorts, waitUntil } from '@quorate/testkit';
 import { directDoor, inspectSnapshot, type Member, open, openStandalone, restore } from '../../src/index.js';
 
 const folders: string[] = [];
@@ -165,7 +165,7 @@ describe('restore()', () => {
       Promise.resolve([save(member), member.cluster.status().clusterId] as const),
     );
     const dir = folder();
-    const { clusterId, revision } = await restore({ source: pieces, dir, name: 'default' });
+    const { clusterId, revision } = await restore({ source: pieces, dir, name: 'default', bumpRevision: 0 });
     assert.ok(clusterId !== formerId);
     assert.equal(revision, 402);
     for (const round of [1, 2]) {
@@ -181,13 +181,13 @@ describe('restore()', () => {
     }
   });
 
-  it('accepts a snapshot at the maximum revision only without `bumpRevision`', async () => {
+  it('accepts a snapshot at the maximum revision only with `bumpRevision: 0`', async () => {
     const pieces = await withFilled(async (member) => {
       await member.kv.execute({ operation: { kind: 'raise-revision', revision: 2 ** 52 }, limits: undefined });
       return save(member);
     });
     await assert.rejects(restore({ source: pieces, dir: folder(), bumpRevision: 1 }), /at most 0$/);
-    assert.equal((await restore({ source: pieces, dir: folder() })).revision, 2 ** 52 + 1);
+    assert.equal((await restore({ source: pieces, dir: folder(), bumpRevision: 0 })).revision, 2 ** 52 + 1);
   });
 
   it('rejects a member list that is too large to store in a snapshot', async () => {
@@ -217,6 +217,51 @@ describe('restore()', () => {
     await member.close();
   });
 
+  it('raises the revision by default, and further at each later restore of the same snapshot', async (t) => {
+    const source = await withFilled((member) => Promise.resolve(save(member)));
+    const first = await restore({ source, dir: folder() });
+    assert.ok(first.revision > 1_000_000_000 && first.compactRevision === first.revision);
+
+    const laterMs = Date.now() + 60_000;
+    t.mock.method(Date, 'now', () => laterMs);
+    assert.ok((await restore({ source, dir: folder() })).revision > first.revision + 50_000_000);
+  });
+
+  it('refuses to restore one of several members without `bumpRevision`', async () => {
+    const source = await withFilled((member) => Promise.resolve(save(member)));
+    const members = [1, 2].map((id) => ({ id, name: `node${id}`, peerAddress: `127.0.0.1:${id}` }));
+    const dir = folder();
+    await assert.rejects(restore({ source, dir, name: 'node1', members, clusterId: 7 }), /same --bump-revision/);
+    assert.deepEqual(readdirSync(dir), []);
+  });
+
+  for (const size of [1, 3]) {
+    it(`gives a restored cluster of ${size} a key for tokens that the snapshot does not determine`, async () => {
+      const original = await open({ dir: folder(), auth: { rootPassword: 'a good password' } });
+      const source = save(original);
+      await original.close();
+
+      const keyAfterRestore = async (): Promise<string | undefined> => {
+        const ports = await freePorts(size);
+        const members = ports.map((port, n) => ({ id: 11 + n, name: `node${n}`, peerAddress: `127.0.0.1:${port}` }));
+        const opened: Member[] = [];
+        const keys = () => new Set(opened.map(({ door }) => Buffer.from(door.rights().auth.tokenKey).toString('hex')));
+        try {
+          for (const { name, peerAddress } of members) {
+            const dir = folder();
+            await restore({ source, dir, name, members, clusterId: 4_711, bumpRevision: 0 });
+            opened.push(await open({ ...QUICK, dir, name, peer: { listen: peerAddress } }));
+          }
+          await waitUntil(() => keys().size === 1 && [...keys()][0]?.length === 64, 'all have one final key');
+          return [...keys()][0];
+        } finally {
+          await Promise.all(opened.map((member) => member.close({ timeoutMs: 200 })));
+        }
+      };
+      assert.notEqual(await keyAfterRestore(), await keyAfterRestore());
+    });
+  }
+
   it('can create the data directories of a three-member cluster from one snapshot', async () => {
     const pieces = await withFilled((member) => Promise.resolve(save(member)));
     const ports = await freePorts(3);
@@ -224,7 +269,7 @@ describe('restore()', () => {
     const opened: Member[] = [];
     for (const { name, peerAddress } of members) {
       const dir = folder();
-      await restore({ source: pieces, dir, name, members, clusterId: 4_711 });
+      await restore({ source: pieces, dir, name, members, clusterId: 4_711, bumpRevision: 0 });
       opened.push(await open({ ...QUICK, dir, name, peer: { listen: peerAddress } }));
     }
     await Promise.all(opened.map((member) => member.ready()));

@@ -5,13 +5,13 @@
  *     TOKEN = CLAIMS.SIGNATURE, both in base64url; opaque to clients
  *
  * Deleting the user, changing the password, rotating the key or disabling authentication invalidates a token. A token
- * names its cluster, because clusters that are restored from the same backup have the same key.
+ * names its cluster, so that no other cluster accepts it.
  *
  * A token also expires after `ttlMs` without use. Each member tracks use separately, so a request extends the token's
  * life only on the member that served the request.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import type { AuthState } from '@quorate/store';
+import { type AuthState, PROVISIONAL_KEY_BYTES } from '@quorate/store';
 import { TokenMap } from './token-map.js';
 
 const NONCE_BYTES = 9;
@@ -95,7 +95,7 @@ export class SignedTokens {
 
   #read({ tokenKey }: AuthState, token: string): VerifiedToken | undefined {
     const [text = '', signed = '', rest] = token.split('.');
-    if (rest !== undefined) return undefined;
+    if (rest !== undefined || tokenKey.length === PROVISIONAL_KEY_BYTES) return undefined;
 
     const expected = signature(tokenKey, text);
     const given = Buffer.from(signed, 'base64url');

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import type { Member } from '@quorate/replica';
-import { type AuthState, NO_AUTH } from '@quorate/store';
+import { type AuthState, NO_AUTH, PROVISIONAL_KEY_BYTES } from '@quorate/store';
 import { CHEAP_HASH, PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { assertEtcdError, bytes, call, runEtcd, until, WatchCall } from '@quorate/testkit/servers/server';
@@ -39,6 +39,11 @@ describe('tokens signed by the cluster', () => {
   it('a token is rejected by another cluster that has the same signing key', () => {
     const token = tokensOf(1).issue(auth, 'anna');
     assert.deepEqual([tokensOf(1).userOf(auth, token), tokensOf(2).userOf(auth, token)], ['anna', undefined]);
+  });
+
+  it('no token is valid under the key that separately restored members take from their backup file', () => {
+    const restored = { ...auth, tokenKey: new Uint8Array(PROVISIONAL_KEY_BYTES) };
+    assert.equal(tokensOf(1).userOf(restored, tokensOf(1).issue(restored, 'anna')), undefined);
   });
 
   it("this release and release 0.3.0 accept each other's tokens", () => {

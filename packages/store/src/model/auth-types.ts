@@ -54,6 +54,13 @@ export const NO_AUTH: AuthState = {
   roles: new Map(),
 };
 
+/**
+ * Length of the key of members that were restored separately from one file. They need equal states, so their key comes
+ * from that file, whose readers could sign with it. No token is valid until the leader has replaced such a key. All
+ * other keys have 32 bytes.
+ */
+export const PROVISIONAL_KEY_BYTES = 33;
+
 /** Users with this role may do everything, even if the role was never created. */
 export const ROOT = 'root';
 

@@ -122,7 +122,9 @@ export class StateSummary extends EntrySink {
  */
 export class StateCopy extends EntrySink {
   readonly #platform: Platform;
-  readonly #raiseBy: number;
+  protected raiseBy: number;
+  /** The copy's key for tokens, if it differs from the original's. */
+  protected tokenKey: Uint8Array | undefined;
   /** Receives the stream in pieces. Each piece is valid only during the call. */
   readonly #write: (piece: Uint8Array) => void;
   #checksum = 0;
@@ -132,15 +134,15 @@ export class StateCopy extends EntrySink {
   constructor(platform: Platform, raiseBy: number, write: (piece: Uint8Array) => void) {
     super(platform);
     this.#platform = platform;
-    this.#raiseBy = raiseBy;
+    this.raiseBy = raiseBy;
     this.#write = write;
-    this.isCompacting = raiseBy > 0;
   }
 
   override header(...[header, auth, source, start, end]: Parameters<StateSink['header']>): void {
-    this.revision = header.revision + this.#raiseBy;
+    this.isCompacting = this.raiseBy > 0;
+    this.revision = header.revision + this.raiseBy;
     const { revision } = this;
-    this.compactRevision = this.#raiseBy === 0 ? header.compactRevision : revision;
+    this.compactRevision = this.raiseBy === 0 ? header.compactRevision : revision;
     const alarms = header.alarms.filter(({ alarm }) => alarm !== 'corrupt');
     this.hadAlarm = alarms.length < header.alarms.length;
 
@@ -150,14 +152,16 @@ export class StateCopy extends EntrySink {
       return;
     }
 
-    const revisionDates = this.#raiseBy === 0 ? header.revisionDates : NO_DATE_ENTRIES;
+    const revisionDates = this.raiseBy === 0 ? header.revisionDates : NO_DATE_ENTRIES;
     const changed = { ...header, alarms, revision, compactRevision: this.compactRevision, revisionDates };
     const authors = auth?.authors.blocks() ?? [];
-    this.emit(encodeStateHeader(this.#platform, changed, auth?.state ?? NO_AUTH, authors));
+    const { tokenKey } = this;
+    const users = auth?.state ?? NO_AUTH;
+    this.emit(encodeStateHeader(this.#platform, changed, tokenKey ? { ...users, tokenKey } : users, authors));
   }
 
   get #isVerbatimCopy(): boolean {
-    return this.#raiseBy === 0 && !this.hadAlarm;
+    return this.raiseBy === 0 && !this.hadAlarm && this.tokenKey === undefined;
   }
 
   override lease(lease: LeaseInfo, source: Uint8Array, start: number, end: number): void {

@@ -185,7 +185,7 @@ test("an abandoned timeline's higher revision does not hide the newer data of a 
   await first.ended;
 
   rmSync(dir, { recursive: true });
-  await quorate(['snapshot', 'restore', file, '--data-dir', dir, '--name', 'a']);
+  await quorate(['snapshot', 'restore', file, '--data-dir', dir, '--name', 'a', '--bump-revision', '0']);
   const restored = await start('data', ...flags);
   await waitUntil(() => restored.text.includes('backup-full'), 'the bucket has a second timeline');
   await restored.stop();

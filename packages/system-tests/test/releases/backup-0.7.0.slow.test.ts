@@ -14,7 +14,11 @@ it('a continuous backup started on 0.7.0 can be restored to points before and af
   const programs = new Programs();
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-backup-0.7.0-'));
   const url = pathToFileURL(dir).href;
-  const cluster = await programs.cluster(['0.7.0'], { QUORATE_BACKUP_URL: url, QUORATE_CLUSTER_VERSION_MAX: '7' });
+  const cluster = await programs.cluster(['0.7.0'], {
+    QUORATE_BACKUP_URL: url,
+    QUORATE_BACKUP_KEY_FILE: 'none',
+    QUORATE_CLUSTER_VERSION_MAX: '7',
+  });
   t.after(async () => {
     await cluster.stop();
     programs.remove();

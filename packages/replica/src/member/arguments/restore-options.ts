@@ -42,11 +42,12 @@ export interface RestoreOptions {
    */
   readonly clusterId?: number | undefined;
   /**
-   * Amount to add to the snapshot's revision. Must be the same on all members. Default 0.
+   * Amount to add to the snapshot's revision. The default is a billion, plus a million for each second of the snapshot's
+   * age, so that fencing tokens keep rising. For a file that etcd wrote, it is 0. A restore of several members has no
+   * default for other files, and needs the same amount on all members.
    *
-   * A nonzero amount also marks all earlier revisions as compacted. Choose an amount that raises the revision above the
-   * old cluster's last revision. A client that resumes from a revision of the old cluster then gets an error instead of
-   * wrong data.
+   * A nonzero amount also marks all earlier revisions as compacted. 0 keeps the history, but gives out the
+   * old cluster's later revisions again.
    */
   readonly bumpRevision?: number | undefined;
   readonly segmentBytes?: number | undefined;
@@ -96,7 +97,7 @@ export interface CheckedRestore {
   readonly clusterId: number;
   readonly memberId: number;
   readonly members: readonly RecordedMember[];
-  readonly bumpRevision: number;
+  readonly bumpRevision: number | undefined;
   readonly segmentBytes: number;
   readonly requireDigest: boolean;
 }
@@ -107,7 +108,7 @@ export interface CheckedRestore {
  */
 export function planRestore(given: RestoreOptions): CheckedRestore {
   const options = restoreOptions('', given);
-  const { source, dir, name = 'default', bumpRevision = 0, segmentBytes = SEGMENT_BYTES_DEFAULT } = options;
+  const { source, dir, name = 'default', bumpRevision, segmentBytes = SEGMENT_BYTES_DEFAULT } = options;
   const { members = [{ name, peerAddress: '' }], requireDigest = false } = options;
 
   const own = members.findIndex((one) => one.name === name);

@@ -5,8 +5,8 @@ import type { SavedState } from '../arguments/restore-options.js';
 /** Bytes read or written at a time. Small chunks limit how much data is buffered for the disk. */
 export const PIECE_BYTES: number = 1024 * 1024;
 
-/** Yields a Quorate backup in chunks of at most PIECE_BYTES. */
-export async function* piecesOf(source: SavedState): AsyncGenerator<Uint8Array> {
+/** Yields a Quorate backup in chunks of at most PIECE_BYTES. Calls `onEtcdFormat` first if it must convert. */
+export async function* piecesOf(source: SavedState, onEtcdFormat?: () => void): AsyncGenerator<Uint8Array> {
   const rest = split(source);
   try {
     let head = Buffer.alloc(0);
@@ -22,6 +22,7 @@ export async function* piecesOf(source: SavedState): AsyncGenerator<Uint8Array> 
       return;
     }
 
+    onEtcdFormat?.();
     const backup = await (await import('@quorate/backup/etcd')).spoolEtcdBackup(whole);
     try {
       yield* split(backup.pieces());

@@ -6,6 +6,7 @@ import { lchown, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { messageOf } from '@quorate/api/common';
+import { revisionBump } from '@quorate/backup/options';
 import { assert } from '@quorate/common/assert';
 import {
   encodeHead,
@@ -26,7 +27,7 @@ import {
   makeFolder,
   nodePlatform,
 } from '@quorate/io/node';
-import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
+import { PROVISIONAL_KEY_BYTES, REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
 import { IDENTITY_FILE, SNAPSHOT_DIRECTORY, type SnapshotHeader, TEMPORARY_SUFFIX, WAL_DIRECTORY } from '@quorate/wal';
 import {
   type CheckedRestore,
@@ -76,7 +77,12 @@ const DIGEST_MISSING =
   "the trailing SHA-256 is missing: the file is truncated, or is a member's internal snapshot rather than a backup (use requireDigest: false to accept it)";
 /** Names of the files and directories that restore() creates. */
 const CREATED_NAMES = [ETCD_GUARD_FILE, SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
+const BUMP_REQUIRED =
+  'members that are restored separately cannot agree on how far to raise the revision. Give all of them the same ' +
+  '--bump-revision with --mark-compacted (in restore(), bumpRevision), such as 1000000000. ' +
+  '0 keeps the history, but gives out revisions and fencing tokens again';
 const DIGEST_DIGITS = 8;
+const KEY_BYTES = 32;
 /** Maximum number of pieces that wait for the disk. The queue lets the restore go on reading while the disk syncs. */
 const WRITES_MAX = 16;
 
@@ -113,9 +119,10 @@ async function copyState(plan: CheckedRestore, readerFor: (sink: StateCopy) => S
   const copy = new RestoredCopy(plan, () => reader, output);
   const reader: SourceReader = readerFor(copy);
   const target = new RestoreTarget(plan, () => reader.header);
+  copy.hasEtcdFormat = reader instanceof ConvertedStateReader;
 
   await target.build(output, async () => {
-    for await (const piece of readSnapshotPieces(plan.source)) {
+    for await (const piece of readSnapshotPieces(plan.source, () => (copy.hasEtcdFormat = true))) {
       if (target.failure !== undefined) throw target.failure;
       await withSnapshotErrors(() => reader.push(piece));
       if (output.full.length > 0 && reader.header !== undefined) await target.write(output);
@@ -182,23 +189,24 @@ export function checkRestore(options: RestoreOptions): void {
 }
 
 /**
- * A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been
- * read.
+ * A StateCopy that validates the restore options, and chooses the new revision and the key for tokens, as soon as the
+ * snapshot's header has been read.
  */
 class RestoredCopy extends StateCopy {
   readonly #plan: CheckedRestore;
   readonly #source: () => SourceReader;
   readonly #output: ChunkBuffer;
+  hasEtcdFormat = false;
 
   constructor(plan: CheckedRestore, saved: () => SourceReader, output: ChunkBuffer) {
-    super(nodePlatform, plan.bumpRevision, (piece) => output.add(piece));
+    super(nodePlatform, 0, (piece) => output.add(piece));
     this.#plan = plan;
     this.#source = saved;
     this.#output = output;
   }
 
-  override header(...[header, ...rest]: Parameters<StateCopy['header']>): void {
-    const { clusterId, bumpRevision } = this.#plan;
+  override header(...[header, auth, ...rest]: Parameters<StateCopy['header']>): void {
+    const { clusterId, members, bumpRevision = this.#defaultBump(header) } = this.#plan;
     if (this.#source().header?.ids.clusterId === clusterId) {
       throw invalidArgumentError(`clusterId must differ from the old cluster's id, ${clusterId}`);
     }
@@ -209,8 +217,24 @@ class RestoredCopy extends StateCopy {
         `bumpRevision is ${bumpRevision}; for a snapshot at revision ${revision} it must be at most ${bumpMax}`,
       );
     }
-    this.#output.add(encodeHead(this.#source().restored(this.#plan.members).encode()));
-    super.header(header, ...rest);
+
+    this.raiseBy = bumpRevision;
+    if (auth?.state.isEnabled === true) {
+      // Any reader of the file could sign tokens with the file's key.
+      this.tokenKey =
+        members.length === 1 ? randomBytes(KEY_BYTES) : Buffer.concat([auth.state.tokenKey], PROVISIONAL_KEY_BYTES);
+    }
+
+    this.#output.add(encodeHead(this.#source().restored(members).encode()));
+    super.header(header, auth, ...rest);
+  }
+
+  #defaultBump({ date, timeMs, revisionDates }: Parameters<StateCopy['header']>[0]): number {
+    const savedMs = date.epochMs === 0 ? 1_000 * (revisionDates.seconds.at(-1) ?? 0) : date.epochMs + timeMs;
+    // A move from etcd must keep its revisions. Quorate writes etcd's format too, but only its own files have a date.
+    if (this.hasEtcdFormat && savedMs === 0) return 0;
+    if (this.#plan.members.length > 1) throw invalidArgumentError(BUMP_REQUIRED);
+    return revisionBump(savedMs === 0 ? 0 : Date.now() - savedMs);
   }
 }
 
@@ -375,7 +399,7 @@ async function chownToOwner(dir: string, isNew: boolean): Promise<void> {
  * Names the restored state. Backups that different members took at the same log position hold the same state, and get
  * the same name.
  */
-function digestOf(saved: SnapshotHeader | undefined, { bumpRevision }: CheckedRestore): string {
+function digestOf(saved: SnapshotHeader | undefined, { bumpRevision = 0 }: CheckedRestore): string {
   assert(saved !== undefined, 'the header precedes the state');
   const position = [saved.ids.clusterId, saved.metadata.index, saved.metadata.term, bumpRevision];
   return createHash('sha256').update(position.join(' ')).digest('hex').slice(0, DIGEST_DIGITS);
@@ -432,9 +456,9 @@ async function awaitWrite(operation: Parameters<typeof awaitDiskOperation>[0]): 
   }
 }
 
-async function* readSnapshotPieces(source: SavedState): AsyncGenerator<Uint8Array> {
+async function* readSnapshotPieces(source: SavedState, onEtcdFormat: () => void): AsyncGenerator<Uint8Array> {
   try {
-    yield* piecesOf(source);
+    yield* piecesOf(source, onEtcdFormat);
   } catch (error) {
     throw unreadableSnapshotError(error);
   }
