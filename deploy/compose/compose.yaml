@@ -37,6 +37,8 @@ x-cluster: &cluster
   QUORATE_PASSWORD: ${QUORATE_ROOT_PASSWORD}
   # This one is set only while a running cluster gets another token.
   QUORATE_JOIN_TOKEN_PROOF:
+  # `none` ends the backup of members that have run with backup.yaml.
+  QUORATE_BACKUP_URL:
 
 services:
   node1:

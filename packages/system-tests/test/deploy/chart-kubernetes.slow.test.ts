@@ -111,10 +111,12 @@ function scaling(): void {
 }
 
 function upgrades(): void {
-  it('backups can be enabled with "helm upgrade --wait"', async (t) => {
+  it('enabling backups binds their volume, so that a later "helm upgrade --wait" ends', async (t) => {
     const space = await installed(t);
     await space.follow('Backup files in Kubernetes', 1, 'backup');
-    assert.equal(await space.field('pvc/quorate-backup', '.status.phase'), 'Bound');
+    const isBound = async (): Promise<boolean> =>
+      (await space.field('pvc/quorate-backup', '.status.phase')) === 'Bound';
+    await plane.until(isBound, 'the volume of the backups is bound');
     await space.upgrade('image.tag=next', '--wait');
     // The schedule may have started a job meanwhile.
     assert.doesNotMatch(await space.shell('kubectl get jobs --output name'), /first-backup/);

@@ -129,7 +129,7 @@ never_restarted
 ## An empty member restores the continuous backup
 systemctl stop quorate
 rm -r /var/lib/quorate/member
-cp -aT backup $share
+mount --bind --mkdir backup $share
 install_backup
 manual 'With systemd' 2 restoring
 manual 'systemd' 4

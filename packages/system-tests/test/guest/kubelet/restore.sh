@@ -2,7 +2,7 @@
 ## The release runs with TLS and users
 is_installed || install_release
 
-## An upgrade that waits turns the backups on, and saves the first one
+## An upgrade turns the backups on, and saves the first one
 manual 'Backup files in Kubernetes' 1 backup
 kubectl wait --timeout=1h --for condition=Complete jobs --all
 prints '/backup/quorate-.*\.db' kubectl logs --selector app.kubernetes.io/component=backup
