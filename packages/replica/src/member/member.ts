@@ -128,7 +128,13 @@ async function openIn(
   const usersRefusal = usersRefusalOf(settings);
   try {
     if (usersRefusal !== undefined && recovered.state.store.auth.isEnabled) throw invalidArgument(usersRefusal);
-    await refuseCopy(booted, { dir: directory.path, listen, peerAddress, transport });
+    await refuseCopy(booted, {
+      dir: directory.path,
+      listen,
+      peerAddress,
+      transport,
+      isStatic: settings.cluster !== undefined,
+    });
   } catch (error) {
     await new Promise((resolve) => recovered.wal.close(resolve));
     throw error;

@@ -1,7 +1,7 @@
 /** Tests copies of the data directories of running members, over TCP with and without TLS. */
 
 import assert from 'node:assert/strict';
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -15,7 +15,7 @@ import { type Member, type OpenOptions, open } from '../../src/index.js';
 
 const isLasting = (file: string) => !/^lock-|\.tmp$/.test(path.basename(file));
 
-async function clonedCluster(t: TestContext, size: number, isSecure: boolean) {
+async function clonedCluster(t: TestContext, size: number, isSecure: boolean, kind: 'listed' | 'joined' = 'listed') {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-copies-'));
   const opened: Member[] = [];
   t.after(async () => {
@@ -33,7 +33,7 @@ async function clonedCluster(t: TestContext, size: number, isSecure: boolean) {
       dir: path.join(root, place, `m${n}`),
       name: `m${n}`,
       peer: { listen: addresses[place === 'copy' ? size + n : n] ?? '' },
-      cluster: { token: 't', members, state: 'new' },
+      ...(kind === 'listed' && { cluster: { token: 't', members, state: 'new' } }),
       heartbeatMs: 20,
       electionMs: STEADY_ELECTION_MS,
       ...tls,
@@ -43,10 +43,23 @@ async function clonedCluster(t: TestContext, size: number, isSecure: boolean) {
     return member;
   }
 
-  const originals = await Promise.all(members.map((_, n) => start('original', n)));
+  async function joinOneByOne() {
+    const first = await start('original', 0);
+    await first.ready();
+    const all = [first];
+    for (let n = 1; n < size; n += 1) {
+      all.push(await start('original', n, { join: (request) => first.cluster.join(request) }));
+      await waitUntil(() => all.every((one) => one.cluster.status().members.filter(({ voter }) => voter).length > n));
+    }
+    return all;
+  }
+
+  const originals = await (kind === 'listed'
+    ? Promise.all(members.map((_, n) => start('original', n)))
+    : joinOneByOne());
   await Promise.all(originals.map((member) => member.ready().then(() => member.kv.put('place', 'original'))));
   cpSync(path.join(root, 'original'), path.join(root, 'copy'), { recursive: true, filter: isLasting });
-  return { start, originals, addresses };
+  return { start, originals, addresses, root };
 }
 
 for (const isSecure of [false, true]) {
@@ -62,6 +75,56 @@ for (const isSecure of [false, true]) {
     await assert.rejects(start('copy', 2), /copy-of prevents this copy from starting/);
   });
 }
+
+test('a copy at a new address starts only once the move is declared, although its original is down', async (t) => {
+  const { start, originals, addresses, root } = await clonedCluster(t, 3, false, 'joined');
+  await originals[2]?.close();
+  const refusal = new RegExp(`is a copy of the one with which member m2 ran at ${addresses[2]}.*delete .*last-start`);
+  for (let restarts = 0; restarts < 2; restarts += 1) await assert.rejects(start('copy', 2), refusal);
+
+  const dir = path.join(root, 'copy', 'm2');
+  rmSync(dir, { recursive: true });
+  cpSync(path.join(root, 'original', 'm2'), dir, { recursive: true });
+  rmSync(path.join(dir, 'last-start'));
+  const moved = await start('copy', 2);
+  await moved.ready();
+  await moved.kv.put('place', 'moved');
+  await moved.close();
+
+  // The declaration does not hold for the next copy.
+  cpSync(dir, `${dir}-again`, { recursive: true });
+  const [port] = await freePorts(1);
+  await assert.rejects(start('copy', 2, { dir: `${dir}-again`, peer: { listen: `127.0.0.1:${port}` } }), /is a copy/);
+});
+
+for (const [name, recorded] of Object.entries({
+  'after it was renamed': {},
+  'if its birth time was unknown at the last start': { birthNs: '0' },
+})) {
+  test(`a member's own directory starts at a new address ${name}`, async (t) => {
+    const { start, originals, root } = await clonedCluster(t, 3, false, 'joined');
+    await originals[2]?.close();
+    const dir = path.join(root, 'renamed');
+    renameSync(path.join(root, 'original', 'm2'), dir);
+    const file = path.join(dir, 'last-start');
+    writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...recorded }));
+
+    const moved = await start('copy', 2, { dir });
+    await moved.ready();
+    assert.equal(String((await moved.kv.get('place'))?.value), 'original');
+  });
+}
+
+test('a directory that was copied to another disk starts at its old address', async (t) => {
+  const { start, originals, root } = await clonedCluster(t, 3, false, 'joined');
+  await originals[2]?.close();
+  const dir = path.join(root, 'larger-disk');
+  cpSync(path.join(root, 'original', 'm2'), dir, { recursive: true });
+
+  const member = await start('original', 2, { dir });
+  await member.ready();
+  assert.equal(String((await member.kv.get('place'))?.value), 'original');
+});
 
 test('a copied data directory can start as a separate cluster with forceNewCluster', async (t) => {
   const { start, originals } = await clonedCluster(t, 2, false);

@@ -1,8 +1,12 @@
 /**
- * Keeps a copy of a running member's data directory from starting. The copy would dial the addresses in its log, and
- * the cluster would take it for the member after a move. The network refuses the copies that this check misses.
+ * Keeps a copy of a member's data directory from starting. The copy would dial the addresses in its log, and the
+ * cluster would take it for the member after a move. It would then vote without the writes that the original has
+ * acknowledged since.
+ *
+ * Two checks find a copy: the original responds at its address, or the file system shows another directory than at the
+ * last start. A clone of a whole disk passes the second check. The network refuses it once the original runs.
  */
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BootResult, decodePeerView } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
@@ -11,6 +15,8 @@ import { QuorateError } from '../interface/api.js';
 
 /** Holds the original's address. Without this file, a supervisor would restart the copy until the original is down. */
 const COPY_FILE = 'copy-of';
+/** Holds the LastStart. The operator deletes this file to declare a move, which therefore counts for one start only. */
+const LAST_START_FILE = 'last-start';
 /**
  * Milliseconds to wait for the original. A member that has kept its address is rarely a copy, and must start quickly.
  */
@@ -30,10 +36,68 @@ interface StartingMember {
   readonly listen: string | undefined;
   readonly peerAddress: string;
   readonly transport: Transport;
+  /** True for a member of a static list, which moves only when the cluster is told, as by `etcdctl member update`. */
+  readonly isStatic: boolean;
 }
 
-/** Rejects if this member already runs at the address in its log. Call it before the member listens for peers. */
-export async function refuseCopy({ identity, recovered }: BootResult, member: StartingMember): Promise<void> {
+/** A start of the member. The device number is left out, because it changes when a volume is mounted again. */
+interface LastStart {
+  readonly peerAddress: string;
+  /** The data directory's inode number. */
+  readonly inode: string;
+  /** The data directory's birth time in nanoseconds, or "0" if the file system has none. */
+  readonly birthNs: string;
+}
+
+/** Rejects if the data directory is a copy. Call it before the member listens for peers. */
+export async function refuseCopy(booted: BootResult, member: StartingMember): Promise<void> {
+  await refuseSecondProcess(booted, member);
+  if (member.listen !== undefined && !member.isStatic) refuseUndeclaredMove(booted, member);
+}
+
+function refuseUndeclaredMove({ identity, recovered }: BootResult, { dir, peerAddress }: StartingMember): void {
+  const { directory } = recovered.state;
+  const file = join(dir, LAST_START_FILE);
+  const last = readLastStart(file);
+  // Without birth times, Node.js may report the time of the last change, which the lock file has just renewed.
+  const { ino, birthtimeNs, ctimeNs } = statSync(dir, { bigint: true });
+  const now: LastStart = {
+    peerAddress,
+    inode: String(ino),
+    birthNs: String(birthtimeNs === ctimeNs ? 0 : birthtimeNs),
+  };
+
+  // The log has the new address if the cluster was told of the move before the copy was made.
+  const listed = directory.get(identity.memberId)?.peerAddress ?? peerAddress;
+  const hasMoved = last !== undefined && peerAddress !== last.peerAddress && peerAddress !== listed;
+  if (hasMoved && directory.list().length > 1 && !isSameDirectory(last, now)) {
+    const message =
+      `this data directory is a copy of the one with which member ${identity.name} ran at ${last.peerAddress}, and may ` +
+      `lack acknowledged writes. To move the member, delete ${file}, but only if the original has not run since you ` +
+      'copied it. Otherwise, start the member with an empty data directory';
+    throw new QuorateError('data-folder', 'rejected', message);
+  }
+
+  if (JSON.stringify(last) !== JSON.stringify(now)) writeFileSync(file, JSON.stringify(now), { mode: 0o600 });
+}
+
+/** Returns undefined if the file is missing, or if a power cut has torn it. */
+function readLastStart(file: string): LastStart | undefined {
+  const text = existsSync(file) ? readFileSync(file, 'utf8') : '';
+  try {
+    return JSON.parse(text) as LastStart;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The birth time comes first: overlay and network file systems renumber inodes, and two new disks use the same ones. */
+function isSameDirectory(one: LastStart, other: LastStart): boolean {
+  return one.birthNs === '0' || other.birthNs === '0' ? one.inode === other.inode : one.birthNs === other.birthNs;
+}
+
+/** Rejects if this member already runs at the address in its log. */
+async function refuseSecondProcess({ identity, recovered }: BootResult, member: StartingMember): Promise<void> {
   const { dir, listen, peerAddress, transport } = member;
   const { directory } = recovered.state;
   const file = join(dir, COPY_FILE);
