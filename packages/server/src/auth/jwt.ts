@@ -14,6 +14,7 @@ import {
   createPrivateKey,
   createPublicKey,
   type KeyObject,
+  randomUUID,
   sign,
   timingSafeEqual,
   verify,
@@ -97,7 +98,8 @@ export class Jwt {
     const exp = Math.floor((Date.now() + this.#ttlMs) / 1000);
     const text = [
       { alg: this.#method, typ: 'JWT' },
-      { username, revision, exp, aud: this.#audience, [CLUSTER_CLAIM]: this.#cluster },
+      // Without `jti`, two logins within one second would get the same token, and a logout would end both.
+      { username, revision, exp, jti: randomUUID(), aud: this.#audience, [CLUSTER_CLAIM]: this.#cluster },
     ]
       .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
       .join('.');

@@ -36,3 +36,20 @@ test('logging out invalidates the token, even if it is sent again with extra bas
   assert.equal((await page.with({ authorization: `Bearer ${token}=` }).call('session')).isLoginNeeded, true);
   assert.equal((await other.call('session')).user, 'zoë');
 });
+
+test('a read-only page records a logout too, in a key that outlasts the token and that only root reaches', async (t) => {
+  const { page, store } = await runPage(t, {
+    env: { QUORATE_UI: 'read-only' },
+    users: { anna: { 'a/': 'readwrite' } },
+  });
+  const anna = await page.logIn('anna');
+  await anna.call('logout');
+  assert.equal((await anna.call('session')).isLoginNeeded, true);
+
+  const { keyValues } = await store.kv.range({ prefix: 'quorate/logouts/' });
+  const lease = keyValues[0]?.lease ?? 0n;
+  assert.ok((await store.leases.timeToLive(lease)).remainingSeconds > 3600);
+  const rights = store.door.rights();
+  const author = { user: 'anna', revision: rights.auth.revision };
+  assert.equal(rights.refusalOf(author, { kind: 'lease-revoke', lease }), 'permission-denied');
+});

@@ -1,6 +1,6 @@
 /** The session: the page's user, and the features that the server offers to that user. */
 import { batch, type ReadonlySignal, signal } from '@preact/signals';
-import { call, needsLogin, type PageResponseOf, token } from './calls.js';
+import { call, messageOf, needsLogin, type PageResponseOf, token } from './calls.js';
 import { navigate, route } from './route.js';
 
 const current = signal<PageResponseOf<'session'> | undefined>(undefined);
@@ -25,9 +25,12 @@ export async function logIn(name: string, password: string): Promise<void> {
 
 /** Forgets the token. Loading the page again also clears the user's data from memory. */
 export async function logOut(): Promise<void> {
-  // The tab forgets the token even if the member cannot be reached.
-  await call('logout', {}, AbortSignal.timeout(2000)).catch(() => undefined);
+  const failure = await call('logout', {}, AbortSignal.timeout(5000)).then(() => undefined, messageOf);
+  // The tab forgets the token even if the cluster has not recorded the logout. A toast would not survive the reload.
   token.value = undefined;
+  if (failure !== undefined) {
+    alert(`This tab is logged out, but a copy of its login may still work. A new password ends it.\n\n${failure}`);
+  }
   location.reload();
 }
 

@@ -39,7 +39,13 @@ export class AuthorizedStream implements Duplex<unknown, unknown>, CallContext {
   constructor(stream: Duplex<unknown, unknown>, call: CallContext, requests: Codec<unknown>) {
     this.#stream = stream;
     this.#call = call;
-    this.slices = stream.slices;
+    const { slices } = stream;
+    this.slices = slices && {
+      prepare: (all) => slices.prepare(all),
+      send: (all, head) => {
+        if (this.#continueOrRefuse(this.#authorizer?.checkResponse())) slices.send(all, head);
+      },
+    };
     stream.onMessage((request) => {
       if (this.#bufferedRequests === undefined) this.#deliver(request);
       else this.#bufferedRequests.push(copyOf(requests, request));
