@@ -61,10 +61,11 @@ export const KEY_OPERATIONS: Parts = {
     responses: {
       200: {
         ...json('The value under its key, or the history.', { oneOf: [ref('KeyHistory'), ref('ValueByKey')] }),
-        headers: { ETag: { description: 'The revision of the last change, in quotes.', schema: STRING } },
+        headers: { ETag: { description: 'A tag that changes with every write to the key.', schema: STRING } },
       },
       304: { description: 'The key has a tag of If-None-Match.' },
       404: MISSING,
+      406: text('The value is not UTF-8.'),
       412: UNMET,
       ...ERRORS,
     },

@@ -54,3 +54,13 @@ test('If-Match and If-None-Match make reads, puts and deletes conditional', asyn
     }
   }
 });
+
+test('a value that is not UTF-8 is refused, with the route that can return it', async (t) => {
+  const { member, address } = await runEtcd(t);
+  for (const bytes of [1, 5000]) {
+    await member.kv.put('city', Buffer.alloc(bytes, 0xf6));
+    const response = await fetch(`http://${address}/key/city`);
+    assert.equal(response.status, 406);
+    assert.match(await response.text(), /\/v3\/kv\/range/);
+  }
+});
