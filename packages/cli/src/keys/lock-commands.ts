@@ -14,9 +14,10 @@ import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
 import { processesOf } from './process-tree.js';
 import { startCommand } from './start-command.js';
+import { startWatchdog } from './watchdog.js';
 
 /**
- * The signals that would end this process and leave the command running without the lock. Those of a crash, such as
+ * The signals that would end this process without giving the command time to clean up. Those of a crash, such as
  * SIGSEGV, cannot be handled safely, and runtimes use SIGPROF and SIGPWR themselves.
  */
 const STOP_SIGNALS = (
@@ -147,6 +148,7 @@ async function runWhileLocked(
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
   });
   const processes = processesOf(child, marker);
+  const dismissWatchdog = startWatchdog(child, marker);
 
   // Kill the command in an exit handler, so that it cannot outlive this process. A second signal, such as another
   // Ctrl-C, makes this process exit immediately.
@@ -161,6 +163,7 @@ async function runWhileLocked(
     if (!hasFinished) mayStillRun = !(await processes.end());
   } finally {
     process.off('exit', kill);
+    dismissWatchdog();
   }
 
   const [code, name] = await exited;

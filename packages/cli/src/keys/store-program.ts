@@ -115,7 +115,7 @@ function ttlOption(): Option {
 
 const PROCESSES_HELP = `
 When the lock is lost or quorate is stopped, the command and its children receive SIGTERM, then SIGKILL after 5s.
-If quorate itself receives SIGKILL or crashes, the command keeps running alongside the next lock holder.
+If quorate itself is killed or crashes, they receive SIGKILL at once. This needs /bin/sh; on Windows, only the command ends.
 Background processes left by a finished command keep running without the lock.`;
 
 function addLockCommands(program: Command, io: CliIo, exit: SetExitCode): void {

@@ -4,10 +4,13 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
+import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@quorate/client';
+import { waitUntil } from '@quorate/testkit';
 import { WITHOUT_PROC, WITHOUT_SHELL } from '@quorate/testkit/common/capabilities';
 import { testModes } from '@quorate/testkit/servers/modes';
+import { runEtcd } from '@quorate/testkit/servers/server';
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
 
@@ -47,6 +50,31 @@ for (const [command, cause, code] of [
     },
     { skip: WITHOUT_SHELL },
   );
+}
+
+for (const [system, flags] of Object.entries({
+  'on this system': [],
+  ...(process.platform === 'linux' && {
+    'on simulated macOS': [`--import=${import.meta.resolve('@quorate/testkit/systems/as-macos')}`],
+  }),
+})) {
+  test(`the command and its descendants end after SIGKILL of quorate lock, ${system}`, {
+    skip: WITHOUT_SHELL,
+  }, async (t) => {
+    const { address } = await runEtcd(t);
+    // The orphan is found by its environment, and the child without an environment by its parent.
+    const script = 'orphan=$(sleep 100 >/dev/null & echo $!); env -i sleep 100 & echo $$ $orphan $!; wait';
+    const holder = spawn(process.execPath, [...flags, BIN, 'lock', '-e', address, 'job', '--', 'sh', '-c', script]);
+    const pids = String(await once(holder.stdout, 'data'))
+      .split(' ')
+      .map(Number);
+    t.after(() => {
+      for (const pid of pids.filter(isRunning)) process.kill(pid, 'SIGKILL');
+    });
+
+    holder.kill('SIGKILL');
+    await waitUntil(() => !pids.some(isRunning), 'the processes end');
+  });
 }
 
 testModes('export and import preserve leases and their remaining TTL', async (t, mode) => {

@@ -48,13 +48,15 @@ wrap(fs, 'openSync', (original, [file, flags, mode]) => {
   throw systemError('EAGAIN');
 });
 
-wrap(childProcess, 'spawnSync', (original, [program, args, options]) =>
-  original(
-    program,
-    program === '/bin/ps' ? (args as string[]).map((arg) => (arg === '-E' ? 'e' : arg)) : args,
-    options,
-  ),
-);
+// The watchdog of `quorate lock` is a shell that passes the option on to ps.
+for (const [method, caller] of [
+  ['spawnSync', '/bin/ps'],
+  ['spawn', '/bin/sh'],
+] as const) {
+  wrap(childProcess, method, (original, [program, args, options]) =>
+    original(program, program === caller ? (args as string[]).map((arg) => (arg === '-E' ? 'e' : arg)) : args, options),
+  );
+}
 
 wrap(Server.prototype, 'listen', (original, args, server) => {
   const host = (args[0] as { host?: string } | undefined)?.host ?? args[1];
