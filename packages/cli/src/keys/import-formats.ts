@@ -31,6 +31,12 @@ export interface SkippedCounts {
 
 const FORMATS =
   'in a supported format ({"key":"…","value":"…"} from `quorate export`, or JSON from `etcdctl get` or `consul kv export`)';
+/** The fields that each format may have. Any other field, such as Redis's `ttl`, may change what the key means. */
+const KNOWN_FIELDS = {
+  quorate: /^(?:(?:key|value)(?:Base64)?|ttlMs|lease|order)$/,
+  etcd: /^(?:key|value|create_revision|mod_revision|version|lease)$/,
+  consul: /^(?:key|value|flags|namespace|partition|session|(?:lock|create|modify)index)$/i,
+} as const;
 /** Longest JSON value, in characters. It is parsed in one piece. */
 const VALUE_CHARS_MAX = 400_000_000;
 
@@ -86,6 +92,8 @@ class JsonStreamParser {
   }
 
   end(): void {
+    // A pipe hides the exit code of an export that has failed before its first key.
+    if (this.#firstLine === 0) throw new TextFileError('is empty: the export has failed, or has found no key');
     if (this.#depth > 0) throw importError(`line ${this.#firstLine}`, 'is incomplete: unexpected end of JSON input');
   }
 
@@ -103,10 +111,11 @@ class JsonStreamParser {
     this.#append(end);
     try {
       return JSON.parse(this.#text);
-    } catch (error) {
+    } catch {
       const location =
         this.#firstLine === this.#line ? `line ${this.#line}` : `the text of lines ${this.#firstLine} to ${this.#line}`;
-      throw importError(location, `is not valid JSON: ${(error as Error).message}`);
+      // The parser's own message quotes the text, which may be a secret.
+      throw importError(location, 'is not valid JSON');
     } finally {
       this.#text = '';
     }
@@ -181,12 +190,13 @@ function entryOf(fields: Fields, location: string, omissions: SkippedCounts): Ke
   const readQuorateField = (name: string): Buffer =>
     typeof fields[name] !== 'string' && `${name}Base64` in fields ? read(`${name}Base64`, true) : read(name, false);
 
+  const format = isEtcdEntry(fields) ? 'etcd' : isConsulEntry(fields) ? 'consul' : 'quorate';
   let entry: KeyToWrite;
   let holder: unknown;
-  if (isEtcdEntry(fields)) {
+  if (format === 'etcd') {
     entry = { key: readBase64Field('key'), value: readBase64Field('value', '') };
     holder = numberOf(fields['lease']) || undefined;
-  } else if (isConsulEntry(fields)) {
+  } else if (format === 'consul') {
     const [key, value, flags] =
       'Flags' in fields ? (['Key', 'Value', 'Flags'] as const) : (['key', 'value', 'flags'] as const);
     entry = { key: read(key, false), value: readBase64Field(value, '') };
@@ -196,6 +206,11 @@ function entryOf(fields: Fields, location: string, omissions: SkippedCounts): Ke
     entry = { key: readQuorateField('key'), value: readQuorateField('value'), ...expiryOf(fields, location) };
   }
 
+  const unknown = Object.keys(fields).find((name) => !KNOWN_FIELDS[format].test(name));
+  if (unknown !== undefined) {
+    const advice = 'remove the field, or convert it to "ttlMs" if it is a time to live';
+    throw importError(location, `has the unknown field ${JSON.stringify(unknown.slice(0, 40))}: ${advice}`);
+  }
   if (entry.key.length === 0) throw importError(location, 'has an empty key');
   const modRevision = numberOf(fields['order'] ?? fields['mod_revision']);
   if (holder === undefined) return modRevision > 0 ? { ...entry, modRevision } : entry;

@@ -150,3 +150,18 @@ testModes('import writes a large value that follows many small ones', async (t, 
   const { code, err, stored } = await load(lines.join('\n'));
   assert.deepEqual([code, Object.keys(stored).length], [0, sizes.length], err);
 });
+
+testModes('import refuses an unknown field and an empty input, and never quotes a value', async (t, mode) => {
+  const { load } = await importer(t, mode);
+  for (const [input, message] of [
+    ['{"key":"a","value":"b","ttl":600}', /line 1 has the unknown field "ttl"/],
+    ['{"key":"a","value":"Yg==","flags":0,"exptime":600}', /unknown field "exptime"/],
+    ['{"key":"a","value":Quince7}', /line 1 is not valid JSON; nothing/],
+    ['', /is empty: the export has failed/],
+    ['\n', /is empty/],
+  ] as const) {
+    const { code, err, stored } = await load(input);
+    assert.match(err, message);
+    assert.deepEqual([code, stored], [1, {}]);
+  }
+});
