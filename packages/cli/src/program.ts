@@ -94,7 +94,12 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
     .version(QUORATE_VERSION, '--version', 'print the version')
     .helpOption('-h, --help', 'print this help')
     .exitOverride()
-    .configureOutput({ writeOut: (text) => io.out(text), writeErr: (text) => io.err(text) })
+    .configureOutput({
+      writeOut: (text) => io.out(text),
+      writeErr: (text) => io.err(text),
+      // The value of an unknown option may be a secret, as in etcdctl's --password=….
+      outputError: (text, write) => write(text.replace(/^(error: unknown option '[^=]*)=.*'/s, "$1'")),
+    })
     .addHelpText('after', EXIT_CODES)
     .addHelpText('after', MANUAL)
     .addHelpText(

@@ -243,7 +243,7 @@ describe('arguments', () => {
     );
     await refused(
       () => kv['get']?.('a', { endpoint: 'nowhere' }),
-      /^endpoint is 'nowhere'; expected \[http:\/\/\]host:port/,
+      /^endpoint is invalid; expected \[http:\/\/\]host:port/,
     );
     await refused(
       () => kv['get']?.('a', { metadata: { token: 's\u00e9cret' } }),

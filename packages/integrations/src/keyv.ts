@@ -77,7 +77,8 @@ export class KeyvStore {
       // Keyv swallows the error. The old value is not deleted, because Keyv may be its only storage.
       if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large' && !this.#hasWarnedOfSize) {
         this.#hasWarnedOfSize = true;
-        const problem = `the value of ${JSON.stringify(key)} is too large to store (${Buffer.byteLength(value)} bytes)`;
+        // The warning omits the key, which may be a session id.
+        const problem = `a value is too large to store (${Buffer.byteLength(value)} bytes)`;
         process.emitWarning(`${problem}, so any previous value remains: compress or split the new value`, {
           code: 'QUORATE_KEYV',
         });

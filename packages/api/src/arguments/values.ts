@@ -11,8 +11,12 @@ const SHOWN_CHARS_MAX = 60;
 /** The node:util module, or undefined in a browser. */
 const util: { readonly inspect: typeof inspect } | undefined = globalThis.process?.getBuiltinModule?.('node:util');
 
+/** Matches an address with a login, and a key in PEM format. */
+const SECRET_TEXT = /^[^:]*:[^@]*@|-----BEGIN/;
+
 /** Describes a value for an error's message. Objects are shown by their type alone, as they may contain secrets. */
 export function describeValue(value: unknown): string {
+  if (typeof value === 'string' && SECRET_TEXT.test(value)) return 'a string that may hold a secret';
   try {
     const options = { depth: -1, maxStringLength: SHOWN_CHARS_MAX, customInspect: false, breakLength: Infinity };
     if (util !== undefined) return util.inspect(value, options);

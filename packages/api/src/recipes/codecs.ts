@@ -148,8 +148,9 @@ function dropStrictKeywords(keyword: string, value: unknown): unknown {
 function parseJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(textOf(bytes));
-  } catch (error) {
-    throw invalid('the stored value is not JSON', error);
+  } catch {
+    // The parser's own error quotes the value, which may be a secret.
+    throw invalid('the stored value is not JSON');
   }
 }
 

@@ -35,10 +35,14 @@ export function endpointsFrom(flags: readonly string[], variable: string | undef
     )
     .filter((text) => text !== '');
 
-  for (const endpoint of endpoints) {
+  for (const [index, endpoint] of endpoints.entries()) {
     const address = parseAddress(endpoint);
-    if (address === undefined || address.host === '' || address.port === 0) {
-      throw new CliFailure(EXIT.usage, `invalid endpoint ${JSON.stringify(endpoint)}: expected host:port`);
+    if (address === undefined || address.host === '' || address.port === 0 || endpoint.includes('@')) {
+      // The message omits the address, because other databases take a password there.
+      throw new CliFailure(
+        EXIT.usage,
+        `invalid endpoint number ${index + 1}: expected host:port, and any login in --user`,
+      );
     }
   }
   return endpoints.length > 0 ? endpoints : [DEFAULT_ENDPOINT];

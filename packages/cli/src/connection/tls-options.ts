@@ -86,7 +86,7 @@ function read(name: string): LoadedTlsFile {
   try {
     return { name, content: readFileSync(name) };
   } catch (cause) {
-    throw new Error(unreadableFileMessage(name, cause), { cause });
+    throw new Error(unreadableFileMessage(name, cause));
   }
 }
 

@@ -154,7 +154,10 @@ testModes(
     const none = await quorate(['get', 'a', '-e', nobody]);
     assert.deepEqual(none, { code: 4, out: '', err: `quorate: ${nobody}: connection refused\n` });
     const wrong = await quorate(['get', 'a', '-e', 'nowhere']);
-    assert.deepEqual([wrong.code, wrong.err], [2, 'quorate: invalid endpoint "nowhere": expected host:port\n']);
+    assert.deepEqual(
+      [wrong.code, wrong.err],
+      [2, 'quorate: invalid endpoint number 1: expected host:port, and any login in --user\n'],
+    );
   },
 );
 

@@ -1,6 +1,6 @@
 /** Checks endpoints and converts them to origins, such as `http://127.0.0.1:2379` or `unix:/run/quorate.sock`. */
+import { describeType } from '@quorate/api/arguments';
 import { invalidRequest } from '../common/errors.js';
-import { checks } from './checks.js';
 
 const ENDPOINTS_MAX = 64;
 
@@ -14,7 +14,9 @@ const LOCAL_ENDPOINT = /^unix:(?:\/\/|(?!\/\/|\d+\/?$))(.+)$/s;
 
 export function originsOf(endpoints: unknown): readonly string[] {
   if (!Array.isArray(endpoints)) {
-    throw checks.invalidValue('endpoints', endpoints, "a list of host:port, such as ['127.0.0.1:2379']");
+    throw invalidRequest(
+      `endpoints is ${describeType(endpoints)}; expected a list of host:port, such as ['127.0.0.1:2379']`,
+    );
   }
   if (endpoints.length < 1 || endpoints.length > ENDPOINTS_MAX) {
     throw invalidRequest(`expected 1 to ${ENDPOINTS_MAX} endpoints, got ${endpoints.length}`);
@@ -27,7 +29,8 @@ export function originOf(name: string, endpoint: unknown): string {
   const [, scheme = 'http', address] = (typeof endpoint === 'string' && ENDPOINT.exec(endpoint)) || [];
   const port = Number(address?.split(':').at(-1));
   if (address === undefined || port < 1 || port > 65_535) {
-    throw checks.invalidValue(name, endpoint, '[http://]host:port or unix:PATH');
+    // The message omits the address, because other databases take a password there.
+    throw invalidRequest(`${name} is invalid; expected [http://]host:port or unix:PATH, and any login in \`auth\``);
   }
   return `${scheme}://${address}`;
 }

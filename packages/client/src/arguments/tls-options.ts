@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { clearInterval, setInterval } from 'node:timers';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { describeValue, type OptionChecks } from '@quorate/api/arguments';
-import { messageOf } from '@quorate/api/common';
+import { messageOf, unreadableFileMessage } from '@quorate/api/common';
 import {
   checkKeyPair,
   describeExpiry,
@@ -60,7 +60,8 @@ export const TLS_CHECKS: OptionChecks<TlsOptions> = {
   ca: acceptAny,
   cert: acceptAny,
   key: acceptAny,
-  passphrase: acceptAny,
+  // Node.js would repeat a passphrase of the wrong type in its error.
+  passphrase: (name, value) => checks.textOrBytes(name, value) as string,
   pfx: acceptAny,
   crl: acceptAny,
   ciphers: acceptAny,
@@ -194,7 +195,13 @@ class ReloadingSecureContext {
   }
 
   #read(): readonly Buffer[] {
-    return this.#files.map(([, file]) => readFileSync(file));
+    return this.#files.map(([, file]) => {
+      try {
+        return readFileSync(file);
+      } catch (error) {
+        throw new Error(unreadableFileMessage(file, error));
+      }
+    });
   }
 
   #createContext(contents: readonly Buffer[]): SecureContext {

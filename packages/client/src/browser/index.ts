@@ -5,7 +5,7 @@
 
 import { type CloseOptions, LeaseKeeper, STORE_CLOSED, Store, systemClock } from '@quorate/api';
 import { SERVICES } from '@quorate/proto';
-import { invalidRequest } from '../common/errors.js';
+import { ignoreDenialOfEtcd, invalidRequest } from '../common/errors.js';
 import type { Password } from '../common/password.js';
 import { leaseCallsOf, WireBackend } from '../common/wire-backend.js';
 import { HttpCalls, type HttpOptions } from './http-calls.js';
@@ -77,10 +77,12 @@ export async function connect(
   if (!Array.isArray(endpoints) || endpoints.length === 0) throw invalidRequest('connect() requires an address');
   const addresses = endpoints.map((one: string) => {
     const address = one.trim().replace(/\/$/, '');
+    // fetch() would refuse the address, and repeat its password in the error.
+    if (/^(?:\w+:\/\/)?[^/]*@/.test(address)) throw invalidRequest('an address cannot have a login: pass it in `auth`');
     return address === '' || address.includes('://') ? address : `http://${address}`;
   });
 
   const calls = new HttpCalls({ ...(options as HttpOptions<Password>), endpoints: addresses });
-  await calls.call(SERVICES['etcdserverpb.Maintenance'].Status, {});
+  await calls.call(SERVICES['etcdserverpb.Maintenance'].Status, {}).catch(ignoreDenialOfEtcd);
   return new BrowserStore(calls);
 }

@@ -32,6 +32,8 @@ export class ClientError extends StoreError {
   override readonly compactRevision: number | undefined;
   /** @internal */
   override readonly refusal: RefusalCode;
+  /** @internal Whether the server has sent `refusal`, as Quorate does and etcd does not. */
+  readonly hasRefusalCode: boolean;
 
   constructor(grpcCode: number, outcome: Outcome, message: string, details: ClientErrorDetails = {}) {
     const refusal = refusalOf({ grpcCode, message, refusal: details.refusal });
@@ -46,6 +48,7 @@ export class ClientError extends StoreError {
     this.name = 'ClientError';
     this.grpcCode = grpcCode;
     this.refusal = refusal;
+    this.hasRefusalCode = details.refusal !== undefined;
     this.etcdName = etcdErrorNameOf(message);
     this.endpoint = details.endpoint;
     this.compactRevision = details.compactRevision;
@@ -126,6 +129,11 @@ export function clientError(failure: CallFailure, isRead: boolean, endpoint?: st
 export function isTransient(error: ClientError): boolean {
   const { grpcCode, refusal } = error;
   return REFUSALS[refusal].retry === 'soon' || grpcCode === GRPC_CODES.INTERNAL || error instanceof JoiningError;
+}
+
+/** Handles the failure of a status request. Some releases of etcd deny that request to all users but root. */
+export function ignoreDenialOfEtcd(error: unknown): undefined {
+  if (!(error instanceof ClientError) || error.refusal !== 'PermissionDenied' || error.hasRefusalCode) throw error;
 }
 
 /** Returns the failure for an HTTP status with which a proxy refuses a request for the size of its body or headers. */

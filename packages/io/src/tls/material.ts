@@ -49,7 +49,7 @@ export async function readTlsFiles(options: TlsOptions): Promise<TlsFileContents
     } catch (cause) {
       const isOptional = file === options.optionalCrlFile && file !== options.crlFile;
       if (isOptional && (cause as NodeJS.ErrnoException).code === 'ENOENT') continue;
-      throw new Error(unreadableFileMessage(file, cause), { cause });
+      throw new Error(unreadableFileMessage(file, cause));
     }
   }
   return contents;

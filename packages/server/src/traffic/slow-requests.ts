@@ -3,6 +3,8 @@ import type { SlowRequest } from '@quorate/replica/serving';
 
 export const LINES_PER_SECOND = 10;
 export const REQUESTS_KEPT = 50;
+/** The part of a key that is logged. The rest, or a longer first segment, may be a secret such as a session id. */
+const FIRST_SEGMENT = /^\/?[^/:]{1,16}[/:]/;
 
 export type SlowEntry = Omit<SlowRequest, 'agoMs'>;
 
@@ -34,7 +36,7 @@ export class SlowRequests {
     const entry = describe();
     this.#recentRequests.push({ entry, atMs: performance.now() });
     if (this.#recentRequests.length > REQUESTS_KEPT) this.#recentRequests.shift();
-    this.#log.warn(entry, 'slow request');
+    this.#log.warn({ ...entry, key: entry.key?.match(FIRST_SEGMENT)?.[0] }, 'slow request');
   }
 
   /** Returns the recent slow requests, the oldest first. */

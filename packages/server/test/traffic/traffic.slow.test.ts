@@ -61,6 +61,16 @@ describe('slow requests', () => {
     assert.equal(traffic.wants(1e9), false);
   });
 
+  it("the log has only a key's first segment, and only if that is short", () => {
+    const { traffic, lines } = logged();
+    const id = 'Zm9yIHlvdXIgZXllcyBvbmx5';
+    for (const key of [`sess:${id}`, `/registry/secrets/${id}`, id, `${id}/user`]) traffic.ended({ ...PUT, key });
+    assert.deepEqual(
+      lines.map((line) => (line as { key?: string }).key),
+      ['sess:', '/registry/', undefined, undefined],
+    );
+  });
+
   it('logging of slow requests is rate-limited, and omitted requests are summarized in one line', async () => {
     const { traffic, lines } = logged();
     for (let count = 0; count < 1000; count += 1) traffic.ended(PUT);

@@ -97,7 +97,7 @@ describe('monitoring and administration', () => {
     const position = leader.logPosition;
     follower.pause();
     const leaving = new AbortController();
-    const left = fetch(`http://${leader.address}/key/left`, { method: 'DELETE', headers, signal: leaving.signal });
+    const left = fetch(`http://${leader.address}/key/left%2F1`, { method: 'DELETE', headers, signal: leaving.signal });
     const requests = Promise.all([
       client.call(KV.Range, { key: Buffer.from('slow/get') }, { metadata: headers }),
       put('slow/grpc'),
@@ -118,20 +118,20 @@ describe('monitoring and administration', () => {
     follower.resume();
     await requests;
     const expected = [
-      ['grpc', 'Put', 'slow/grpc'],
-      ['grpc', 'Range', 'slow/get'],
-      ['gateway', 'Txn', 'slow/gateway'],
-      ['http', '"POST /key"', 'slow/http'],
+      ['grpc', 'Put'],
+      ['grpc', 'Range'],
+      ['gateway', 'Txn'],
+      ['http', '"POST /key"'],
     ];
-    for (const [protocol, method, key] of expected) {
+    for (const [protocol, method] of expected) {
       const line = await leader.waitLog(
-        new RegExp(`method=${method} key=${key} user=root address=\\S+:\\d+ protocol=${protocol} outcome=OK`),
+        new RegExp(`method=${method} key=slow/ user=root address=\\S+:\\d+ protocol=${protocol} outcome=OK`),
         position,
       );
       const [, diskMs, replicationMs] = /diskMs=(\d+) replicationMs=(\d+)/.exec(line) ?? [];
       assert.ok(Number(diskMs) + Number(replicationMs) >= 200, line);
     }
-    await leader.waitLog(/key=left user=root address=127\.0\.0\.1:[1-9]/, position);
+    await leader.waitLog(/key=left\/ user=root address=127\.0\.0\.1:[1-9]/, position);
     assert.doesNotMatch(leader.logLines().join(), new RegExp(`${VALUE}|method=Lock`));
   });
 
