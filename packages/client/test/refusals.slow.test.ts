@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, type TestContext, test } from 'node:test';
-import { WatchResponse } from '@quorate/proto';
+import { ETCD_ERRORS, WatchResponse } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
-import { Client, type ClientOptions, ClientStore } from '../src/index.js';
+import { Client, type ClientOptions, ClientStore, connect } from '../src/index.js';
 import { frameOf } from '../src/transport/framing.js';
 import { failure } from './failure.js';
 import { answeringServer, type FakeServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
@@ -53,6 +53,33 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     const { kv } = clientOf(t, server, { backoffMs: 1 });
     await assert.rejects(kv.put('a', '1'), { kind: 'unavailable', refusal: 'RateLimited' });
     await assert.rejects(kv.put('a', '1'), { kind: 'outcome-unknown' });
+  });
+
+  test('a write to a full store is rejected by Quorate, and has an unknown outcome at etcd', async (t) => {
+    const codes = [{ 'quorate-refusal': 'NoSpace' }, {}];
+    const server = await fakeServer((stream, path) => {
+      if (!path.endsWith('Put')) return succeed(stream);
+      const status = { 'grpc-status': 8, 'grpc-message': ETCD_ERRORS.NoSpace.text, ...codes.shift() };
+      stream.respond({ ':status': 200, 'content-type': 'application/grpc', ...status }, { endStream: true });
+    });
+    const { kv } = clientOf(t, server);
+    for (const outcome of ['rejected', 'unknown'])
+      await assert.rejects(kv.put('a', '1'), { code: 'no-space', outcome });
+  });
+
+  test('connect() succeeds if etcd denies the status request, but not if Quorate does', async (t) => {
+    let code = {};
+    const server = await fakeServer((stream, path) => {
+      if (!isProbe(path)) return succeed(stream);
+      const status = { 'grpc-status': 7, 'grpc-message': ETCD_ERRORS.PermissionDenied.text, ...code };
+      stream.respond({ ':status': 200, 'content-type': 'application/grpc', ...status }, { endStream: true });
+    });
+    t.after(() => server.stop());
+    const store = await connect(server.endpoint);
+    await store.kv.put('a', '1').finally(() => store.close());
+
+    code = { 'quorate-refusal': 'PermissionDenied' };
+    await assert.rejects(connect(server.endpoint), { code: 'permission-denied' });
   });
 
   test('a watch moves to the next member when an overloaded member running release 0.7.0 cancels it', async (t) => {

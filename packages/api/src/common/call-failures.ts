@@ -31,6 +31,9 @@ export interface CallFailure extends ErrorStatus {
 }
 
 export function outcomeOf(failure: CallFailure, isRead: boolean): Outcome {
-  const outcome = failure.stage === 'answered' ? REFUSALS[refusalOf(failure)].outcome : 'unknown';
+  const code = failure.stage === 'answered' ? refusalOf(failure) : undefined;
+  // etcd, which sends no codes, applies the writes that cross its quota, and then reports them as failed.
+  const isFullEtcd = code === 'NoSpace' && failure.refusal === undefined;
+  const outcome = code === undefined || isFullEtcd ? 'unknown' : REFUSALS[code].outcome;
   return outcome === 'unknown' && (isRead || failure.stage === 'unsent') ? 'rejected' : outcome;
 }

@@ -34,7 +34,13 @@ export async function callHook(what: string, hook: () => unknown): Promise<void>
 
 /** Whether the error is transient, so that a retry of the same call may succeed. */
 export function isTransient(error: unknown): boolean {
-  return error instanceof StoreError && (error.kind === 'unavailable' || error.kind === 'outcome-unknown');
+  if (!(error instanceof StoreError) || isStoreFull(error)) return false;
+  return error.kind === 'unavailable' || error.kind === 'outcome-unknown';
+}
+
+/** Whether the error reports a full store. Its `kind` is `outcome-unknown` at etcd, which may have applied the write. */
+function isStoreFull(error: unknown): boolean {
+  return error instanceof StoreError && error.code === 'no-space';
 }
 
 /**
@@ -51,7 +57,7 @@ export function isHistoryGap(error: unknown): boolean {
  * indefinitely.
  */
 export function isRetryable(error: unknown): boolean {
-  return isTransient(error) || (error instanceof StoreError && error.kind === 'no-space');
+  return isTransient(error) || isStoreFull(error);
 }
 
 /**

@@ -199,7 +199,9 @@ function joinQueue(store: BasicStore, settings: JoinSettings, signal: AbortSigna
       }
       // A key that was written goes away with its lease, so the application has nothing to check.
       throw error.outcome === 'unknown'
-        ? new StoreError('unavailable', 'rejected', error.message, { cause: error })
+        ? new StoreError(error.code === 'no-space' ? 'no-space' : 'unavailable', 'rejected', error.message, {
+            cause: error,
+          })
         : error;
     }
   };

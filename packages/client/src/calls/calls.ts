@@ -20,7 +20,7 @@ import { REQUEST_ID_PATHS } from '@quorate/proto/request-ids';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
 import { explainDenial } from '../common/denials.js';
-import { type CallFailure, type ClientError, invalidRequest } from '../common/errors.js';
+import { type CallFailure, type ClientError, ignoreDenialOfEtcd, invalidRequest } from '../common/errors.js';
 import { Backoff } from '../transport/backoff.js';
 import type { Connection, ConnectionDependencies, LeaseClock } from '../transport/connection.js';
 import { Endpoints } from '../transport/endpoints.js';
@@ -323,7 +323,8 @@ export class Calls {
   detectFeatures(metadata?: CallOptions['metadata']): Promise<void> {
     this.hasAskedForFeatures = true;
     this.#featureDetection ??= this.call(STATUS, { tickets: true }, metadata && { metadata })
-      .then(({ tickets }) => (tickets ? this.requestIds.markSupported() : this.requestIds.markUnsupported()))
+      .catch(ignoreDenialOfEtcd)
+      .then((status) => (status?.tickets ? this.requestIds.markSupported() : this.requestIds.markUnsupported()))
       .finally(() => {
         this.#featureDetection = undefined;
       });

@@ -323,7 +323,7 @@ export class Claims {
   ): Promise<Result | undefined> {
     return retryUntilAborted(this.#store, signal, write, (error) => {
       if (!shouldRetry(error)) return false;
-      if (error instanceof StoreError && error.kind === 'no-space') {
+      if (error instanceof StoreError && error.code === 'no-space') {
         this.#warn('is waiting for free space in the store', error);
       }
       return true;
@@ -588,7 +588,7 @@ export function dequeueOperations(
 }
 
 function lacksSpace(error: unknown): error is StoreError {
-  return error instanceof StoreError && (error.kind === 'no-space' || isTooLarge(error));
+  return error instanceof StoreError && (error.code === 'no-space' || isTooLarge(error));
 }
 
 function unlockGroupOperation(groupPrefix: string, holder: string): Operation {

@@ -97,7 +97,7 @@ export class FixedWindows {
         results = await this.#incrementCounters(open, remainingTime());
       } catch (error) {
         // A full store refuses every write, but a read can still tell that the limit is reached.
-        const isFull = error instanceof StoreError && error.kind === 'no-space';
+        const isFull = error instanceof StoreError && error.code === 'no-space';
         if (!isFull && !isOutOfBounds(error)) throw error;
         const isAllowed = !isFull && open.length === 1 ? [false] : await this.#wouldAllow(open, remainingTime());
         const fitting = open.filter((_, at) => isAllowed[at]);

@@ -276,7 +276,7 @@ function serverError(grpcCode: number, message: string): CallFailure {
 }
 
 function etcdError(name: EtcdErrorName): CallFailure {
-  return serverError(ETCD_ERRORS[name].grpcCode, ETCD_ERRORS[name].text);
+  return { ...serverError(ETCD_ERRORS[name].grpcCode, ETCD_ERRORS[name].text), refusal: name };
 }
 
 /** Returns the gRPC status for a member's result, or undefined if the result is the write's regular response. */
