@@ -22,7 +22,7 @@ import { type Grants, grantsOf, revokeOutdated, targetOnlyGrants } from './grant
 import { Migration, type MigrationOptions, type MigrationProgress } from './migration.js';
 import type { TargetReplacement } from './replacement.js';
 import { PROGRESS_MARKER_KEY, withRetries } from './target.js';
-import { copyUsers } from './users.js';
+import { copyUsers, isAuthEnabled } from './users.js';
 
 export interface MigrateOptions {
   readonly from: ConnectionSettings;
@@ -50,6 +50,9 @@ const STEPS: Readonly<Record<MigrationProgress['phase'], ProgressStep>> = {
 const HTTP_FAILURES_MAX = 3;
 /** HTTP statuses with which the target refuses to raise its revision for lack of permission. */
 const DENIED_STATUSES: ReadonlySet<number> = new Set([401, 403]);
+const OPEN_TARGET =
+  'nothing was copied: the source has authentication enabled, but anybody could read the target; ' +
+  'run `quorate auth enable` at the target first, and pass --to-user';
 const RESTART_CLIENTS_ADVICE =
   'restart all clients of the source, or their watches may hang and a stale compare-and-set may succeed';
 
@@ -68,6 +71,8 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
 
   if (!settings.untilSynced) io.err('copying, then following changes; press Ctrl-C (SIGINT) to cut over\n');
   try {
+    if ((await isAuthEnabled(source)) && !(await isAuthEnabled(target))) throw new MigrationFailure(OPEN_TARGET);
+
     const users = usersFile === undefined ? {} : userCopyHooks(io, source, target, usersFile);
     const onReplace = ({ deleted, targetKeys }: TargetReplacement): void =>
       io.err(`deleting ${deleted} of the target's ${pluralize(targetKeys, 'key')} and overwriting the rest\n`);
@@ -152,15 +157,12 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
   appendToFile('');
   const copied = await copyUsers(source, target, (user, password) => appendToFile(`${user}:${password}\n`));
 
-  const { added, withoutPassword, roles, isEnabled } = copied;
+  const { added, withoutPassword, roles } = copied;
   const where = added.length === withoutPassword.length ? '' : `; the new passwords are in ${file}`;
   io.err(`copied ${pluralize(roles, 'role')} and ${pluralize(added.length, 'new user')}${where}\n`);
   if (withoutPassword.length > 0) {
     const names = withoutPassword.map((name) => printable(name)).join(', ');
     io.err(`users without a password need QUORATE_TLS_CLIENT_CERT_AUTH at the target: ${names}\n`);
-  }
-  if (isEnabled) {
-    io.err('the source has authentication enabled: run `quorate auth enable` at the target after the cut-over\n');
   }
 }
 

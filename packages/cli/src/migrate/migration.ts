@@ -25,12 +25,13 @@ import { withIdleTimeout } from '@quorate/api/common';
 import { groupPrefixOf, sequenceOf } from '@quorate/api/internal';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
+import { identityOf } from '../connection/cluster-identity.js';
 import { CopyBatch } from './batch.js';
 import { type SourceKey, TargetDifference, type TargetKey } from './difference.js';
 import { MigrationFailure } from './failure.js';
 import { LeaseMirror } from './lease-mirror.js';
 import { checkReplacement, type TargetReplacement } from './replacement.js';
-import { isProgressMarker, MigrationTarget, withRetries } from './target.js';
+import { isProgressMarker, MigrationTarget, PROGRESS_MARKER_KEY, withRetries } from './target.js';
 import { computeDigest, type StoreDigest } from './verify.js';
 
 export interface MigrationProgress {
@@ -129,7 +130,8 @@ export class Migration {
    * Resolves once the target is verified to match the source. Safe to retry after a MigrationFailure or ClientError.
    */
   static async run(options: MigrationOptions): Promise<MigrationResult> {
-    const [from, to] = await Promise.all([options.source.maintenance.status(), options.target.maintenance.status()]);
+    const key = Buffer.from(PROGRESS_MARKER_KEY);
+    const [from, to] = await Promise.all([identityOf(options.source, key), identityOf(options.target, key)]);
     if (from.clusterId === to.clusterId) throw new MigrationFailure('source and target are the same cluster');
 
     const mayReplace = async (keys: number): Promise<void> => {

@@ -17,8 +17,6 @@ export interface CopiedUsers {
   readonly added: readonly string[];
   /** Users in `added` that have no password. */
   readonly withoutPassword: readonly string[];
-  /** Whether authentication is enabled in the source. */
-  readonly isEnabled: boolean;
 }
 
 /**
@@ -30,10 +28,9 @@ export async function copyUsers(
   target: Client,
   keep: (user: string, password: string) => void,
 ): Promise<CopiedUsers> {
-  const isEnabled = await isAuthEnabled(source);
   // On etcd, a trial login shows whether a user has a password. If the source is Quorate, skip these logins: they would
   // reveal nothing and would trigger login throttling.
-  const mayProbe = isEnabled && !(await isQuorate(source));
+  const mayProbe = (await isAuthEnabled(source)) && !(await isQuorate(source));
 
   const roles = await source.auth.roles();
   for (const role of roles) {
@@ -56,19 +53,21 @@ export async function copyUsers(
     for (const role of await source.auth.rolesOf(user)) await target.auth.grantRole(user, role);
   }
 
-  return { roles: roles.length, added, withoutPassword, isEnabled };
+  return { roles: roles.length, added, withoutPassword };
 }
 
 /**
  * Whether authentication is enabled. etcd 3.4 has no AuthStatus method, so there the state is inferred from a login
  * attempt.
  */
-async function isAuthEnabled(source: Client): Promise<boolean> {
+export async function isAuthEnabled(client: Client): Promise<boolean> {
   try {
-    return (await source.auth.status()).enabled;
+    return (await client.auth.status()).enabled;
   } catch (error) {
+    // Some releases of etcd give the status only to root. A refusal for lack of permission needs authentication.
+    if (error instanceof ClientError && error.kind === 'denied') return true;
     if (!(error instanceof ClientError) || error.grpcName !== 'UNIMPLEMENTED') throw error;
-    return (await probeLogin(source, '')) !== 'AuthNotEnabled';
+    return (await probeLogin(client, '')) !== 'AuthNotEnabled';
   }
 }
 

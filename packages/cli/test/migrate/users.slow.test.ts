@@ -11,7 +11,7 @@ import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { call, runEtcd, until } from '@quorate/testkit/servers/server';
 import { PROGRESS_MARKER_KEY } from '../../src/migrate/target.js';
-import { copyUsers } from '../../src/migrate/users.js';
+import { copyUsers, isAuthEnabled } from '../../src/migrate/users.js';
 
 /** Starts a real member, because all members of runEtcd() share one cluster id, which a migration refuses. */
 async function otherCluster(t: TestContext): Promise<{ readonly address: string; readonly target: Client }> {
@@ -30,9 +30,9 @@ test('copying users and roles is idempotent', async (t) => {
   t.after(() => Promise.all([source.close(), target.close()]));
   const passwords = new Map<string, string>();
   const keep = (user: string, password: string): unknown => passwords.set(user, password);
-  const { added, roles, isEnabled } = await copyUsers(source, target, keep);
+  const { added, roles } = await copyUsers(source, target, keep);
   assert.deepEqual([...passwords.keys()], added);
-  assert.deepEqual([added, roles, isEnabled], [['outsider', 'reader', 'root', 'writer'], 2, true]);
+  assert.deepEqual([added, roles, await isAuthEnabled(source)], [['outsider', 'reader', 'root', 'writer'], 2, true]);
   assert.deepEqual(await target.auth.permissionsOf('reads'), await source.auth.permissionsOf('reads'));
   assert.deepEqual(await target.auth.rolesOf('root'), ['root']);
   await target.auth.enable();
@@ -115,11 +115,30 @@ test('copying users from etcd 3.4 detects passwordless users by attempting to lo
   await source.auth.addUser('anna');
   const unknown = { ...SERVICES['etcdserverpb.Auth'].AuthStatus, path: '/etcdserverpb.Auth/Unknown' };
   t.mock.method(source.auth, 'status', () => target.call(unknown, {}));
-  assert.equal((await copyUsers(source, source, assert.fail)).isEnabled, false);
+  assert.equal(await isAuthEnabled(source), false);
   t.mock.method(source, 'call', (_method: unknown, { name }: { name: string }) => {
     const { grpcCode, text } = ETCD_ERRORS[name === 'anna' ? 'NoPasswordUser' : 'AuthFailed'];
     return Promise.reject(new ClientError(grpcCode, 'rejected', text));
   });
-  assert.equal((await copyUsers(source, target, assert.fail)).isEnabled, true);
+  assert.equal(await isAuthEnabled(source), true);
+  await copyUsers(source, target, assert.fail);
   assert.equal(to.member.door.rights().auth.users.get('anna')?.passwordHash, '');
+});
+
+test('the keys of a source with authentication are copied only to a target with authentication', async (t) => {
+  const [from, { address, target }] = [await runEtcd(t), await otherCluster(t)];
+  await from.member.kv.put('secret', 'value');
+  await setUpAuth(from);
+  const login = `root:${PASSWORD}`;
+  const words = ['migrate', '--from', from.address, '--from-user', login, '--to', address, '--until-synced'];
+
+  const refused = await quorate(words);
+  assert.match(refused.err, /nothing was copied: .*`quorate auth enable`/u);
+  const { count, revision } = await target.kv.range({ prefix: '' });
+  assert.deepEqual([refused.code, count, revision], [1, 0, 1]);
+
+  await target.auth.addUser('root', PASSWORD);
+  await quorate(['auth', 'enable', '-e', address]);
+  const copied = await quorate([...words, '--to-user', login]);
+  assert.equal(copied.code, 0, copied.err);
 });

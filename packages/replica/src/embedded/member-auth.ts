@@ -87,10 +87,13 @@ export class MemberAuth {
   }
 
   /**
-   * Sets a user's password and invalidates the user's tokens. Has no effect on a user who was added without a password.
+   * Sets a user's password and invalidates the user's tokens. Rejects for a user who was added without a password.
    */
   async changePassword(name: string, password: string): Promise<void> {
     const user = nameOf('name', name);
+    if ((await this.#readAuthState()).users.get(user)?.passwordHash === '') {
+      throw invalidArgument('the user was added without a password, and cannot get one: add a new user instead');
+    }
     await this.#change({ change: 'change-password', user, passwordHash: await hashOf(password) });
   }
 

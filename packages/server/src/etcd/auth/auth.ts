@@ -31,6 +31,7 @@ const CANNOT_SIGN_TOKENS: RpcFailure = {
 };
 
 /** The error for a request with only `hashedPassword`. Ignoring that field would silently set the empty password. */
+const ADDED_WITHOUT_PASSWORD = 'the user was added without a password, and cannot get one: add a new user instead';
 const HASHED_PASSWORD_UNSUPPORTED = 'the "hashedPassword" field is not supported: send "password" instead';
 
 type Header = ReturnType<EtcdDependencies['headers']['now']>;
@@ -101,6 +102,8 @@ export class AuthService {
         const user = toStoredName(name);
         this.#readAsRoot(reply, ({ users }) => {
           if (!users.has(user)) reply.fail(etcdFailure('UserNotFound'));
+          // etcd reports success here, and changes nothing.
+          else if (users.get(user)?.passwordHash === '') reply.fail(invalidArgument(ADDED_WITHOUT_PASSWORD));
           else if (password === '' && hashedPassword !== '') reply.fail(invalidArgument(HASHED_PASSWORD_UNSUPPORTED));
           else {
             // As in etcd 3.7, a change to the empty password locks the user.
