@@ -40,8 +40,8 @@ export interface ConnectionSettings {
 export interface CommandContext extends ConnectionSettings {
   readonly io: CliIo;
   readonly json: boolean;
-  /** True if the command reads a copy with `--offline`. */
-  readonly isOffline?: boolean;
+  /** The copy that the command reads with `--offline`. */
+  readonly offline?: PageCopy | undefined;
 }
 
 /** `timeout` is the default of --timeout, for a command that takes longer than others. */
@@ -88,7 +88,7 @@ export function contextOf(io: CliIo, options: ClientFlags): CommandContext {
       addresses: [shared],
       tls: undefined,
       credentials: undefined,
-      isOffline: options.copy !== undefined,
+      offline: options.copy?.about,
     };
   }
 

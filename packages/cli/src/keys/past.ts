@@ -22,6 +22,16 @@ export function floorToSecond(dateMs: number): number {
 }
 
 /**
+ * Refuses a time after the last write in a file. The file does not record when it was saved, so the store may have
+ * changed between that write and that time.
+ */
+export function requireTimeInFile(at: number, writtenMs: number | undefined): void {
+  if (writtenMs === undefined || floorToSecond(at) <= writtenMs) return;
+  const problem = `the file ends at ${formatLocalTime(writtenMs)}, and may lack writes from before ${formatLocalTime(floorToSecond(at))}`;
+  throw new CliFailure(EXIT.failed, `${problem}: use a newer file, or omit --at for this file's last state`);
+}
+
+/**
  * Resolves `--revision` or `--at` to a revision; undefined if neither is given. For `--at`, prints the parsed time and
  * its revision on standard error.
  */
@@ -30,6 +40,7 @@ export async function resolveRevision(
   { revision, at }: PointInTimeOptions,
 ): Promise<number | undefined> {
   if (at === undefined) return revision;
+  requireTimeInFile(at, context.offline?.writtenMs);
 
   const moment = formatLocalTime(floorToSecond(at));
   const { errorTextOf, request } = await import('../connection/http.js');
@@ -46,7 +57,7 @@ export async function resolveRevision(
       `the history does not go back to ${moment}: it begins at ${formatLocalTime(earliestMs)}`,
     );
   }
-  if (error === 'no-dates' && context.isOffline) {
+  if (error === 'no-dates' && context.offline !== undefined) {
     throw new CliFailure(
       EXIT.failed,
       "this copy records no times, and neither do any of etcd's files: use --revision instead of --at",

@@ -24,12 +24,14 @@ function valueText(value: Buffer): string {
   return `"${escaped(start)}"${start === text ? '' : '...'}`;
 }
 
-export function lineOf({ kind, key, value, present }: UndoWrite): string {
+export function lineOf({ kind, key, value, present, shownFrom }: UndoWrite): string {
   switch (kind) {
     case 'create':
       return `+ ${keyText(key)}  ${valueText(value)}`;
-    case 'change':
-      return `~ ${keyText(key)}  ${valueText(present)} -> ${valueText(value)}`;
+    case 'change': {
+      const cut = shownFrom > 0 ? '...' : '';
+      return `~ ${keyText(key)}  ${cut}${valueText(present)} -> ${cut}${valueText(value.subarray(shownFrom))}`;
+    }
     case 'delete':
       return `- ${keyText(key)}  ${valueText(present)}`;
     case 'leased':

@@ -2,6 +2,7 @@
 import { printable, revisionAtTime } from '@quorate/server/common';
 import { warn } from '../backup/bucket.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { requireTimeInFile } from '../keys/past.js';
 import type { PointInTimeOptions } from '../keys/past-options.js';
 import { loadCopy } from '../offline/load.js';
 import { keyText } from './format-plan.js';
@@ -29,6 +30,7 @@ export async function readFileState(
   const refusal = (reason: string): CliFailure =>
     new CliFailure(EXIT.failed, `nothing was changed: ${printable(path)} ${reason}`);
 
+  if (at !== undefined) requireTimeInFile(at, about.writtenMs);
   const moment = at === undefined ? { revision: given ?? store.revision } : revisionAtTime(store, at);
   const first = Math.max(store.compactRevision, 1);
   if ('error' in moment || moment.revision < first || moment.revision > store.revision) {

@@ -31,8 +31,10 @@ export interface UndoWrite {
   readonly key: Buffer;
   /** The value to write. Empty unless the key is created or changed. */
   readonly value: Buffer;
-  /** The beginning of the present value. */
+  /** The part of the present value that begins at `shownFrom`. */
   readonly present: Buffer;
+  /** Offset in bytes from which the values are displayed, so that their first difference is visible. */
+  readonly shownFrom: number;
   /** The key's present revision, or 0 if the key does not exist. */
   readonly modRevision: number;
   /** For the key that delays a queue's job: when the delay ends, in milliseconds since 1970. Otherwise 0. */
@@ -50,11 +52,13 @@ const BATCH_KEYS_MAX = 100;
 const BATCH_BYTES_MAX = 512 * 1024;
 /** Bytes of a present value that are kept for display. */
 export const SHOWN_BYTES = 160;
+/** Bytes that are displayed before the first difference between two values. */
+const CONTEXT_BYTES = 16;
 /**
- * Fixed bytes of a packed difference: kind u8 | revision f64 | dueMs f64 | key, value and present value, each after its
- * length u32.
+ * Fixed bytes of a packed difference: kind u8 | revision f64 | dueMs f64 | shownFrom u32 | key, value and present
+ * value, each after its length u32.
  */
-const HEAD_BYTES = 29;
+const HEAD_BYTES = 33;
 const EMPTY = Buffer.alloc(0);
 
 export function isWrite({ kind }: UndoWrite): boolean {
@@ -141,9 +145,9 @@ export class UndoPlan {
     if (this.#packer.writes.length === 0) return;
     const packed = Buffer.allocUnsafeSlow(this.#packer.bytes);
     let at = 0;
-    for (const { kind, key, value, present, modRevision, dueMs } of this.#packer.take()) {
+    for (const { kind, key, value, present, modRevision, dueMs, shownFrom } of this.#packer.take()) {
       at = packed.writeDoubleLE(modRevision, packed.writeUInt8(KINDS.indexOf(kind), at));
-      at = packed.writeDoubleLE(dueMs, at);
+      at = packed.writeUInt32LE(shownFrom, packed.writeDoubleLE(dueMs, at));
       for (const part of [key, value, present]) {
         at = packed.writeUInt32LE(part.length, at);
         at += part.copy(packed, at);
@@ -169,9 +173,9 @@ function unpack(packed: Buffer): UndoWrite[] {
 
   while (at < packed.length) {
     const [kind, modRevision] = [KINDS[packed.readUInt8(at)] as UndoKind, packed.readDoubleLE(at + 1)];
-    const dueMs = packed.readDoubleLE(at + 9);
-    at += 17;
-    differences.push({ kind, modRevision, dueMs, key: part(), value: part(), present: part() });
+    const [dueMs, shownFrom] = [packed.readDoubleLE(at + 9), packed.readUInt32LE(at + 17)];
+    at += 21;
+    differences.push({ kind, modRevision, dueMs, shownFrom, key: part(), value: part(), present: part() });
   }
   return differences;
 }
@@ -185,7 +189,7 @@ function differenceOf(
   if (isSame || (scope.isOnlyMissing && now !== undefined)) return undefined;
 
   const { key } = (then ?? now) as StoredKey;
-  const skipped = { key, value: EMPTY, present: EMPTY, modRevision: now?.modRevision ?? 0, dueMs: 0 };
+  const skipped = { key, value: EMPTY, present: EMPTY, shownFrom: 0, modRevision: now?.modRevision ?? 0, dueMs: 0 };
   const dueMs = (then && dueMsOf(then)) ?? 0;
   if (now === undefined && then !== undefined && dueMs > Date.now()) {
     return { ...skipped, kind: 'create', value: then.value, dueMs };
@@ -199,5 +203,16 @@ function differenceOf(
   if (reason !== undefined) return { ...skipped, kind: reason };
 
   const kind = now === undefined ? 'create' : then === undefined ? 'delete' : 'change';
-  return { ...skipped, kind, value: then?.value ?? EMPTY, present: now?.value.subarray(0, SHOWN_BYTES) ?? EMPTY };
+  const [value, present] = [then?.value ?? EMPTY, now?.value ?? EMPTY];
+  const shownFrom = shownFromOf(value, present);
+  return { ...skipped, kind, value, present: present.subarray(shownFrom, shownFrom + SHOWN_BYTES), shownFrom };
+}
+
+function shownFromOf(one: Buffer, other: Buffer): number {
+  let same = 0;
+  while (same < one.length && one[same] === other[same]) same += 1;
+  let from = Math.max(0, same - CONTEXT_BYTES);
+  // The display must not begin in the middle of a UTF-8 character.
+  while (from > 0 && from < same && (one.readUInt8(from) & 0xc0) === 0x80) from += 1;
+  return from;
 }

@@ -3,26 +3,19 @@
  * writes.
  */
 import type { ClientStore } from '@quorate/client';
-import { SERVICES } from '@quorate/proto';
+import { type ClusterIdentity, identityOf } from '../connection/cluster-identity.js';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
-/** Milliseconds for which the command waits for a cluster's status. */
-const STATUS_TIMEOUT_MS = 3000;
-
-export interface ClusterAndTerm {
-  readonly clusterId: bigint;
-  readonly raftTerm: number;
-}
-
-/** The host of a shared directory serves no status, but the header of each response has the same fields. */
-export async function sharedStoreIdentity({ client }: ClientStore): Promise<ClusterAndTerm> {
-  const { header } = await client.call(SERVICES['etcdserverpb.KV'].Range, { key: Buffer.from('any'), countOnly: true });
-  return { clusterId: header?.clusterId ?? 0n, raftTerm: header?.raftTerm ?? 0 };
-}
+/** Milliseconds for which the command waits for a cluster's id and term. */
+const IDENTITY_TIMEOUT_MS = 3000;
 
 /** Fetches the cluster's id and term. Returns `before` if the cluster is unreachable. */
-export function fetchClusterIdentity({ client }: ClientStore, before: ClusterAndTerm): Promise<ClusterAndTerm> {
-  return client.maintenance.status({ deadlineMs: STATUS_TIMEOUT_MS }).catch(() => before);
+export function fetchClusterIdentity(
+  { client }: ClientStore,
+  prefix: Buffer,
+  before: ClusterIdentity,
+): Promise<ClusterIdentity> {
+  return identityOf(client, prefix, IDENTITY_TIMEOUT_MS).catch(() => before);
 }
 
 /**

@@ -10,13 +10,14 @@ import { type ProgressLine, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
 import { isSharedDirectory, NEEDS_SERVER, storeFailure, withStore } from '../connection/client.js';
 import { type ClientFlags, type CommandContext, contextOf } from '../connection/client-command.js';
+import { type ClusterIdentity, identityOf } from '../connection/cluster-identity.js';
 import { printLines } from '../keys/listing.js';
 import { BeforeHistoryFailure, floorToSecond, resolveRevision } from '../keys/past.js';
 import type { PointInTimeOptions } from '../keys/past-options.js';
 import { jsonOf, keyText, lineOf, summaryOf } from './format-plan.js';
 import type { FileState } from './from-file.js';
 import { isWrite, type OrderedKeys, type UndoKind, UndoPlan, type UndoWrite } from './plan.js';
-import { type ClusterAndTerm, fetchClusterIdentity, missingWrites, sharedStoreIdentity } from './same-cluster.js';
+import { fetchClusterIdentity, missingWrites } from './same-cluster.js';
 import { saveUnwritten } from './saving.js';
 import { PendingWrites, write } from './writing.js';
 
@@ -35,7 +36,6 @@ const SHOWN_MAX = 20;
 const RETRY_MS = 500;
 /** Timeout of the check whether the target revision is still readable. */
 const PROBE_TIMEOUT_MS = 3000;
-const QUOTA_MESSAGE = 'the store has reached its quota: raise QUORATE_QUOTA';
 const SHARED_DIRECTORY_MESSAGE = `${NEEDS_SERVER}, or --from with a backup file or with this directory`;
 const SUSPECT_STATE_MESSAGE =
   'nothing was changed: the requested state may be unreliable (see the warning above). ' +
@@ -47,7 +47,7 @@ interface UndoContext {
   readonly store: ClientStore;
   readonly prefix: Buffer;
   /** The cluster's id and term before the undo was planned. */
-  readonly identity: ClusterAndTerm;
+  readonly identity: ClusterIdentity;
   /** The state that --from has read. */
   readonly file: FileState | undefined;
 }
@@ -74,11 +74,9 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
     from === undefined ? undefined : await (await import('./from-file.js')).readFileState(io, from, prefix, options);
 
   await withStore(io, options, async (store) => {
-    const isShared = isSharedDirectory(context);
-    if (isShared && file === undefined) throw new CliFailure(EXIT.failed, SHARED_DIRECTORY_MESSAGE);
-    const identity = await (isShared ? sharedStoreIdentity(store) : store.client.maintenance.status());
-    const run = { context, options, store, prefix, identity, file };
-    await checkPermissions(run);
+    if (isSharedDirectory(context) && file === undefined) throw new CliFailure(EXIT.failed, SHARED_DIRECTORY_MESSAGE);
+    await checkPermissions(store, prefix, options);
+    const run = { context, options, store, prefix, identity: await identityOf(store.client, prefix), file };
 
     const comparison = await withProgress(io, { label: 'comparing', unit: 'keys' }, (progress) =>
       compare(run, progress),
@@ -114,7 +112,7 @@ async function requireSameCluster(
 ): Promise<void> {
   const { context, store, prefix, identity } = run;
   const { plan, source, revision, presentRevision } = comparison;
-  const { clusterId, raftTerm } = await fetchClusterIdentity(store, identity);
+  const { clusterId, raftTerm } = await fetchClusterIdentity(store, prefix, identity);
   const isReplaced = clusterId !== identity.clusterId;
   if (!isReplaced && skippedWrites === undefined) return;
 
@@ -136,7 +134,7 @@ async function requireSameCluster(
 }
 
 /** A user who may read or write only a part of the prefix is refused at once, instead of half-way. */
-async function checkPermissions({ store, prefix, options }: UndoContext): Promise<void> {
+async function checkPermissions(store: ClientStore, prefix: Buffer, options: UndoOptions): Promise<void> {
   const needed = [op.range({ prefix, countOnly: true }), ...(options.dryRun === true ? [] : [op.delete({ prefix })])];
   try {
     // A server checks the permissions of both branches, and a transaction without conditions never runs the second.
@@ -308,7 +306,9 @@ function createRetryPolicy(run: UndoContext, comparison: Comparison, hasWritten:
         comparison.source === 'history'
           ? ', because this command may hold the only remaining copy of the old values'
           : '';
-      run.context.io.err(`quorate: ${isFull ? QUOTA_MESSAGE : error.message}; waiting for ${awaited}${reason}\n`);
+      run.context.io.err(
+        `quorate: ${isFull ? quotaMessageOf(error) : error.message}; waiting for ${awaited}${reason}\n`,
+      );
     }
 
     await sleep(RETRY_MS);
@@ -325,10 +325,18 @@ function adviceOf(past: RevisionAvailability, isSaved: boolean, { revision, reru
   return isSaved ? `${rerun}, or use the data saved above if that revision has been compacted` : rerun;
 }
 
-function failureOf(cause: StoreError, rest: string): CliFailure {
+function quotaMessageOf({ outcome }: StoreError): string {
+  // Only etcd leaves open whether it has applied a write that exceeds its quota.
+  const remedy =
+    outcome === 'unknown' ? "etcd's --quota-backend-bytes, and run `etcdctl alarm disarm`" : 'QUORATE_QUOTA';
+  return `the store has reached its quota: raise ${remedy}`;
+}
+
+function failureOf(cause: StoreError, { source }: Comparison, rest: string): CliFailure {
   const { exitCode, message } = storeFailure(cause);
-  // The usual advice for a full store is a compaction, which would discard the state needed to finish the undo.
-  const reason = cause.code === 'no-space' ? `${QUOTA_MESSAGE}, and do not compact` : message;
+  // The usual advice for a full store is a compaction, which would discard the history needed to finish the undo.
+  const caution = source === 'history' ? ', and do not compact' : '';
+  const reason = cause.code === 'no-space' ? `${quotaMessageOf(cause)}${caution}` : message;
   // The exit code for an unreachable cluster promises that nothing was changed, but an earlier attempt may have lost
   // its response.
   return new CliFailure(exitCode === EXIT.unavailable ? EXIT.failed : exitCode, `${reason}. ${rest}`, { cause });
@@ -389,7 +397,8 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
   }
 
   const rest = `${written} of ${pluralize(plan.writes, 'key was', 'keys were')} put back; ${adviceOf(past, isSaved, comparison)}`;
-  if (failure !== undefined) throw failure.cause instanceof StoreError ? failureOf(failure.cause, rest) : failure.cause;
+  if (failure !== undefined)
+    throw failure.cause instanceof StoreError ? failureOf(failure.cause, comparison, rest) : failure.cause;
   if (isUnfinished) throw new CliFailure(EXIT.failed, `interrupted. ${rest}`);
 
   const text = `put back ${pluralize(written, 'key')}; the state before this undo is revision ${presentRevision}\n`;

@@ -6,9 +6,10 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
-import { type ClientStore, connect } from '@quorate/client';
+import { ClientError, type ClientStore, connect } from '@quorate/client';
+import { ETCD_ERRORS, SERVICES } from '@quorate/proto';
 import { open, restore } from '@quorate/replica';
-import { EtcdServers, ProcessCluster, skipWithoutEtcd } from '@quorate/testkit';
+import { EtcdServers, ProcessCluster, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
 import { shortLived } from '@quorate/testkit/processes/programs';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd } from '@quorate/testkit/servers/server';
@@ -175,4 +176,51 @@ test('the directory of a member that may lag deletes no key without a terminal',
   assert.match(err, /it may lag[^]*nothing was changed/);
   assert.equal(code, 1);
   assert.equal((await quorate(['get', 'app/new', '-e', endpoint])).out, 'value\n');
+});
+
+test('a time after the last write in the file is refused, also with --offline', async (t) => {
+  const cluster = await ProcessCluster.start({ size: 1, command: () => [...shortLived('quorate'), 'serve'] });
+  t.after(() => cluster.stop());
+  const address = cluster.addresses().join();
+  const { at, store, undo } = await damaged(t, address, (file) => quorate(['snapshot', 'save', file, '-e', address]));
+  const savedBySecond = Math.floor(Date.now() / 1000);
+  await waitUntil(() => Date.now() >= 1000 * (savedBySecond + 1), 'the next second');
+
+  const time = ['--at', new Date().toISOString()];
+  for (const { code, out, err } of [
+    await undo('night.db', [...time, '--yes']),
+    await quorate(['get', 'app/changed', '--offline', at('night.db'), ...time]),
+  ]) {
+    assert.match(err, /the file ends at \d{4}-\S+, .* omit --at/);
+    assert.deepEqual([code, out], [1, '']);
+  }
+  assert.deepEqual(await contents(store), LATER);
+});
+
+test('a write to a full etcd has an unknown outcome, and a lock fails', { skip: skipWithoutEtcd() }, async (t) => {
+  const etcd = await EtcdServers.start({ command: ['etcd'] });
+  const store = await connect(etcd.endpoints);
+  t.after(() => store.close().finally(() => etcd.stop()));
+  // The released lock leaves its lease for the next one, whose first write is therefore the put.
+  await (await store.lock('a')).release();
+  const { memberId: memberID } = await store.client.maintenance.status();
+  await store.client.call(SERVICES['etcdserverpb.Maintenance'].Alarm, {
+    action: 'ACTIVATE',
+    alarm: 'NOSPACE',
+    memberID,
+  });
+
+  await assert.rejects(store.kv.put('a', ''), { code: 'no-space', outcome: 'unknown' });
+  await assert.rejects(store.lock('a', { waitMs: 10_000 }), { code: 'no-space' });
+});
+
+test("a full etcd gets etcd's remedy, and an undo from a file allows a compaction", async (t) => {
+  const { store, undo } = await atQuorate(t);
+  const { grpcCode, text } = ETCD_ERRORS.NoSpace;
+  const full = () => Promise.reject(new ClientError(grpcCode, 'unknown', text));
+  const commit = t.mock.method(Object.getPrototypeOf(store.txn()), 'commit', full);
+  // The first transaction only checks the permissions.
+  commit.mock.mockImplementationOnce(() => Promise.resolve());
+  const { err } = await undo('night.db', ['--only-missing', '--yes']);
+  assert.match(err, /raise etcd's --quota-backend-bytes, and run `etcdctl alarm disarm`\. 0 of 1/);
 });

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, type TestContext, test } from 'node:test';
-import { type ClientStore, connect, op, StoreError } from '@quorate/client';
+import { Client, type ClientStore, connect, op, StoreError } from '@quorate/client';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd, type TestEtcdOptions } from '@quorate/testkit/servers/server';
@@ -263,8 +263,11 @@ test('an interrupted undo saves the remaining keys to files if their history has
   }
 });
 
-function maintenanceOf({ client }: ClientStore): { status(): Promise<object> } {
-  return Object.getPrototypeOf(client.maintenance) as ClientStore['client']['maintenance'];
+function mockIdentity(t: TestContext, header: () => Promise<object>) {
+  const { call } = Client.prototype;
+  return t.mock.method(Client.prototype, 'call', async function (this: Client, ...given: Parameters<typeof call>) {
+    return 'serializable' in (given[1] as object) ? { header: await header() } : await call.apply(this, given);
+  });
 }
 
 test("undo saves a key's old value to a file if the key disappears right after being restored", async (t) => {
@@ -281,7 +284,7 @@ test("undo saves a key's old value to a file if the key disappears right after b
       .commit();
     await store.kv.put('a/new', '');
     let calls = 0;
-    const status = t.mock.method(maintenanceOf(store), 'status', async () => {
+    const status = mockIdentity(t, async () => {
       if (++calls === 3) for (const key of lost) await store.kv.delete(key);
       return { clusterId: 1n, raftTerm: calls * step };
     });
@@ -301,7 +304,7 @@ test('undo fails and saves the old values if the cluster ID changes while the co
       .do(op.delete({ prefix: 'a/' }))
       .commit();
     let calls = 0;
-    const status = t.mock.method(maintenanceOf(store), 'status', async () => ({
+    const status = mockIdentity(t, async () => ({
       clusterId: ++calls > sameCalls ? 2n : 1n,
     }));
     const { code, err } = await undo(revision, ['--yes']);
@@ -420,4 +423,20 @@ test('undo restores the jobs of a queue group in their original order', async (t
   assert.equal((await undo(revision, ['--yes'])).code, 0);
   await working;
   assert.deepEqual(runs, values.slice(0, 30));
+});
+
+test('the list shows the first difference between two long values', async (t) => {
+  const { store, undo } = await started(t);
+  const start = '€'.repeat(100);
+  const revision = await fill(store, { 'a/1': `${start}open` });
+  await fill(store, { 'a/1': `${start}shut` });
+  assert.match((await undo(revision, ['--dry-run'])).out, /^~ a\/1 {2}\.{3}"€{5}shut" -> \.{3}"€{5}open"\n/);
+});
+
+test('undo needs no status request, which some releases of etcd allow only to root', async (t) => {
+  const { store, undo } = await started(t);
+  const revision = await fill(store, many(1));
+  await store.kv.deleteRange({ prefix: 'a/' });
+  t.mock.method(Object.getPrototypeOf(store.client.maintenance), 'status', () => Promise.reject(new Error('denied')));
+  assert.deepEqual([(await undo(revision, ['--yes'])).code, await contents(store)], [0, many(1)]);
 });
