@@ -270,6 +270,13 @@ async function installsByManual(t: TestContext): Promise<void> {
   assert.match(await space.field('secret/quorate-auth', '.data'), /join-token.*root-password/);
 }
 
+async function installsWithoutHelm(t: TestContext): Promise<void> {
+  const space = await open(t);
+  for (const step of [1, 2]) await space.follow('Without Helm', step);
+  const secret = await space.field('pod/quorate-0', '.spec.volumes[*].secret.secretName');
+  assert.match(await space.field(`secret/${secret}`, '.data'), /join-token.*root-password/);
+}
+
 async function servesAsDependency(t: TestContext): Promise<void> {
   const space = await open(t);
   const parent = path.join(folder, 'shop');
@@ -326,7 +333,7 @@ describe('Helm chart on Kubernetes', { skip, concurrency: 2 }, () => {
     folder = mkdtempSync(path.join(tmpdir(), 'quorate-kubernetes-'));
     plane = new ControlPlane(folder);
     await plane.start();
-    await plane.addVolumes(95 + 4 * frozenVersions('chart').length);
+    await plane.addVolumes(98 + 4 * frozenVersions('chart').length);
   });
   after(async () => {
     await plane.stop();
@@ -340,6 +347,7 @@ describe('Helm chart on Kubernetes', { skip, concurrency: 2 }, () => {
   it('a backup is restored into a volume of the configured size', restores);
   it('forcing a survivor keeps its volume, and repeated steps do not bring the flag back', forces);
   it('the manual installs a release with generated secrets', installsByManual);
+  it('the manual installs kubernetes.yaml with the Secret that its pods mount', installsWithoutHelm);
   it('an open release gets its join token before it gets users', addsUsers);
   it('the chart works as a dependency of another chart', servesAsDependency);
   it('the chart supports the values that Helm charts commonly provide', takesUsualValues);

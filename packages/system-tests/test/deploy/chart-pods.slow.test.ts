@@ -19,6 +19,8 @@ import { CHART, DEPLOY, Tool } from './tools.js';
 const SOONER = ['--set', 'scaleDown.removeAbsentAfter=5s'];
 /** Keeps the leader through a stall, because each call is made only once. */
 const STEADY = ['--set', `extraEnvVars[0].name=QUORATE_ELECTION_TIMEOUT,extraEnvVars[0].value=${STEADY_ELECTION_MS}ms`];
+/** Only a member with an audit log has that log's metric. */
+const AUDITED = ['--set', 'extraArgs[0]=--audit-log=stderr'];
 const BACKUPS = ['--set', 'backup.enabled=true,backup.keep=2'];
 const CONTINUOUS = [
   '--set',
@@ -159,7 +161,7 @@ async function survivesEverything(installed: Installed): Promise<void> {
 
 for (const mode of MODES) {
   test(`${mode}: a Helm release can be monitored, backed up and restored`, ON_LINUX, (t) =>
-    withRelease(t, [...VALUES[mode], ...BACKUPS, ...SOONER, ...STEADY], async (installed) => {
+    withRelease(t, [...VALUES[mode], ...BACKUPS, ...SOONER, ...STEADY, ...AUDITED], async (installed) => {
       await t.test('pods start on the first attempt and log no configuration warnings', () => {
         const lines = installed.pods.cluster.members.flatMap((member) => member.logLines());
         assert.deepEqual(
