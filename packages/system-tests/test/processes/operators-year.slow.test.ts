@@ -153,7 +153,7 @@ async function fullDisk(cluster: ExampleCluster, page: Page): Promise<void> {
 }
 
 async function stagingCopy(cluster: ExampleCluster, page: Page): Promise<void> {
-  await cluster.run('quorate certificates staging');
+  await cluster.run('quorate certificates staging; export QUORATE_ROOT_CERTIFICATE=true');
   await cluster.paste(page.commands('Make a copy for staging'));
   await cluster.until('the copy serves', async () => (await cluster.ask(3, 'get', 'colour')).out === 'blue\n');
   assert.equal((await cluster.ask(3, 'put', 'colour', 'only in staging')).code, 0);
