@@ -1,5 +1,4 @@
 /** Upgrades the pods of the previous release's chart and programs, while clients write. */
-import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

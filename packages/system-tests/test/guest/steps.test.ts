@@ -44,6 +44,7 @@ test('both systemd services run as the user defined in sysusers.conf', () => {
 });
 
 test('systemd can start a member without accessing the network share used for backups', () => {
-  const share = find('deploy/systemd/backup.env', /file:\/\/(\S+)/);
+  // The backup is in a folder below the share's mount point.
+  const share = path.posix.dirname(find('deploy/systemd/backup.env', /file:\/\/(\S+)/));
   assert.equal(setting('backup.conf', 'ReadWritePaths'), `-${path.posix.dirname(share)}`);
 });
