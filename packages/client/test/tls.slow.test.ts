@@ -40,7 +40,10 @@ test('a client switches to a new certificate once both the certificate and key f
   ca.write('client.key', next.key);
   await reconnect();
   assert.deepEqual(names, ['client', 'client', 'next']);
-  assert.throws(() => new Client({ endpoints: [endpoint], tls: { caFile: `${ca.caFile}.none` } }), /tls: .* cannot be read: ENOENT/);
+  assert.throws(
+    () => new Client({ endpoints: [endpoint], tls: { caFile: `${ca.caFile}.none` } }),
+    /tls: .* cannot be read: ENOENT/,
+  );
 });
 
 /** Tries to connect, and rejects with the cause if that fails. */
