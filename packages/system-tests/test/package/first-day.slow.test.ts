@@ -80,7 +80,7 @@ async function embed(day: TestContext, library: { readonly open: typeof open }):
     await store.close();
     assert.ok(count > counter.output.split('.').length - 1);
     await outputOf(quorate(t, 'backup', 'restore', '--url', url, '--latest', '--data-dir', 'restored'));
-    const restored = await library.open({ dir: at('restored') });
+    const restored = await library.open({ dir: at('restored'), backup: 'none' });
     t.after(() => restored.close());
     assert.equal(await restored.kv.increment('count'), count + 1);
   });
