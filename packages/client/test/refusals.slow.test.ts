@@ -63,8 +63,9 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
       stream.respond({ ':status': 200, 'content-type': 'application/grpc', ...status }, { endStream: true });
     });
     const { kv } = clientOf(t, server);
-    for (const outcome of ['rejected', 'unknown'])
+    for (const outcome of ['rejected', 'unknown']) {
       await assert.rejects(kv.put('a', '1'), { code: 'no-space', outcome });
+    }
   });
 
   test('connect() succeeds if etcd denies the status request, but not if Quorate does', async (t) => {
@@ -76,7 +77,8 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     });
     t.after(() => server.stop());
     const store = await connect(server.endpoint);
-    await store.kv.put('a', '1').finally(() => store.close());
+    t.after(() => store.close());
+    await store.kv.put('a', '1');
 
     code = { 'quorate-refusal': 'PermissionDenied' };
     await assert.rejects(connect(server.endpoint), { code: 'permission-denied' });

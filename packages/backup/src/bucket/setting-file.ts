@@ -1,7 +1,7 @@
 /** Reads the small files that settings name: keys, credentials and certificate authorities. */
 
 import { createReadStream } from 'node:fs';
-import { decodeTextFile, unreadableFileMessage } from '@quorate/api/common';
+import { decodeTextFile, unreadableFileError } from '@quorate/api/common';
 import { invalidSetting } from './target.js';
 
 const BYTES_MAX = 1024 * 1024;
@@ -12,7 +12,7 @@ export async function readSettingFile(what: string, path: string): Promise<strin
   try {
     for await (const piece of createReadStream(path, { end: BYTES_MAX })) pieces.push(piece as Buffer);
   } catch (error) {
-    throw invalidSetting(`the ${what} ${unreadableFileMessage(path, error)}`);
+    throw invalidSetting(`the ${what} ${unreadableFileError(path, error).message}`);
   }
   const bytes = Buffer.concat(pieces);
   if (bytes.length > BYTES_MAX) throw invalidSetting(`the ${what} ${path} is larger than ${BYTES_MAX} bytes`);

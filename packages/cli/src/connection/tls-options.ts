@@ -6,7 +6,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type * as nodeTls from 'node:tls';
-import { unreadableFileMessage } from '@quorate/api/common';
+import { unreadableFileError } from '@quorate/api/common';
 import { checkKeyPair, describeWrongPurpose, parseTrustAnchors, type TlsFile } from '@quorate/api/tls-files';
 import type { TlsOptions } from '@quorate/client';
 import { readRevocations, revocationIdOf } from '@quorate/io/revocations';
@@ -86,7 +86,7 @@ function read(name: string): LoadedTlsFile {
   try {
     return { name, content: readFileSync(name) };
   } catch (cause) {
-    throw new Error(unreadableFileMessage(name, cause));
+    throw unreadableFileError(name, cause);
   }
 }
 

@@ -397,8 +397,9 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
   }
 
   const rest = `${written} of ${pluralize(plan.writes, 'key was', 'keys were')} put back; ${adviceOf(past, isSaved, comparison)}`;
-  if (failure !== undefined)
+  if (failure !== undefined) {
     throw failure.cause instanceof StoreError ? failureOf(failure.cause, comparison, rest) : failure.cause;
+  }
   if (isUnfinished) throw new CliFailure(EXIT.failed, `interrupted. ${rest}`);
 
   const text = `put back ${pluralize(written, 'key')}; the state before this undo is revision ${presentRevision}\n`;

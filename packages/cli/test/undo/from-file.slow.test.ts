@@ -200,7 +200,7 @@ test('a time after the last write in the file is refused, also with --offline', 
 test('a write to a full etcd has an unknown outcome, and a lock fails', { skip: skipWithoutEtcd() }, async (t) => {
   const etcd = await EtcdServers.start({ command: ['etcd'] });
   const store = await connect(etcd.endpoints);
-  t.after(() => store.close().finally(() => etcd.stop()));
+  t.after(() => store.close().then(() => etcd.stop()));
   // The released lock leaves its lease for the next one, whose first write is therefore the put.
   await (await store.lock('a')).release();
   const { memberId: memberID } = await store.client.maintenance.status();

@@ -264,7 +264,7 @@ test('an interrupted undo saves the remaining keys to files if their history has
 });
 
 function mockIdentity(t: TestContext, header: () => Promise<object>) {
-  const { call } = Client.prototype;
+  const call = Reflect.get(Client.prototype, 'call');
   return t.mock.method(Client.prototype, 'call', async function (this: Client, ...given: Parameters<typeof call>) {
     return 'serializable' in (given[1] as object) ? { header: await header() } : await call.apply(this, given);
   });

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { clearInterval, setInterval } from 'node:timers';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { describeValue, type OptionChecks } from '@quorate/api/arguments';
-import { messageOf, unreadableFileMessage } from '@quorate/api/common';
+import { messageOf, unreadableFileError } from '@quorate/api/common';
 import {
   checkKeyPair,
   describeExpiry,
@@ -199,7 +199,7 @@ class ReloadingSecureContext {
       try {
         return readFileSync(file);
       } catch (error) {
-        throw new Error(unreadableFileMessage(file, error));
+        throw unreadableFileError(file, error);
       }
     });
   }

@@ -3,7 +3,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { unreadableFileMessage } from '@quorate/api/common';
+import { unreadableFileError } from '@quorate/api/common';
 import {
   type CertificatePurpose,
   checkKeyPair,
@@ -49,7 +49,7 @@ export async function readTlsFiles(options: TlsOptions): Promise<TlsFileContents
     } catch (cause) {
       const isOptional = file === options.optionalCrlFile && file !== options.crlFile;
       if (isOptional && (cause as NodeJS.ErrnoException).code === 'ENOENT') continue;
-      throw new Error(unreadableFileMessage(file, cause));
+      throw unreadableFileError(file, cause);
     }
   }
   return contents;

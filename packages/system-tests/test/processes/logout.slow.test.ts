@@ -15,6 +15,18 @@ after(() => rmSync(dir, { recursive: true }));
 const secretFile = path.join(dir, 'secret');
 writeFileSync(secretFile, 'a shared secret that is long enough');
 
+function send({ address }: ProcessMember, authorization: string, route: string, body: object): Promise<Response> {
+  return fetch(`http://${address}/v3/${route}`, {
+    method: 'POST',
+    headers: { authorization },
+    body: JSON.stringify(body),
+  });
+}
+
+async function read(member: ProcessMember, authorization: string): Promise<number> {
+  return (await send(member, authorization, 'kv/range', { key: btoa('a') })).status;
+}
+
 for (const [kind, tokens] of Object.entries({
   'simple token': {},
   'JSON Web Token': { QUORATE_AUTH_TOKEN: `jwt,sign-method=HS256,priv-key=${secretFile}` },
@@ -30,14 +42,6 @@ for (const [kind, tokens] of Object.entries({
     const logIn = async (): Promise<string> =>
       `Bearer ${(await page.call('login', { name: 'root', password: PASSWORD })).token}`;
     const [ended, kept] = await Promise.all([logIn(), logIn()]);
-    const send = ({ address }: ProcessMember, authorization: string, route: string, body: object): Promise<Response> =>
-      fetch(`http://${address}/v3/${route}`, {
-        method: 'POST',
-        headers: { authorization },
-        body: JSON.stringify(body),
-      });
-    const read = async (member: ProcessMember, authorization: string): Promise<number> =>
-      (await send(member, authorization, 'kv/range', { key: btoa('a') })).status;
     for (const member of cluster.members) assert.equal(await read(member, ended), 200);
     const watch = await send(leader, ended, 'watch', { create_request: { key: btoa('a') } });
 
@@ -51,7 +55,8 @@ for (const [kind, tokens] of Object.entries({
     follower.start();
     await follower.waitReady();
     // The linearizable read with the other token makes the member catch up.
-    for (const member of cluster.members)
+    for (const member of cluster.members) {
       assert.deepEqual([await read(member, kept), await read(member, ended)], [200, 401]);
+    }
   });
 }
