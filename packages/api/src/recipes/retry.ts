@@ -38,7 +38,7 @@ export function isTransient(error: unknown): boolean {
   return error.kind === 'unavailable' || error.kind === 'outcome-unknown';
 }
 
-/** Whether the error reports a full store. Its `kind` is `outcome-unknown` at etcd, which may have applied the write. */
+/** Whether the error reports a full store. At etcd, the `kind` of that error is `outcome-unknown`. */
 function isStoreFull(error: unknown): boolean {
   return error instanceof StoreError && error.code === 'no-space';
 }

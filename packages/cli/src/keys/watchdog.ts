@@ -40,7 +40,8 @@ export function startWatchdog(command: ChildProcess, marker: string): () => void
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
   });
-  // An image without a shell can still run commands. There, quorate is usually the first process, with which all others end.
+  // An image without a shell can still run commands. There, quorate is usually the first process, with which
+  // all others end.
   shell.on('error', () => undefined).stdin.on('error', () => undefined);
 
   // The line makes the shell forget the command's id, which may soon belong to another process.

@@ -3,7 +3,7 @@
  * writes.
  */
 import type { ClientStore } from '@quorate/client';
-import { type ClusterIdentity, identityOf } from '../connection/cluster-identity.js';
+import { type ClusterPosition, identityOf } from '../connection/cluster-identity.js';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
 /** Milliseconds for which the command waits for a cluster's id and term. */
@@ -13,8 +13,8 @@ const IDENTITY_TIMEOUT_MS = 3000;
 export function fetchClusterIdentity(
   { client }: ClientStore,
   prefix: Buffer,
-  before: ClusterIdentity,
-): Promise<ClusterIdentity> {
+  before: ClusterPosition,
+): Promise<ClusterPosition> {
   return identityOf(client, prefix, IDENTITY_TIMEOUT_MS).catch(() => before);
 }
 

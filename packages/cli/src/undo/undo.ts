@@ -10,7 +10,7 @@ import { type ProgressLine, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
 import { isSharedDirectory, NEEDS_SERVER, storeFailure, withStore } from '../connection/client.js';
 import { type ClientFlags, type CommandContext, contextOf } from '../connection/client-command.js';
-import { type ClusterIdentity, identityOf } from '../connection/cluster-identity.js';
+import { type ClusterPosition, identityOf } from '../connection/cluster-identity.js';
 import { printLines } from '../keys/listing.js';
 import { BeforeHistoryFailure, floorToSecond, resolveRevision } from '../keys/past.js';
 import type { PointInTimeOptions } from '../keys/past-options.js';
@@ -47,7 +47,7 @@ interface UndoContext {
   readonly store: ClientStore;
   readonly prefix: Buffer;
   /** The cluster's id and term before the undo was planned. */
-  readonly identity: ClusterIdentity;
+  readonly identity: ClusterPosition;
   /** The state that --from has read. */
   readonly file: FileState | undefined;
 }

@@ -1,13 +1,13 @@
 /**
- * The headers If-Match and If-None-Match at /key (RFC 9110, section 13). A key's entity tag has the cluster's id and the
- * revision of the key's last change, because a store that starts empty uses the same revisions again.
+ * The headers If-Match and If-None-Match at /key (RFC 9110, section 13). A key's entity tag has the cluster's id and
+ * the revision of the key's last change, because a store that starts empty uses the same revisions again.
  */
 import { randomBytes } from 'node:crypto';
 import { textError } from '../http/responses.js';
 import { type HttpRequest, type HttpResponse, JSON_TYPE } from '../http/types.js';
 
 const TAG = /(?:W\/)?"[^"]*"/g;
-/** Every store in memory has this cluster id. It starts empty with its process, so its tags name the process instead. */
+/** Every store in memory has this cluster id. Such a store ends with its process, so its tags name the process. */
 const IN_MEMORY_CLUSTER_ID = 1;
 const PROCESS_ID = randomBytes(6).toString('hex');
 const FAILED = textError(412, 'precondition failed');
