@@ -45,6 +45,8 @@ describe('a member whose data directory was replaced with an older copy', () => 
     await again.close();
     rmSync(options.dir, { recursive: true });
     cpSync(copy, options.dir, { recursive: true });
+    // Each start has another port, so the copy starts only as a declared move.
+    rmSync(path.join(options.dir, 'last-start'));
     const expected = { name: 'QuorateError', code: 'data-folder', outcome: 'unknown' };
     const reason = await open(options).then(
       (old) => old.stopped,
