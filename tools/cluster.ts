@@ -66,7 +66,7 @@ function start(envFile: string, index: number): Running {
   const settings = parseEnv(readFileSync(path.join(ROOT, envFile), 'utf8'));
   const name = settings['SERVICE_RAFT_NODE_ID'] ?? envFile;
 
-  // The first member's file lets it start alone. Here the others start too, and it must wait for them: they may have data.
+  // The first member's file lets it start alone. Here it must wait for the others, because they may have data.
   const others = settings['QUORATE_JOIN_ALSO'];
   const flags = ['--env-file', envFile, '--log-format', 'text', ...(others === undefined ? [] : ['--join', others])];
   const child = spawn(process.execPath, [QUORATE, 'serve', ...flags], {

@@ -10,7 +10,7 @@ export { requireBackupSettings } from './member/backup/ended-backup.js';
 export { writeSnapshotFile } from './member/backup/snapshot-file.js';
 export { unusableDirectoryError } from './member/interface/data-directory.js';
 export { open } from './member/member.js';
-export { findRescuedFile } from './member/rescued-files.js';
 export { absolutePath } from './member/start/open-directory.js';
 export { readBackupState, readDirectoryState } from './member/start/read-state.js';
+export { findRescuedFile } from './member/start/rescued-files.js';
 export { checkRestore, restoreConverted, restoreState } from './member/start/restore.js';

@@ -11,7 +11,7 @@ export const BACKUP_INTERVAL_MS: Bounds = { min: 100, default: 1_000, max: 3_600
 export interface BackupOptions {
   /** `s3://bucket/prefix`, or `file:///directory`. Each cluster needs its own prefix. */
   readonly url: string;
-  /** File with the encryption keys, one a line: the first encrypts, and any may decrypt. Or `none` for no encryption. */
+  /** File with the encryption keys, one a line: the first encrypts, and any may decrypt. Or `none` for plain files. */
   readonly keyFile: string;
   /** Milliseconds for which every revision stays restorable. Default 7 days. */
   readonly keepMs?: number | undefined;

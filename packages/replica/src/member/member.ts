@@ -25,7 +25,7 @@ import { privilegedDoor } from './privileged-door.js';
 import { withRepair } from './repair/repair.js';
 import { Journal } from './reports/journal.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
-import { refuseCopy } from './start/copy-guard.js';
+import { refuseCopy, type StartingMember } from './start/copy-guard.js';
 import { guardFromEtcd } from './start/etcd-guard.js';
 import { bootstrapList } from './start/join-result.js';
 import { OpenDirectory } from './start/open-directory.js';
@@ -126,19 +126,8 @@ async function openIn(
   const { identity, peers, recovered, isListed } = booted;
 
   const usersRefusal = usersRefusalOf(settings);
-  try {
-    if (usersRefusal !== undefined && recovered.state.store.auth.isEnabled) throw invalidArgument(usersRefusal);
-    await refuseCopy(booted, {
-      dir: directory.path,
-      listen,
-      peerAddress,
-      transport,
-      isStatic: settings.cluster !== undefined,
-    });
-  } catch (error) {
-    await new Promise((resolve) => recovered.wal.close(resolve));
-    throw error;
-  }
+  const isStatic = cluster !== undefined;
+  await refuseUnsafeStart(booted, usersRefusal, { dir: directory.path, listen, peerAddress, transport, isStatic });
 
   // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot()
   // refuses.
@@ -155,7 +144,7 @@ async function openIn(
       memberId,
       peers,
       instance,
-      directoryOfGivenId: cluster !== undefined || isListed ? instance : undefined,
+      directoryOfGivenId: isStatic || isListed ? instance : undefined,
       faulted: deferredErrorHandler(onFault),
       listen,
       alsoListen,
@@ -169,6 +158,22 @@ async function openIn(
     recovered,
     times,
   );
+}
+
+/** Makes the checks that need the member's data. Closes the log if one of them rejects. */
+async function refuseUnsafeStart(
+  booted: BootResult,
+  usersRefusal: string | undefined,
+  member: StartingMember,
+): Promise<void> {
+  const { state, wal } = booted.recovered;
+  try {
+    if (usersRefusal !== undefined && state.store.auth.isEnabled) throw invalidArgument(usersRefusal);
+    await refuseCopy(booted, member);
+  } catch (error) {
+    await new Promise((resolve) => wal.close(resolve));
+    throw error;
+  }
 }
 
 async function backupStarter({ backup, trace }: MemberSettings, dir: string): Promise<StartBackup | undefined> {

@@ -23,7 +23,7 @@ import { paddingAfter } from '@quorate/etcd-files/seal';
 import { operatingSystem } from '@quorate/io/node';
 import type { ClusterAndMemberIds } from '@quorate/wal';
 import { backupOf } from './door.js';
-import { rescuedFileName } from './rescued-files.js';
+import { rescuedFileName } from './start/rescued-files.js';
 
 export interface RescuedMember extends ClusterAndMemberIds {
   readonly dir: string;

@@ -328,7 +328,7 @@ describe('data directory checks', () => {
       ];
       for (const { listen, message } of cases) {
         const expected = { name: 'QuorateError', code: 'not-opened', outcome: 'rejected', message };
-        await assert.rejects(open({ dir: folder(), peer: { listen } }), expected);
+        await assert.rejects(open({ dir: folder(), peer: { listen, trustedNetwork: true } }), expected);
       }
       const members = ['a', 'b'].map((name, n) => ({ name, peerUrls: [`http://127.0.0.1:${n + 1}`] }));
       const cluster = { token: 't', members, state: 'new' } as const;

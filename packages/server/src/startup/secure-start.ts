@@ -1,6 +1,6 @@
 /**
- * Enables authentication at a cluster's first start. Also warns of an open port of `quorate-etcd`, which starts wherever
- * etcd would.
+ * Enables authentication at a cluster's first start. Also warns of an open port of `quorate-etcd`, which starts
+ * wherever etcd would.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { isLoopback } from '@quorate/common/loopback';

@@ -6,7 +6,7 @@
 import { StartRefused } from '@quorate/core';
 import type { Tracer } from '@quorate/io';
 import type { MemberSettings } from '../arguments/options.js';
-import type { StartOptions } from '../start/start.js';
+import { type StartOptions, warnOfBackupWait } from '../start/start.js';
 import type { LatestBackupReader } from './latest-backup.js';
 
 /** Returns undefined if the member ignores any backup. `foundNothing` is called if there is none to restore. */
@@ -20,9 +20,7 @@ export function backupReader(
 
   // Without a trace listener, open() would otherwise wait silently.
   const warn = (reason: string): void => {
-    if (settings.trace === undefined) {
-      process.emitWarning(`open() is waiting for the backup: ${reason}`, { code: 'QUORATE_BACKUP' });
-    }
+    if (settings.trace === undefined) warnOfBackupWait(reason);
   };
 
   let latest: LatestBackupReader | undefined;

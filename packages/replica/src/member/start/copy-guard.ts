@@ -31,7 +31,7 @@ const TAKEOVER_ADVICE =
   "If this data directory is on that member's own volume, end that process, and start this one again. " +
   'If it is a copy, delete it, because it may lack acknowledged writes';
 
-interface StartingMember {
+export interface StartingMember {
   readonly dir: string;
   readonly listen: string | undefined;
   readonly peerAddress: string;
@@ -91,7 +91,7 @@ function readLastStart(file: string): LastStart | undefined {
   }
 }
 
-/** The birth time comes first: overlay and network file systems renumber inodes, and two new disks use the same ones. */
+/** The birth time comes first: some file systems renumber inodes, and two new disks use the same numbers. */
 function isSameDirectory(one: LastStart, other: LastStart): boolean {
   return one.birthNs === '0' || other.birthNs === '0' ? one.inode === other.inode : one.birthNs === other.birthNs;
 }

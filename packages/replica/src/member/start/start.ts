@@ -23,9 +23,9 @@ import { parseAddress, QueryListener, QueryRefused, queryPeer, type Transport } 
 import type { OpenOptions } from '../arguments/options.js';
 import { abortable } from '../interface/cancellation.js';
 import { awaitDiskOperation } from '../interface/data-directory.js';
-import { findRescuedFile } from '../rescued-files.js';
 import { checkJoinResult } from './join-result.js';
 import type { OpenDirectory } from './open-directory.js';
+import { findRescuedFile } from './rescued-files.js';
 
 const ASK_TIMEOUT_MS = 1_000;
 
@@ -122,10 +122,12 @@ async function refuseNewCluster(findCaller: () => Promise<unknown>, options: Sta
     );
   }
 
-  const waiting = (reason: string): void =>
-    process.emitWarning(`open() is waiting for the backup: ${reason}`, { code: 'QUORATE_BACKUP' });
-  const { refusal } = (await findRescuedFile(options.folder.path, { ...options, waiting })) ?? {};
+  const { refusal } = (await findRescuedFile(options.folder.path, { ...options, waiting: warnOfBackupWait })) ?? {};
   if (refusal !== undefined) throw new StartRefused(refusal);
+}
+
+export function warnOfBackupWait(reason: string): void {
+  process.emitWarning(`open() is waiting for the backup: ${reason}`, { code: 'QUORATE_BACKUP' });
 }
 
 async function queryPeers(

@@ -12,8 +12,8 @@ import { readdir, realpath } from 'node:fs/promises';
 import path from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import type { BackupOptions } from '@quorate/backup/options';
-import { type OpenOptions, restoresBackup } from './arguments/options.js';
-import { inspectSnapshot } from './start/restore.js';
+import { type OpenOptions, restoresBackup } from '../arguments/options.js';
+import { inspectSnapshot } from './restore.js';
 
 export function rescuedFileName(dir: string, memberId: number): string {
   return `${path.basename(dir)}.rescued-${Date.now()}-${memberId.toString(16)}.db`;
