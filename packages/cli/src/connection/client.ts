@@ -76,11 +76,19 @@ export async function withStore<Result>(
   }
 }
 
+const FULL_ETCD =
+  'etcd has reached its quota, and may have applied this write: raise its --quota-backend-bytes, and run `etcdctl alarm disarm`';
+
+/** Only etcd leaves open whether it has applied a write that exceeds its quota. */
+export function isFullEtcd({ code, outcome }: StoreError): boolean {
+  return code === 'no-space' && outcome === 'unknown';
+}
+
 /** Converts an error of the store into a message and an exit code. */
 export function storeFailure(
   error: StoreError,
   group: CommandGroup = 'store',
-  message: string = withAdvice(error.message),
+  message: string = isFullEtcd(error) ? FULL_ETCD : withAdvice(error.message),
 ): CliFailure {
   const isUnserved = error instanceof ClientError && error.grpcName === 'UNIMPLEMENTED';
   if (isUnserved && socketPathIn(error.endpoint ?? '') !== undefined) {

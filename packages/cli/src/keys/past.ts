@@ -28,7 +28,7 @@ export function floorToSecond(dateMs: number): number {
 export function requireTimeInFile(at: number, writtenMs: number | undefined): void {
   if (writtenMs === undefined || floorToSecond(at) <= writtenMs) return;
   const problem = `the file ends at ${formatLocalTime(writtenMs)}, and may lack writes from before ${formatLocalTime(floorToSecond(at))}`;
-  throw new CliFailure(EXIT.failed, `${problem}: use a newer file, or omit --at for this file's last state`);
+  throw new CliFailure(EXIT.failed, `${problem}: omit --at for this file's last state, or use a newer file`);
 }
 
 /**

@@ -8,7 +8,7 @@ import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { type ProgressLine, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
-import { isSharedDirectory, NEEDS_SERVER, storeFailure, withStore } from '../connection/client.js';
+import { isFullEtcd, isSharedDirectory, NEEDS_SERVER, storeFailure, withStore } from '../connection/client.js';
 import { type ClientFlags, type CommandContext, contextOf } from '../connection/client-command.js';
 import { type ClusterPosition, identityOf } from '../connection/cluster-identity.js';
 import { printLines } from '../keys/listing.js';
@@ -325,11 +325,8 @@ function adviceOf(past: RevisionAvailability, isSaved: boolean, { revision, reru
   return isSaved ? `${rerun}, or use the data saved above if that revision has been compacted` : rerun;
 }
 
-function quotaMessageOf({ outcome }: StoreError): string {
-  // Only etcd leaves open whether it has applied a write that exceeds its quota.
-  const remedy =
-    outcome === 'unknown' ? "etcd's --quota-backend-bytes, and run `etcdctl alarm disarm`" : 'QUORATE_QUOTA';
-  return `the store has reached its quota: raise ${remedy}`;
+function quotaMessageOf(error: StoreError): string {
+  return isFullEtcd(error) ? storeFailure(error).message : 'the store has reached its quota: raise QUORATE_QUOTA';
 }
 
 function failureOf(cause: StoreError, { source }: Comparison, rest: string): CliFailure {

@@ -222,5 +222,5 @@ test("a full etcd gets etcd's remedy, and an undo from a file allows a compactio
   // The first transaction only checks the permissions.
   commit.mock.mockImplementationOnce(() => Promise.resolve());
   const { err } = await undo('night.db', ['--only-missing', '--yes']);
-  assert.match(err, /raise etcd's --quota-backend-bytes, and run `etcdctl alarm disarm`\. 0 of 1/);
+  assert.match(err, /raise its --quota-backend-bytes, and run `etcdctl alarm disarm`\. 0 of 1/);
 });

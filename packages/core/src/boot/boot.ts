@@ -55,6 +55,8 @@ export interface BootOptions
   readonly bootstrapMode: BootstrapMode;
   /** See OpenOptions. */
   readonly forceNewCluster: boolean;
+  /** The reason why this member must not serve a cluster with users. A force checks it before it changes the log. */
+  readonly usersRefusal?: string | undefined;
   /** Wall-clock time of this start, which `forceNewCluster` records. Simulations omit it. */
   readonly dateMs?: number;
   /** Whether the member restores its backup instead of bootstrapping an empty cluster. */
@@ -87,6 +89,9 @@ const INSTANCE_DIGITS = 8;
 
 /** An empty file that exists if the last start had `forceNewCluster`. */
 export const FORCED_FILE: string = 'forced';
+
+/** The members that have bootstrapped the cluster together. Only a server writes this file. */
+export const BOOTSTRAP_LIST_FILE: string = 'founders.json';
 
 /** The files and directories that hold a member's data, apart from its identity. */
 export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY, FORCED_FILE];
@@ -340,7 +345,7 @@ function* forceNewClusterOnce(io: BootIo, log: WalOptions, options: BootOptions,
     trace.event('force-ignored', { advice });
   }
   if (isForced === wasForced) return;
-  if (isForced && !isFresh) yield* becomeOnlyMember(io, log, Math.floor(dateMs));
+  if (isForced && !isFresh) yield* becomeOnlyMember(io, log, Math.floor(dateMs), options.usersRefusal);
   yield writeStep((done) => (isForced ? disk.create(FORCED_FILE, 0, done) : disk.remove(FORCED_FILE, done)));
   yield writeStep((done) => disk.syncDirectory('', done));
 }
@@ -349,16 +354,18 @@ function* forceNewClusterOnce(io: BootIo, log: WalOptions, options: BootOptions,
  * Durably appends the entries that make this member the only one in its cluster. Idempotent, so it can be repeated
  * after a crash.
  */
-function* becomeOnlyMember(io: BootIo, options: WalOptions, timeMs: number): BootSequence<void> {
+function* becomeOnlyMember(io: BootIo, options: WalOptions, timeMs: number, usersRefusal?: string): BootSequence<void> {
   const { initial, wal, state } = yield* recoverInSlices(io, options);
   yield writeStep((done) => wal.whenStarted(done));
   const { clusterVersion, revision } = state.store;
   const plan = planSoleMember(initial, options.memberId, { clusterVersion, revision, timeMs });
-  if (plan.kind === 'change') {
+  const refusal = state.store.auth.isEnabled ? usersRefusal : undefined;
+  if (plan.kind === 'change' && refusal === undefined) {
     yield writeStep((done) => wal.append(plan.batch, done));
     io.trace.event('forced-new-cluster', { memberId: options.memberId, index: plan.batch.hardState?.commit });
   }
   yield writeStep((done) => wal.close(done));
+  if (refusal !== undefined) throw new StartRefused(refusal);
   if (plan.kind === 'stranger') {
     throw new StartRefused('cannot force a new cluster: the log in the data directory does not list this member');
   }

@@ -47,6 +47,8 @@ export type CallPurpose = 'data' | 'status' | 'backup' | 'local-backup';
 export interface ClientGateOptions {
   /** Keeps the gate closed until the cluster has enabled authentication for the first time. */
   readonly isAuthRequired?: boolean | undefined;
+  /** Returns true while the gate must also stay closed if root has disabled authentication since. */
+  readonly needsAuthNow?: (() => boolean) | undefined;
   /** Returns true while the member has stopped serving because of a second cluster (second-cluster.ts). */
   readonly isYielding?: (() => boolean) | undefined;
 }
@@ -73,12 +75,17 @@ export class ClientGate {
   readonly #door: GatedDoor;
   readonly #isAuthRequired: boolean;
   readonly #isYielding: () => boolean;
+  readonly #needsAuthNow: (() => boolean) | undefined;
 
   /** `door` must be `member.door` itself, not a view restricted to one user. */
-  constructor(door: GatedDoor, { isAuthRequired = false, isYielding = (): boolean => false }: ClientGateOptions = {}) {
+  constructor(
+    door: GatedDoor,
+    { isAuthRequired = false, isYielding = (): boolean => false, needsAuthNow }: ClientGateOptions = {},
+  ) {
     this.#door = door;
     this.#isAuthRequired = isAuthRequired;
     this.#isYielding = isYielding;
+    this.#needsAuthNow = needsAuthNow;
   }
 
   get isOpen(): boolean {
@@ -89,9 +96,11 @@ export class ClientGate {
     return this.#door.behind === undefined && !this.awaitsAuth;
   }
 
-  /** Whether authentication is required and has never been enabled. Only enabling it creates the key for tokens. */
+  /** Whether clients must wait until authentication is enabled. Only enabling it creates the key for tokens. */
   get awaitsAuth(): boolean {
-    return this.#isAuthRequired && this.#door.rights().auth.tokenKey.length === 0;
+    if (!this.#isAuthRequired) return false;
+    const { isEnabled, tokenKey } = this.#door.rights().auth;
+    return tokenKey.length === 0 || (!isEnabled && this.#needsAuthNow?.() === true);
   }
 
   /**

@@ -89,15 +89,9 @@ async function openIn(
   const alsoListen = peer?.alsoListen ?? [];
   const peerAddress = peer?.advertise ?? listen ?? '';
 
-  const isSecure = settings.tls !== undefined && settings.tls.plain !== 'allowed';
-  // The scheme of this member's peer URL:
-  // - https (true) if TLS is required;
-  // - otherwise, in a static cluster, the scheme given in the member list (undefined);
-  // - otherwise http (false).
-  const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
-
   const startBackup = await backupStarter(settings, directory.path);
   const times = new MemberTimes();
+  const usersRefusal = usersRefusalOf(settings);
   let isUnrestored = false;
   const readBackup = backupReader(settings, trace, () => (isUnrestored = true));
   const booting = (): BootSequence<BootResult> =>
@@ -108,6 +102,7 @@ async function openIn(
         clientAddress,
         segmentBytes,
         forceNewCluster,
+        usersRefusal,
         dateMs: systemWallClock.dateMs(),
         bootstrapMode: startModeOf(settings),
         restores: restoresBackup(settings),
@@ -125,20 +120,20 @@ async function openIn(
   );
   const { identity, peers, recovered, isListed } = booted;
 
-  const usersRefusal = usersRefusalOf(settings);
   const isStatic = cluster !== undefined;
-  await refuseUnsafeStart(booted, usersRefusal, { dir: directory.path, listen, peerAddress, transport, isStatic });
+  const starting = { dir: directory.path, listen, peerAddress, transport, isStatic };
+  const recordStart = await refuseUnsafeStart(booted, usersRefusal, starting);
 
   // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot()
   // refuses.
   guardFromEtcd(directory.path);
 
   const { clusterId, memberId, instance } = identity;
-  return await RunningMember.start(
+  const member = await RunningMember.start(
     {
       ...settings,
       peerAddress,
-      isPeerSecure,
+      isPeerSecure: isPeerSecure(settings),
       clientAddress,
       clusterId,
       memberId,
@@ -158,6 +153,12 @@ async function openIn(
     recovered,
     times,
   );
+  // A member that stops, or whose disk is full, keeps its earlier record.
+  member
+    .ready()
+    .then(recordStart)
+    .catch(() => {});
+  return member;
 }
 
 /** Makes the checks that need the member's data. Closes the log if one of them rejects. */
@@ -165,11 +166,11 @@ async function refuseUnsafeStart(
   booted: BootResult,
   usersRefusal: string | undefined,
   member: StartingMember,
-): Promise<void> {
+): Promise<() => void> {
   const { state, wal } = booted.recovered;
   try {
     if (usersRefusal !== undefined && state.store.auth.isEnabled) throw invalidArgument(usersRefusal);
-    await refuseCopy(booted, member);
+    return await refuseCopy(booted, member);
   } catch (error) {
     await new Promise((resolve) => wal.close(resolve));
     throw error;
@@ -179,6 +180,16 @@ async function refuseUnsafeStart(
 async function backupStarter({ backup, trace }: MemberSettings, dir: string): Promise<StartBackup | undefined> {
   if (typeof backup !== 'object') return undefined;
   return await (await import('./backup/start-uploads.js')).prepareBackup(backup, dir, trace !== undefined);
+}
+
+/**
+ * Returns the scheme of this member's peer URL:
+ * - https (true) if TLS is required;
+ * - otherwise, in a static cluster, the scheme given in the member list (undefined);
+ * - otherwise http (false).
+ */
+function isPeerSecure({ tls, cluster }: MemberSettings): boolean | undefined {
+  return (tls !== undefined && tls.plain !== 'allowed') || (cluster === undefined ? false : undefined);
 }
 
 function startModeOf({ join, cluster }: MemberSettings): BootstrapMode {

@@ -29,6 +29,6 @@ export function usersRefusalOf(options: OpenOptions): string | undefined {
   return (
     address &&
     `anybody who reaches the peer port ${address} could bypass authentication: give all members the same ` +
-      'QUORATE_JOIN_TOKEN, or peer.token in open() (docs/operating/security.md)'
+      'QUORATE_JOIN_TOKEN, or peer.token in open(). A running cluster needs two rounds (docs/operating/security.md#the-join-token)'
   );
 }

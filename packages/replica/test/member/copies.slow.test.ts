@@ -97,6 +97,14 @@ test('a copy at a new address starts only once the move is declared, although it
   await assert.rejects(start('copy', 2, { dir: `${dir}-again`, peer: { listen: `127.0.0.1:${port}` } }), /is a copy/);
 });
 
+test("a copy whose start has failed at the original's address is still a copy at a new one", async (t) => {
+  const { start, originals, addresses } = await clonedCluster(t, 3, false, 'joined');
+  await originals[2]?.close();
+  const peer = { listen: '192.0.2.1:21001', advertise: addresses[2], trustedNetwork: true };
+  await assert.rejects(start('copy', 2, { peer }), /cannot listen/);
+  await assert.rejects(start('copy', 2), /is a copy/);
+});
+
 for (const [name, recorded] of Object.entries({
   'after it was renamed': {},
   'if its birth time was unknown at the last start': { birthNs: '0' },

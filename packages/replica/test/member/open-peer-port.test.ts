@@ -35,6 +35,8 @@ test('a trusted network does not open the peer port of a store that already has 
   const dir = path.join(folder, 'users');
   await (await open({ dir, auth })).close();
   await assert.rejects(open({ dir, peer: { listen, trustedNetwork: true } }), /bypass authentication.*peer\.token/);
+  await assert.rejects(open({ dir, peer: { listen, trustedNetwork: true }, forceNewCluster: true }), /peer\.token/);
+  assert.equal(existsSync(path.join(dir, 'forced')), false);
 
   const store = await open({ dir });
   assert.equal((await store.auth.status()).enabled, true);

@@ -227,6 +227,19 @@ describe('restore()', () => {
     assert.ok((await restore({ source, dir: folder() })).revision > first.revision + 50_000_000);
   });
 
+  it('restores a newer snapshot above an older one that was restored before it', async (t) => {
+    const startMs = Date.now();
+    const clock = t.mock.method(Date, 'now', () => startMs - 86_400_000);
+    const older = await withFilled((member) => Promise.resolve(save(member)));
+    clock.mock.restore();
+    const newer = await withFilled((member) => Promise.resolve(save(member)));
+
+    const first = await restore({ source: older, dir: folder() });
+    const laterMs = Date.now() + 60_000;
+    t.mock.method(Date, 'now', () => laterMs);
+    assert.ok((await restore({ source: newer, dir: folder() })).revision > first.revision + 50_000_000);
+  });
+
   it('refuses to restore one of several members without `bumpRevision`', async () => {
     const source = await withFilled((member) => Promise.resolve(save(member)));
     const members = [1, 2].map((id) => ({ id, name: `node${id}`, peerAddress: `127.0.0.1:${id}` }));

@@ -155,7 +155,9 @@ export function checkBackupRelations(
     if (!('backupUrl' in config)) return;
     const isPrepared = (backupKeyFile ?? config.backupS3Endpoint ?? id ?? config.backupS3CredentialsFile) !== undefined;
     if ((config.restore ?? 'never') !== 'never') {
-      errors.push(`QUORATE_RESTORE is "${config.restore}", which requires QUORATE_BACKUP_URL to name a backup`);
+      errors.push(
+        `QUORATE_RESTORE is "${config.restore}", which requires QUORATE_BACKUP_URL to name a backup: remove QUORATE_RESTORE to run without one`,
+      );
     } else if (backupUrl === undefined && isPrepared) {
       errors.push('the backup settings lack QUORATE_BACKUP_URL: set it to the destination, or to `none` for no backup');
     }

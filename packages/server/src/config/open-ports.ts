@@ -5,6 +5,13 @@ import type { Config } from './settings.js';
 
 const TRUST_ADVICE = '. If you trust every machine of the network, set QUORATE_TRUSTED_NETWORK=true';
 
+/** Whether only authentication would keep strangers from the client port. */
+export function reliesOnUsers(config: Partial<Config>): boolean {
+  const { serverAddress, tlsDir, tlsCaFile, tlsPlain, trustedNetwork } = config;
+  const checksClients = (tlsDir ?? tlsCaFile) !== undefined && tlsPlain !== 'allowed';
+  return serverAddress !== undefined && !isLoopback(serverAddress) && !checksClients && trustedNetwork !== true;
+}
+
 export function openPortErrors(config: Partial<Config>): readonly string[] {
   const { serverAddress, raftAddress, tlsDir } = config;
   const hasUsers = declaresRoot(config);
@@ -12,8 +19,7 @@ export function openPortErrors(config: Partial<Config>): readonly string[] {
   // A trusted network does not excuse the peer port of a cluster with users: whoever sets up users distrusts somebody.
   if (config.trustedNetwork === true && !hasUsers) return errors;
 
-  const checksClients = (tlsDir ?? config.tlsCaFile) !== undefined && config.tlsPlain !== 'allowed';
-  if (serverAddress !== undefined && !isLoopback(serverAddress) && !hasUsers && !checksClients) {
+  if (reliesOnUsers(config) && !hasUsers) {
     errors.push(
       `anybody who reaches ${serverAddress} could read and write all keys: set QUORATE_ROOT_PASSWORD, or listen on localhost${TRUST_ADVICE}`,
     );
@@ -24,7 +30,7 @@ export function openPortErrors(config: Partial<Config>): readonly string[] {
   if (raftAddress !== undefined && !isLoopback(raftAddress) && !isPeerPortGuarded) {
     errors.push(
       `anybody who reaches the peer port ${raftAddress} could read and write all keys: ` +
-        `give all members the same QUORATE_JOIN_TOKEN${hasUsers ? '' : TRUST_ADVICE}`,
+        `give all members the same QUORATE_JOIN_TOKEN, in a running cluster at first with QUORATE_JOIN_TOKEN_PROOF=optional${hasUsers ? '' : TRUST_ADVICE}`,
     );
   }
   return errors;

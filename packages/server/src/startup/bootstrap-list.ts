@@ -5,10 +5,8 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { type BootstrapPeer, bootstrapToken } from '@quorate/core';
+import { BOOTSTRAP_LIST_FILE, type BootstrapPeer, bootstrapToken } from '@quorate/core';
 import { type StaticCluster, staticIds } from '@quorate/replica';
-
-export const BOOTSTRAP_LIST_FILE = 'founders.json';
 
 /**
  * Derives the initial cluster configuration from the bootstrap list. Every bootstrap member computes the same result.

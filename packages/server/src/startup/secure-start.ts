@@ -24,6 +24,10 @@ const STAYS_DISABLED =
   'authentication is disabled, so every client has every permission. QUORATE_ROOT_PASSWORD and QUORATE_ROOT_CERTIFICATE act only ' +
   'once, and root has disabled it since, perhaps before a backup was made: run quorate auth enable';
 
+const WOULD_BE_OPEN =
+  'root has disabled authentication, so anybody who reaches this port could read and write all keys. Start with ' +
+  'QUORATE_TRUSTED_NETWORK=true, or on localhost. To close the port again, then run quorate auth enable';
+
 export interface ClientPorts {
   readonly gate: Pick<ClientGate, 'awaitsAuth'>;
   /** The host:port of each listener for clients that etcd's flags have opened. */
@@ -47,6 +51,7 @@ export async function secureStart(member: Member, config: Config, ports: ClientP
       // If root has disabled authentication, it stays disabled.
       if (!ports.gate.awaitsAuth) return declaresRoot(config) ? log.warn(STAYS_DISABLED) : warnIfOpen(ports, log);
 
+      if (member.door.rights().auth.tokenKey.length > 0) throw new Error(WOULD_BE_OPEN);
       refuseUnexpanded(config, ['rootPassword']);
       await declareRoot(member, config.rootPassword, config.raftTimeoutMs);
       return log.info('authentication is enabled, with the user root');

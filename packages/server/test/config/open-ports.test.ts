@@ -26,7 +26,7 @@ function errorsOf(flags: Flags): string {
 
 const OPEN_CLIENT_PORT = /^anybody who reaches \S+ could .*QUORATE_ROOT_PASSWORD.*QUORATE_TRUSTED_NETWORK=true$/;
 const OPEN_PEER_PORT = /^anybody who reaches the peer port .*QUORATE_JOIN_TOKEN.*QUORATE_TRUSTED_NETWORK=true$/;
-const PEER_PORT_WITH_USERS = /^anybody who reaches the peer port .*QUORATE_JOIN_TOKEN$/;
+const PEER_PORT_WITH_USERS = /^anybody who reaches the peer port .*QUORATE_JOIN_TOKEN_PROOF=optional$/;
 
 const REFUSALS: Readonly<Record<string, readonly [given: Flags, error: RegExp, ...cures: Flags[]]>> = {
   'an open client port': [CLIENTS, OPEN_CLIENT_PORT, PASSWORD, TRUSTED, TLS_DIR, { ...CERTIFICATE, tlsCaFile: 'ca' }],

@@ -7,8 +7,9 @@ import { it, type TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import { makeCertificate } from '@quorate/io/tls';
 import { secureStart } from '@quorate/server/running';
-import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
+import { ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
+import { Machines, WITHOUT_MACHINES } from '../first-day/machines.js';
 import { expectStatus, shortLivedCommand } from './support.js';
 
 const FIRST = { QUORATE_ROOT_PASSWORD: 'the first password' };
@@ -55,6 +56,28 @@ it('a member warns at startup if a root password is configured but authenticatio
   await member.kill('SIGTERM');
   member.start();
   await member.waitLog(/authentication is disabled.*quorate auth enable/);
+});
+
+it('a root password does not open a port while authentication is disabled', { skip: WITHOUT_MACHINES }, async (t) => {
+  const machines = await Machines.create(t, ['server', 'stranger']);
+  const serve = async (variables: string, awaited: RegExp, work: () => Promise<unknown>): Promise<void> => {
+    const server = machines.start(
+      0,
+      `exec env QUORATE_ROOT_PASSWORD=a-good-password ${variables} quorate serve --name a --data-dir data --listen :2379`,
+    );
+    await waitUntil(() => awaited.test(server.output), 'the log has the line', { evidence: () => server.output });
+    await work();
+    process.kill(server.pid, 'SIGTERM');
+    await waitUntil(() => server.exitCode !== undefined, 'the server stops');
+  };
+  const status = (): Promise<string> => machines.run(1, "curl -so /dev/null -w '%{http_code}' 10.0.0.1:2379/key/a");
+
+  await serve('', /"msg":"ready"/, async () => {
+    await machines.run(0, 'quorate auth disable --user root:a-good-password --endpoint 10.0.0.1:2379');
+    assert.equal(await status(), '404');
+  });
+  await serve('', /QUORATE_TRUSTED_NETWORK=true/, async () => assert.equal(await status(), '503'));
+  await serve('QUORATE_TRUSTED_NETWORK=true', /"msg":"ready"/, async () => assert.equal(await status(), '404'));
 });
 
 it('a member rejects client and join requests if it fails to enable authentication', async (t) => {

@@ -76,7 +76,8 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     assert.match((await start('data')).text, READY);
   });
 
-  test(`${program} refuses to create an empty store if its data directory was deleted during shutdown`, async (t) => {
+  const outcome = program === 'serve' ? 'refuses to create an empty store' : 'starts empty, as etcd does,';
+  test(`${program} ${outcome} if its data directory was deleted during shutdown`, async (t) => {
     const { cwd, start } = await machine(t, program);
     const { child, ended } = await start('data');
     // The server is frozen, so that it cannot exit before its directory is gone.
@@ -87,7 +88,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     await ended;
 
     const { text } = await start('data');
-    assert.match(text, /data\.rescued-\S+\.db, so it will not create an empty store/);
+    assert.match(text, program === 'serve' ? /data\.rescued-\S+\.db, so it will not create an empty store/ : READY);
   });
 
   test(`${program} warns at startup if the quota exceeds available memory`, async (t) => {
@@ -135,6 +136,11 @@ test('a server neither ends its backup nor starts empty beside it, unless it is 
   assert.match((await start('data')).text, /has had a continuous backup.*QUORATE_BACKUP_URL=none/);
   assert.match((await start('empty', ...flags)).text, /holds a backup.*QUORATE_RESTORE=required/);
   assert.match((await start('data', '--backup-url=none')).text, READY);
+
+  // The refusal has left nothing that bars a restore by hand.
+  const restore = ['backup', 'restore', '--latest', '--data-dir', path.join(cwd, 'empty'), '--name', 'a'];
+  const { code, err } = await quorate(restore, { QUORATE_BACKUP_URL: `file://${cwd}/bucket` });
+  assert.equal(code, 0, err);
 });
 
 test('restoring from a bucket succeeds with a warning if the local emergency backup is not newer', async (t) => {

@@ -290,6 +290,8 @@ const TICKS_PER_HEARTBEAT_MIN = 5;
 
 /** Callbacks that a server or a shared directory adds to the options. They are not part of the public API. */
 export interface HostCallbacks {
+  /** Whether a directory that is removed now is meant to be gone, so that the member rescues nothing. */
+  readonly skipsRescue?: () => boolean;
   /** Whether another process waits to take the directory over, so that close() leaves overdue work to it. */
   readonly hasSuccessor?: () => boolean;
   /** The validity of the certificates of the server's client port, for the status. */
@@ -428,6 +430,7 @@ const OPEN_CHECKS: FieldChecks<OpenOptions & HostCallbacks> = {
   beforeBootstrap: checks.optional(checks.callback()),
   clientCertificate: checks.optional(checks.callback()),
   hasSuccessor: checks.optional(checks.callback()),
+  skipsRescue: checks.optional(checks.callback()),
   locate: checks.optional(checks.callback()),
   heartbeatMs: checks.optional(checks.integer(TICKS_PER_HEARTBEAT_MIN, 60_000)),
   electionMs: checks.optional(checks.integer(5 * TICKS_PER_HEARTBEAT_MIN, 600_000)),

@@ -42,9 +42,9 @@ export interface RestoreOptions {
    */
   readonly clusterId?: number | undefined;
   /**
-   * Amount to add to the snapshot's revision. The default is a billion, plus a million for each second of the
-   * snapshot's age, so that fencing tokens keep rising. For a file that etcd wrote, it is 0. A restore of several
-   * members has no default for other files, and needs the same amount on all members.
+   * Amount to add to the snapshot's revision. By default, the revision rises by at least a billion, and to at least the
+   * number of microseconds since 2025, so that fencing tokens keep rising. For a file that etcd wrote, the default
+   * is 0. A restore of several members has no default for other files, and needs the same amount on all members.
    *
    * A nonzero amount also marks all earlier revisions as compacted. 0 keeps the history, but gives out the
    * old cluster's later revisions again.

@@ -49,13 +49,18 @@ interface LastStart {
   readonly birthNs: string;
 }
 
-/** Rejects if the data directory is a copy. Call it before the member listens for peers. */
-export async function refuseCopy(booted: BootResult, member: StartingMember): Promise<void> {
+/**
+ * Rejects if the data directory is a copy. Call it before the member listens for peers.
+ *
+ * Resolves with a function that records this start, once the cluster has accepted the member. A copy may first be tried
+ * with the original's addresses, and fail. Had that start been recorded, the copy would then pass for the original.
+ */
+export async function refuseCopy(booted: BootResult, member: StartingMember): Promise<() => void> {
   await refuseSecondProcess(booted, member);
-  if (member.listen !== undefined && !member.isStatic) refuseUndeclaredMove(booted, member);
+  return member.listen === undefined || member.isStatic ? () => {} : refuseUndeclaredMove(booted, member);
 }
 
-function refuseUndeclaredMove({ identity, recovered }: BootResult, { dir, peerAddress }: StartingMember): void {
+function refuseUndeclaredMove({ identity, recovered }: BootResult, { dir, peerAddress }: StartingMember): () => void {
   const { directory } = recovered.state;
   const file = join(dir, LAST_START_FILE);
   const last = readLastStart(file);
@@ -78,7 +83,9 @@ function refuseUndeclaredMove({ identity, recovered }: BootResult, { dir, peerAd
     throw new QuorateError('data-folder', 'rejected', message);
   }
 
-  if (JSON.stringify(last) !== JSON.stringify(now)) writeFileSync(file, JSON.stringify(now), { mode: 0o600 });
+  return () => {
+    if (JSON.stringify(last) !== JSON.stringify(now)) writeFileSync(file, JSON.stringify(now), { mode: 0o600 });
+  };
 }
 
 /** Returns undefined if the file is missing, or if a power cut has torn it. */

@@ -1,7 +1,7 @@
 /** Reads backups (saved-state.ts) and restores them into data directories for a new cluster. */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { lchown, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -9,6 +9,7 @@ import { messageOf } from '@quorate/api/common';
 import { revisionBump } from '@quorate/backup/options';
 import { assert } from '@quorate/common/assert';
 import {
+  BOOTSTRAP_LIST_FILE,
   encodeHead,
   FrozenState,
   RestoredDirectory,
@@ -28,7 +29,14 @@ import {
   nodePlatform,
 } from '@quorate/io/node';
 import { PROVISIONAL_KEY_BYTES, REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
-import { IDENTITY_FILE, SNAPSHOT_DIRECTORY, type SnapshotHeader, TEMPORARY_SUFFIX, WAL_DIRECTORY } from '@quorate/wal';
+import {
+  decodeIdentity,
+  IDENTITY_FILE,
+  SNAPSHOT_DIRECTORY,
+  type SnapshotHeader,
+  TEMPORARY_SUFFIX,
+  WAL_DIRECTORY,
+} from '@quorate/wal';
 import {
   type CheckedRestore,
   planRestore,
@@ -82,6 +90,8 @@ const BUMP_REQUIRED =
   '--bump-revision with --mark-compacted (in restore(), bumpRevision), such as 1000000000. ' +
   '0 keeps the history, but gives out revisions and fencing tokens again';
 const DIGEST_DIGITS = 8;
+/** A restored file's revision is at least the number of microseconds since this time. */
+const CLOCK_ORIGIN_MS = Date.UTC(2025, 0);
 const KEY_BYTES = 32;
 /** Maximum number of pieces that wait for the disk. The queue lets the restore go on reading while the disk syncs. */
 const WRITES_MAX = 16;
@@ -229,12 +239,15 @@ class RestoredCopy extends StateCopy {
     super.header(header, auth, ...rest);
   }
 
-  #defaultBump({ date, timeMs, revisionDates }: Parameters<StateCopy['header']>[0]): number {
+  #defaultBump({ revision, date, timeMs, revisionDates }: Parameters<StateCopy['header']>[0]): number {
     const savedMs = date.epochMs === 0 ? 1_000 * (revisionDates.seconds.at(-1) ?? 0) : date.epochMs + timeMs;
     // A move from etcd must keep its revisions. Quorate writes etcd's format too, but only its own files have a date.
     if (this.hasEtcdFormat && savedMs === 0) return 0;
     if (this.#plan.members.length > 1) throw invalidArgumentError(BUMP_REQUIRED);
-    return revisionBump(savedMs === 0 ? 0 : Date.now() - savedMs);
+    // An operator who has restored the wrong file restores another. Neither file knows of the other, so both go by the
+    // clock, which rises faster than any cluster writes.
+    const clock = Math.min(REVISION_MAX / 2, 1_000 * (Date.now() - CLOCK_ORIGIN_MS));
+    return Math.max(clock - revision, revisionBump(savedMs === 0 ? 0 : Date.now() - savedMs));
   }
 }
 
@@ -356,6 +369,7 @@ class RestoreTarget {
       // Check again, because another process may have written files just before this process locked the directory.
       // Check the disk's own root, which differs from `dir` if that path has `..` after a symbolic link.
       requireEmpty(disk.root);
+      for (const file of refusedStartFiles(disk.root)) rmSync(join(disk.root, file), { force: true });
     } catch (error) {
       disk.close(() => lock.release());
       throw error;
@@ -417,12 +431,14 @@ async function lockEmptyDirectory(dir: string): Promise<DirectoryLock> {
 
 /**
  * Throws unless the directory is empty. Ignores the system's own files, the guard against etcd, and the leftovers of an
- * interrupted restore.
+ * interrupted restore or a refused start.
  */
 function requireEmpty(dir: string): void {
+  const leftovers = refusedStartFiles(dir);
   const [first, ...others] = readdirSync(dir).filter(
     (name) =>
       name !== 'lost+found' &&
+      !leftovers.includes(name) &&
       !isFileManagerFile(name) &&
       !isLockFile(name) &&
       !isEtcdGuard(dir, name) &&
@@ -432,6 +448,16 @@ function requireEmpty(dir: string): void {
   const found = others.length === 0 ? first : `${first} and ${others.length} more`;
   const message = `the data directory is not empty: ${dir} contains ${found}; a restore requires an empty directory`;
   throw new QuorateError('data-folder', 'rejected', message);
+}
+
+/** Returns the files of a member that has never been part of a cluster, as after it has refused to start empty. */
+function refusedStartFiles(dir: string): readonly string[] {
+  try {
+    const { memberId } = decodeIdentity(nodePlatform, readFileSync(join(dir, IDENTITY_FILE)), IDENTITY_FILE);
+    return memberId === 0 ? [BOOTSTRAP_LIST_FILE, IDENTITY_FILE] : [];
+  } catch {
+    return [];
+  }
 }
 
 /**
