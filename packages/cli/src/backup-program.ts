@@ -185,7 +185,7 @@ function addRestore(snapshot: Command, io: CliIo): void {
     .option(
       '--bump-revision <n>',
       'increase the restored revision by this amount, which requires --mark-compacted; 0 keeps the history, but gives ' +
-        'out revisions again (default: at least a billion, and enough to exceed every earlier restore; ' +
+        'out revisions again (default: at least a billion, and up to the number of microseconds since 2025; ' +
         '0 for a file that etcd wrote; several members must otherwise be given one amount)',
       parseCount,
     )

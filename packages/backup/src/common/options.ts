@@ -108,7 +108,17 @@ const REVISIONS_PER_MS = 1_000;
 /** The backup's age counts up to a year, so a wrong clock uses up less than 1 % of REVISION_MAX. */
 const AGE_MAX_MS = 365 * DAY_MS;
 
-/** Returns the amount by which a restore raises the revision of a backup of this age. */
-export function revisionBump(ageMs: number): number {
-  return REVISION_GAP + REVISIONS_PER_MS * Math.min(AGE_MAX_MS, Math.max(0, Math.floor(ageMs)));
+/** The revision of a restore is at least the number of microseconds since this time. */
+const CLOCK_ORIGIN_MS = Date.UTC(2025, 0);
+/** A clock that is decades ahead leaves half of all revisions. */
+const CLOCK_REVISION_MAX = 2 ** 51;
+
+/**
+ * Returns the first revision of a cluster that is restored from a backup with that highest revision and date. An
+ * operator may restore one backup after another. Neither knows of the other, so both also go by the clock.
+ */
+export function restoredRevision(highest: number, savedMs: number, nowMs: number): number {
+  const ageMs = Math.min(AGE_MAX_MS, Math.max(0, Math.floor(nowMs - savedMs)));
+  const byClock = Math.min(CLOCK_REVISION_MAX, REVISIONS_PER_MS * Math.floor(nowMs - CLOCK_ORIGIN_MS));
+  return Math.max(byClock, highest + REVISION_GAP + REVISIONS_PER_MS * ageMs);
 }

@@ -9,7 +9,7 @@ import { MemberList } from '@quorate/core';
 import type { TraceEvents } from '@quorate/io';
 import { type Command, REVISION_MAX, type Store, SYSTEM } from '@quorate/store';
 import { ArchiveError } from '../common/errors.js';
-import { revisionBump } from '../common/options.js';
+import { restoredRevision } from '../common/options.js';
 import type { RebuildResult } from './rebuild.js';
 
 const KEYS_PER_SWEEP_STEP = 20_000;
@@ -28,7 +28,7 @@ export async function prepareForNewCluster(
 ): Promise<TraceEvents['restored']> {
   const { state, moment, timeline, highestRevision, newestTimeMs } = rebuilt;
   const { store } = state;
-  const raisedRevision = Math.max(highestRevision, store.revision) + revisionBump(nowMs - newestTimeMs);
+  const raisedRevision = restoredRevision(Math.max(highestRevision, store.revision), newestTimeMs, nowMs);
   if (raisedRevision > REVISION_MAX) {
     throw new ArchiveError(
       'out-of-range',

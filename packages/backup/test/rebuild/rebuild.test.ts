@@ -145,30 +145,37 @@ describe('rebuild()', () => {
 });
 
 describe('restored cluster state', () => {
+  /** A revision beyond any that the clock gives. */
+  const HIGH = 2 ** 51;
+
   it('the new revision is far above every revision in the backup, even when restoring to an early point', async () => {
     const history = await History.begin();
-    await history.log(put('a', '1'), put('a', '2'), { kind: 'raise-revision', revision: 5 * REVISION_GAP });
+    await history.log(put('a', '1'), put('a', '2'), { kind: 'raise-revision', revision: HIGH });
     const rebuilt = await rebuild(history.archive, at(3));
     const { raisedRevision } = await prepareForNewCluster(rebuilt, history.timeMs);
     const { revision, compactRevision, historyBytes } = rebuilt.state.store;
-    assert.equal(raisedRevision, 6 * REVISION_GAP + 1);
+    assert.equal(raisedRevision, HIGH + REVISION_GAP + 1);
     assert.deepEqual([revision, compactRevision, contentOf(rebuilt)], [raisedRevision, raisedRevision, 'a=2']);
     assert.ok(historyBytes < history.state.store.bytes);
   });
 
   it('the revision bump grows with the age of the backup, up to a limit', async () => {
     const history = await History.begin();
-    await history.log(put('a', '1'));
-    await history.log(put('a', '2'));
-    const addedAfter = async (ageMs: number, revision = 3): Promise<number> => {
-      const { raisedRevision } = await prepareForNewCluster(
-        await rebuild(history.archive, at(revision)),
-        history.timeMs + ageMs,
-      );
-      return raisedRevision - 3 - REVISION_GAP;
+    await history.log(put('a', '1'), { kind: 'raise-revision', revision: HIGH });
+    const addedAfter = async (ageMs: number): Promise<number> => {
+      const rebuilt = await rebuild(history.archive, at(2));
+      const { raisedRevision } = await prepareForNewCluster(rebuilt, history.timeMs + ageMs);
+      return raisedRevision - rebuilt.highestRevision - REVISION_GAP;
     };
-    assert.deepEqual([await addedAfter(1_000, 1), await addedAfter(2_000)], [1_000_000, 2_000_000]);
+    assert.deepEqual([await addedAfter(1_000), await addedAfter(2_000)], [1_000_000, 2_000_000]);
     assert.deepEqual([await addedAfter(-1_000), await addedAfter(1e15)], [0, 31_536_000_000_000]);
+  });
+
+  it('a restore goes by the clock, so that it exceeds a restore from a backup that it does not know', async () => {
+    const history = await History.begin();
+    await history.log(put('a', '1'));
+    const { raisedRevision } = await prepareForNewCluster(await rebuild(history.archive, LATEST), Date.UTC(2030, 0));
+    assert.equal(raisedRevision, 1_000 * (Date.UTC(2030, 0) - Date.UTC(2025, 0)));
   });
 
   it('alarms are cleared and the signing key for auth tokens is replaced', async () => {

@@ -79,6 +79,7 @@ describe('listen addresses', () => {
     const [, , httpPort = 0, peerPort = 0] = ports;
     const every = start('node1', httpPort, [...OWN_NETWORK, ...serveCommand()], {
       SERVER_ADDRESS: `:${httpPort}`,
+      QUORATE_TRUSTED_NETWORK: 'true',
       QUORATE_ADVERTISE_ADDRESS: `127.0.0.1:${httpPort}`,
       SERVICE_RAFT_ADDR: `:${peerPort}`,
       QUORATE_RAFT_ADVERTISE_ADDRESS: `127.0.0.1:${peerPort}`,

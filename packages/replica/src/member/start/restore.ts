@@ -6,7 +6,7 @@ import { lchown, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { messageOf } from '@quorate/api/common';
-import { revisionBump } from '@quorate/backup/options';
+import { restoredRevision } from '@quorate/backup/options';
 import { assert } from '@quorate/common/assert';
 import {
   BOOTSTRAP_LIST_FILE,
@@ -90,8 +90,6 @@ const BUMP_REQUIRED =
   '--bump-revision with --mark-compacted (in restore(), bumpRevision), such as 1000000000. ' +
   '0 keeps the history, but gives out revisions and fencing tokens again';
 const DIGEST_DIGITS = 8;
-/** A restored file's revision is at least the number of microseconds since this time. */
-const CLOCK_ORIGIN_MS = Date.UTC(2025, 0);
 const KEY_BYTES = 32;
 /** Maximum number of pieces that wait for the disk. The queue lets the restore go on reading while the disk syncs. */
 const WRITES_MAX = 16;
@@ -244,10 +242,7 @@ class RestoredCopy extends StateCopy {
     // A move from etcd must keep its revisions. Quorate writes etcd's format too, but only its own files have a date.
     if (this.hasEtcdFormat && savedMs === 0) return 0;
     if (this.#plan.members.length > 1) throw invalidArgumentError(BUMP_REQUIRED);
-    // An operator who has restored the wrong file restores another. Neither file knows of the other, so both go by the
-    // clock, which rises faster than any cluster writes.
-    const clock = Math.min(REVISION_MAX / 2, 1_000 * (Date.now() - CLOCK_ORIGIN_MS));
-    return Math.max(clock - revision, revisionBump(savedMs === 0 ? 0 : Date.now() - savedMs));
+    return restoredRevision(revision, savedMs || Date.now(), Date.now()) - revision;
   }
 }
 
