@@ -14,7 +14,7 @@ import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
 import { processesOf } from './process-tree.js';
 import { startCommand } from './start-command.js';
-import { startWatchdog } from './watchdog.js';
+import { startWatched } from './watchdog.js';
 
 /**
  * The signals that would end this process without giving the command time to clean up. Those of a crash, such as
@@ -142,13 +142,12 @@ async function runWhileLocked(
   // cannot overwrite it.
   const marker = `_QUORATE_COMMAND_${randomBytes(12).toString('hex')}`;
   const env = { ...io.env, [marker]: '1', QUORATE_LOCK_KEY: key, QUORATE_LOCK_REVISION: String(revision) };
-  const child = startOrThrow(program, words, env);
+  const { child, dismissWatchdog } = startWatched(marker, () => startOrThrow(program, words, env));
   const exited = new Promise<readonly [number | null, NodeJS.Signals | null]>((resolve, reject) => {
     child.once('error', (error) => reject(new CliFailure(EXIT.usage, `${printable(program)}: ${error.message}`)));
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
   });
   const processes = processesOf(child, marker);
-  const dismissWatchdog = startWatchdog(child, marker);
 
   // Kill the command in an exit handler, so that it cannot outlive this process. A second signal, such as another
   // Ctrl-C, makes this process exit immediately.

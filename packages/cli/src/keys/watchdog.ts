@@ -19,24 +19,30 @@ marked() { /bin/ps -Aww "$option" -o pid= -o command= | awk "/$marker"'[=]/ { pr
 
 /** Each process is stopped first, so that it can neither fork nor go on to its next step when its child dies. */
 const SCRIPT = `
-command=$1 marker=$2 option=$3
+command= marker=$1 option=$2
 end() { kill -STOP "$1" && for child in $(children "$1"); do end "$child"; done; kill -KILL "$1"; }
 trap '' HUP INT TERM
-while read -r line; do command=; done
+while read -r line; do command=$line; done
 for pid in $command; do end "$pid"; done
 for pid in $(marked); do end "$pid"; done`;
 
+export interface WatchedCommand {
+  readonly child: ChildProcess;
+  /** Ends the watchdog without touching the command. */
+  readonly dismissWatchdog: () => void;
+}
+
 /**
- * Starts the watchdog, and returns a function that ends it without touching the command. `marker` names the environment
- * variable that the command's processes inherit.
+ * Starts the watchdog, and only then the command, so that this process cannot die between the two. `marker` names the
+ * environment variable that the command's processes inherit.
  */
-export function startWatchdog(command: ChildProcess, marker: string): () => void {
+export function startWatched(marker: string, start: () => ChildProcess): WatchedCommand {
   const { hasSignals, psEnvironmentOption: option } = operatingSystem();
-  if (!hasSignals || command.pid === undefined) return () => undefined;
+  if (!hasSignals) return { child: start(), dismissWatchdog: () => undefined };
 
   const script = `${option === undefined ? LISTS_FROM_PROC : LISTS_FROM_PS}${SCRIPT}`;
   // The shell gets its own session, so that it survives a signal to this process's group.
-  const shell = spawn('/bin/sh', ['-c', script, 'quorate-watchdog', String(command.pid), marker, option ?? ''], {
+  const shell = spawn('/bin/sh', ['-c', script, 'quorate-watchdog', marker, option ?? ''], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
   });
@@ -44,7 +50,15 @@ export function startWatchdog(command: ChildProcess, marker: string): () => void
   // all others end.
   shell.on('error', () => undefined).stdin.on('error', () => undefined);
 
-  // The line makes the shell forget the command's id, which may soon belong to another process.
-  command.once('exit', () => shell.stdin.write('\n'));
-  return () => void shell.kill('SIGKILL');
+  const dismissWatchdog = (): void => void shell.kill('SIGKILL');
+  try {
+    const child = start();
+    shell.stdin.write(`${child.pid ?? ''}\n`);
+    // The empty line makes the shell forget the command's id, which may soon belong to another process.
+    child.once('exit', () => shell.stdin.write('\n'));
+    return { child, dismissWatchdog };
+  } catch (error) {
+    dismissWatchdog();
+    throw error;
+  }
 }
