@@ -6,8 +6,8 @@ export interface PageOptions<Request> {
    * Authorizes each call. `true` gives the caller every permission. `'read-only'` lets the caller read everything. Any
    * other result refuses the call.
    *
-   * Without this option, callers log in as the store's users. If the store has no users either, only a browser on this
-   * machine gets in, read-only, and only if NODE_ENV is not `production`.
+   * Without this option, callers log in as the store's users. If the store has no users either, every call is
+   * refused.
    */
   readonly authorize?: ((request: Request) => PageAccess | PromiseLike<PageAccess>) | undefined;
   /** Refuses every write, whatever the caller's permissions. Default: false. */

@@ -4,13 +4,11 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isLoopback } from '@quorate/common/loopback';
 import type { Member } from '@quorate/replica';
 import type { PageSession } from '@quorate/ui/protocol/session';
 import { CALLER_DEFAULTS, Callers } from '../auth/callers.js';
 import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
-import { formatAddress } from '../config/address.js';
-import { hostOf, OwnHosts } from '../http/own-hosts.js';
+import { OwnHosts } from '../http/own-hosts.js';
 import { CallError } from './common/errors.js';
 import { PageHandler, type Responder } from './http/handler.js';
 import { type AccessDecision, MemberCalls } from './member-calls.js';
@@ -18,15 +16,12 @@ import type { PageOptions } from './mount-options.js';
 import { Relay } from './relay.js';
 
 const READ_ONLY_BY_APPLICATION = 'this page is read-only: the application does not allow changes';
-const READ_ONLY_BY_DEFAULT =
-  'this page is read-only: to allow changes, pass the option `authorize` or enable authentication on the store';
 const REFUSED = new CallError(403, 'permission-denied', 'the application has denied you access to this page');
 const ACCESS_NOT_CONFIGURED = new CallError(
   403,
   'permission-denied',
-  'access to this page is not configured: pass the option `authorize`, or enable authentication on the store',
+  'access to this page is not configured: pass the option `authorize`, a function that returns true for the requests of administrators',
 );
-const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.*|x-real-ip)$/;
 
 interface SharedDirectoryStore {
   readonly [SOCKET_ENDPOINT]: string | undefined;
@@ -52,8 +47,7 @@ export class MountedPage<Request> {
         return { isOwner: true, readOnlyReason: result === true ? readOnlyReason : READ_ONLY_BY_APPLICATION };
       }
       if (hasUsers) return { readOnlyReason };
-      if (!isFromDeveloper(incoming)) throw ACCESS_NOT_CONFIGURED;
-      return { readOnlyReason: READ_ONLY_BY_DEFAULT };
+      throw ACCESS_NOT_CONFIGURED;
     };
 
     const environment = name === undefined ? undefined : { name, color };
@@ -115,18 +109,4 @@ function relayResponder(
     const { readOnlyReason } = await checkAccess(exchange.incoming, false);
     await relay.respond(name, exchange, readOnlyReason);
   };
-}
-
-/**
- * Whether the request comes directly from this machine, outside production. A proxy on this machine makes every request
- * look local. Most proxies add a header, and nginx by default speaks HTTP/1.0.
- */
-function isFromDeveloper({ socket, headers, httpVersion }: IncomingMessage): boolean {
-  const isDirect = httpVersion !== '1.0' && !Object.keys(headers).some((name) => PROXY_HEADER.test(name));
-  const hosts = [(socket.remoteAddress ?? '').replace(/^::ffff:/, ''), hostOf(headers.host ?? '')];
-  return (
-    process.env['NODE_ENV'] !== 'production' &&
-    isDirect &&
-    hosts.every((host) => isLoopback(formatAddress({ host, port: 0 })))
-  );
 }

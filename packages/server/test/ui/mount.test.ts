@@ -65,21 +65,11 @@ for (const [name, start] of Object.entries(APPS)) {
   });
 }
 
-test('the web UI allows only local, read-only access if no access control is configured', async (t) => {
+test('the web UI refuses even a local browser until it has access control', async (t) => {
   const store = storeFor(t);
   const page = pageAt(await inExpress()(t, store, { hosts: ['*'] }));
-  assert.equal(await page.outcome('session'), '200');
-  assert.equal(await page.outcome(...WRITE), '403 read-only');
-  for (const headers of [
-    { 'x-forwarded-for': '192.0.2.1' },
-    { forwarded: 'for=192.0.2.1' },
-    { host: 'shop.example' },
-  ]) {
-    assert.match((await page.with(headers).send('session')).body.error.message, /pass the option `authorize`/);
-  }
-  const { env } = process;
-  process.env = { ...env, NODE_ENV: 'production' };
-  assert.equal(await page.outcome('session').finally(() => (process.env = env)), '403 permission-denied');
+  assert.match((await page.send('session')).body.error.message, /pass the option `authorize`/);
+  assert.equal(await page.outcome('keys/get', { key: 'a' }), '403 permission-denied');
   await addUsers(store, { anna: {} });
   assert.equal(await page.outcome(...WRITE), '401 login-needed');
   assert.equal(await (await page.logIn('anna')).outcome(...WRITE), '403 permission-denied');
