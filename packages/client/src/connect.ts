@@ -1,6 +1,6 @@
 /** Implements connect(), which returns a Store for a remote cluster. */
 import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
-import { CLIENT_OPTION_CHECKS, type ClientOptions } from './arguments/client-options.js';
+import type { ClientOptions } from './arguments/client-options.js';
 import { Client, wireOf } from './client.js';
 import type { Password } from './common/password.js';
 import { WireBackend } from './common/wire-backend.js';
@@ -45,7 +45,8 @@ export async function connect(
   to: string | readonly string[] | ClientOptions<Password>,
   second?: unknown,
 ): Promise<ClientStore> {
-  const others = optionsIn(second);
+  // As a callback of map(), connect() gets an index.
+  const others = typeof second === 'object' ? second : undefined;
   const endpoints = typeof to === 'string' ? to.split(',').map((one) => one.trim()) : to;
   const first = Array.isArray(endpoints) ? { endpoints } : (to as ClientOptions<Password>);
 
@@ -57,24 +58,4 @@ export async function connect(
     throw error;
   }
   return new ClientStore(client);
-}
-
-let hasWarned = false;
-
-/**
- * Returns the second argument of connect() if it consists of options. As a callback, connect() gets an index from
- * map(), or a context from a retry library. No part of such an object is used.
- */
-function optionsIn(second: unknown): object | undefined {
-  if (typeof second !== 'object' || second === null) return undefined;
-  const allowed = Object.keys(CLIENT_OPTION_CHECKS);
-  const unknown = Object.keys(second).find((name) => !allowed.includes(name));
-  if (unknown === undefined) return second;
-
-  if (!hasWarned) {
-    hasWarned = true;
-    const problem = `connect() ignores its second argument, which has the unknown option ${JSON.stringify(unknown)}`;
-    process.emitWarning(`${problem}; the options are ${allowed.join(', ')}`, { code: 'QUORATE_CONNECT' });
-  }
-  return undefined;
 }

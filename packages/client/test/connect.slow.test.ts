@@ -22,15 +22,9 @@ test('connect() accepts options as its second argument and also works as an Arra
   assert.equal(String((await split.kv.get('a'))?.value), 'b');
 });
 
-test('connect() ignores a second argument with an unknown option, and warns once', async (t) => {
-  const servers = await EtcdServers.start({ command: QUORATE_ETCD });
-  t.after(() => servers.stop());
-  const { mock } = t.mock.method(process, 'emitWarning', () => {});
-
-  for (const attempt of [1, 2]) {
-    await using store = await connect(servers.endpoints, { attempt, auth: 'of another library' } as never);
-    await store.kv.put('a', 'b');
-  }
-  assert.equal(mock.callCount(), 1);
-  assert.match(String(mock.calls[0]?.arguments[0]), /unknown option "attempt"; the options are .*tls, auth/);
+test('connect() refuses options that would make it write in plain text', async () => {
+  const [address, tls] = ['127.0.0.1:1', {}];
+  await assert.rejects(connect(address, { tls }), { kind: 'invalid', message: /write https:\/\/127\.0\.0\.1:1$/ });
+  await assert.rejects(connect(['https://127.0.0.1:2', `http://${address}`], { tls }), /"tls" would have no effect/);
+  await assert.rejects(connect(`https://${address}`, { tls, timeout: 5 } as never), /no option 'timeout'/);
 });

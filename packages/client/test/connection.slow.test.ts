@@ -179,7 +179,11 @@ describe('call retries', () => {
       ['backoffMs is \\[Object: null prototype]', { endpoints, backoffMs: Object.create(null) }],
       ["Client has no option 'callTimeoutsMs'; did you mean callTimeoutMs", { endpoints, callTimeoutsMs: 5 }],
       ["tls has no option 'caa'", { endpoints, tls: { caa: 5 } }],
-      ['tls: the option cert cannot be used: no PEM certificate found', { endpoints, tls: { cert: 'no certificate' } }],
+      [
+        'tls: the option cert cannot be used: no PEM certificate found',
+        { endpoints: ['https://a:1'], tls: { cert: 'no certificate' } },
+      ],
+      ['the option "tls" would have no effect on http://a:1', { endpoints, tls: {} }],
     ];
     for (const [message, options] of wrong) {
       const construct = (): Client => new Client(options as ConstructorParameters<typeof Client>[0]);

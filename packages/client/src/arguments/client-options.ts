@@ -20,7 +20,7 @@ export interface ClientOptions<Secret = string> {
    * Windows pipe. The client tries them in this order.
    */
   readonly endpoints: readonly string[];
-  /** TLS options for `https://` endpoints. */
+  /** TLS options. With them, every TCP endpoint must begin with `https://`. */
   readonly tls?: TlsOptions | undefined;
   /**
    * Credentials for a cluster with authentication enabled. The client calls a `password` function before each login, so
@@ -106,6 +106,11 @@ export interface ClientConfig {
 
 export function configOf(options: unknown): ClientConfig {
   const { endpoints, tls, auth, ...settings } = optionsOf('Client', options, CLIENT_OPTION_CHECKS);
+  const plain = endpoints?.find((origin) => origin.startsWith('http:'));
+  if (tls !== undefined && plain !== undefined) {
+    throw invalidRequest(`the option "tls" would have no effect on ${plain}: write ${plain.replace('http', 'https')}`);
+  }
+
   const given = Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
   return {
     origins: endpoints ?? originsOf(undefined),
