@@ -1,42 +1,39 @@
-/** Tests which calls of schedule() cause a warning. */
+/** Tests which calls of schedule() are refused. */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import type { ScheduleOptions } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 
 const DAILY = '0 3 * * *';
 
-function warningsOf(t: TestContext): string[] {
-  const texts: string[] = [];
-  t.mock.method(process, 'emitWarning', (text: string, options?: { code?: string }) => {
-    if (options?.code === 'QUORATE_SCHEDULE') texts.push(text);
-  });
-  return texts;
-}
-
 async function start(store: TestStore, name: string, pattern: string, options: ScheduleOptions = {}): Promise<void> {
-  void store.schedule(name, pattern, () => {}, options);
-  await store.clock.advance(1_000);
+  const running = store.schedule(name, pattern, () => {}, options);
+  await Promise.race([running, store.clock.advance(1_000)]);
 }
 
-for (const [names, pattern, timeZone, cause] of [
-  ['aaa', DAILY, 'UTC', /"a" is already running/],
-  ['abc', '0 3 * * ? *', 'UTC', /"a" .* the year/],
-  ['abc', '0 3 ? * 2 *', 'UTC', /"a" .* the year/],
-  ['abc', DAILY, '', /"a" has an empty timeZone/],
+for (const [running, pattern, timeZone, cause] of [
+  ['a', DAILY, 'UTC', /"a" is already running/],
+  ['b', '0 3 * * ? *', 'UTC', /"a" .* the year/],
+  ['b', '0 3 ? * 2 *', 'UTC', /"a" .* the year/],
+  ['b', DAILY, '', /ambiguous timeZone ""/],
+  ['b', DAILY, 'BST', /ambiguous timeZone "BST".*Europe\/London/],
+  ['b', DAILY, 'ast', /ambiguous timeZone/],
 ] as const) {
-  test(`a misconfigured schedule warns once (names: ${names}, pattern: "${pattern}", time zone: "${timeZone}")`, async (t) => {
-    const [store, warnings] = [testStore(), warningsOf(t)];
-    for (const name of names) await start(store, name, pattern, { timeZone });
-    assert.equal(warnings.length, 1);
-    assert.match(warnings.join(), cause);
+  test(`the schedule "a" is refused beside "${running}" with the pattern "${pattern}" and the zone "${timeZone}"`, async () => {
+    const store = testStore();
+    await start(store, running, DAILY, { timeZone: 'JST' });
+    await assert.rejects(
+      store.schedule('a', pattern, () => {}, { timeZone }),
+      { kind: 'invalid', message: cause },
+    );
+    assert.deepEqual([...store.scheduleNames], [running]);
     await store.close();
   });
 }
 
-test('reusing the name of a stopped schedule does not cause a warning', async (t) => {
+test('reusing the name of a stopped schedule is allowed', async () => {
   const store = testStore({ startDate: new Date('2130-01-01T00:00:00Z') });
-  const [warnings, stopping] = [warningsOf(t), new AbortController()];
+  const stopping = new AbortController();
   const stores = [store.another(), testStore(), store];
   await start(store, 'a', DAILY, { signal: stopping.signal });
   stopping.abort();
@@ -45,16 +42,16 @@ test('reusing the name of a stopped schedule does not cause a warning', async (t
   await start(store, 'once', '0 1 0 1 1 * 2130');
   await store.clock.advance(120_000);
   await start(store, 'once', DAILY);
-  assert.deepEqual(warnings, []);
+  assert.deepEqual([...store.scheduleNames], ['a', 'once']);
   for (const one of stores) await one.close();
 });
 
-test('a question mark in a day field causes no warning', async (t) => {
-  const [store, warnings] = [testStore(), warningsOf(t)];
+test('a question mark in a day field is allowed', async () => {
+  const store = testStore();
   for (const [at, pattern] of ['0 3 ? * *', '0 3 * * ?', '0 0 3 ? * *', '0 0 3 * * ?', '0 0 3 * * ? *'].entries()) {
     await start(store, `s${at}`, pattern);
   }
-  assert.deepEqual(warnings, []);
+  assert.equal(store.scheduleNames.size, 5);
   await store.close();
 });
 

@@ -1,48 +1,32 @@
-/** Warns of schedules that are valid, but probably do not run as their author expects. */
-import { onAbort } from '../../common/signals.js';
-import { warnOfMistake } from '../../common/warnings.js';
+/** Refuses schedules that the cron library accepts, but that would not run as they read. */
+import { invalid } from '../../common/errors.js';
 import type { BasicStore } from '../../store/basic-store.js';
 
-const MISTAKES = {
-  name:
-    'is already running in this process, and each run calls only one of its functions. ' +
-    "If the functions differ, give each its own name, or abort the earlier call's signal first",
-  year:
-    'has "?" as its hour or month: a six-field pattern starts with seconds and, unlike in AWS, has no year field. ' +
-    'Drop the year, and write weekdays as names, such as MON',
-  zone:
-    "has an empty timeZone, so it uses each machine's local time zone, and status() cannot show its next run. " +
-    'Specify a time zone, or omit the option to use UTC',
-} as const;
+/** Abbreviations that Node.js accepts, although each stands for several zones. Its `BST` is Bangladesh's. */
+const AMBIGUOUS_ZONE = /^(?:ACT|ART|AST|BST|CST|ECT|IST|NST|SST)$/i;
 
-type Mistake = keyof typeof MISTAKES;
+export function refuseMistakes(store: BasicStore, name: string, pattern: string, timeZone: string): void {
+  const mistake = mistakeOf(store, name, pattern, timeZone);
+  if (mistake !== undefined) throw invalid(`the schedule ${JSON.stringify(name)} ${mistake}`);
+}
 
-/** For each store, the mistakes that it has warned of. */
-const warnings = new WeakMap<BasicStore, Set<Mistake>>();
-
-/** Warns once for each store and kind of mistake. The schedule counts as running until `stopping` is aborted. */
-export function checkSchedule(
-  store: BasicStore,
-  { name, pattern, timeZone }: Readonly<Record<'name' | 'pattern' | 'timeZone', string>>,
-  stopping: AbortSignal,
-): void {
-  if (stopping.aborted) return;
-  const names = store.scheduleNames;
-  const warned = warnings.get(store) ?? new Set<Mistake>();
-  warnings.set(store, warned);
-
-  const warnOf = (mistake: Mistake): void => {
-    if (warned.has(mistake)) return;
-    warned.add(mistake);
-    warnOfMistake('QUORATE_SCHEDULE', `the schedule ${JSON.stringify(name)} ${MISTAKES[mistake]}`);
-  };
-
-  if (names.has(name)) warnOf('name');
-  if (endsWithYear(pattern)) warnOf('year');
-  if (timeZone === '') warnOf('zone');
-
-  names.add(name);
-  onAbort(stopping, () => names.delete(name));
+function mistakeOf(store: BasicStore, name: string, pattern: string, timeZone: string): string | undefined {
+  if (store.scheduleNames.has(name)) {
+    return (
+      'is already running in this process, and each run would call only one of its functions: ' +
+      "give each function its own name, or abort the earlier call's signal first"
+    );
+  }
+  if (endsWithYear(pattern)) {
+    return (
+      'has "?" as its hour or month, but a pattern of six fields begins with the second and, unlike in AWS, has no year: ' +
+      'drop the year, and write weekdays as names, such as MON'
+    );
+  }
+  if (timeZone === '' || AMBIGUOUS_ZONE.test(timeZone)) {
+    return `has the ambiguous timeZone "${timeZone}": write a name such as Europe/London, or omit the option for UTC`;
+  }
+  return undefined;
 }
 
 /** Amazon requires `?` in one of its two day fields, which are the third and the fifth of six. */
