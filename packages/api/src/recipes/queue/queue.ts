@@ -10,12 +10,11 @@ import type { OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/store-checks.js';
 import { describeValue, isObject, textOf } from '../../arguments/values.js';
 import { shareDeadline } from '../../common/bounds.js';
-import { errorAfterWrite, StoreError } from '../../common/errors.js';
+import { errorAfterWrite, invalid, StoreError } from '../../common/errors.js';
 import { withFallback } from '../../common/fallback.js';
 import { jsonOf } from '../../common/json.js';
 import { withIdleTimeout } from '../../common/progress.js';
 import { addCallerStacks } from '../../common/stacks.js';
-import { warnOfMistake } from '../../common/warnings.js';
 import { mayBatch, WriteBatcher } from '../../common/write-batcher.js';
 import type { Operation } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
@@ -97,9 +96,6 @@ const BATCHED_ADDS_MAX = 16;
 /** Longest JSON of a job that shares a transaction. */
 const BATCHED_CHARS_MAX = 8192;
 
-/** The stores that have warned of a third argument of add(). */
-const warnedStores = new WeakSet<BasicStore>();
-
 /** The arguments of an add() call, after validation. */
 interface AddRequest {
   readonly json: string;
@@ -170,13 +166,7 @@ export class Queue<Type, Input = Type> {
   /** Adds a job. `added` is false if a job with this id already exists or was recently completed. */
   add(value: Input, options?: NewJobOptions): Promise<AddResult>;
   async add(value: Input, options?: NewJobOptions, third?: unknown): Promise<AddResult> {
-    if (isObject(third) && !warnedStores.has(this.#store)) {
-      warnedStores.add(this.#store);
-      warnOfMistake(
-        'QUORATE_QUEUE',
-        `add() of the queue ${this.#keys.name} ignores its third argument; jobs have no name, so call add(value, options)`,
-      );
-    }
+    if (isObject(third)) throw invalid('add() takes no third argument; jobs have no name, so call add(value, options)');
 
     const checked = checks.optionsOf('add', options, ADD_CHECKS);
     const json = this.#encode('the value', value);

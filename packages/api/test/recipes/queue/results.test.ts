@@ -169,15 +169,10 @@ test('with rememberMs: 0, a job id can be reused as soon as the job is done', as
   assert.throws(() => store.queue('q', { rememberMs: 60 }), /rememberMs, unless 0,.*from 1000/);
 });
 
-test('add() ignores an unexpected third argument and warns about it once', async (t) => {
-  const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
+test('add() refuses a third argument, and adds no job', async () => {
   await using store = testStore();
-  for (const name of ['first', 'second']) {
-    // @ts-expect-error -- BullMQ takes these arguments.
-    await store.queue('q').add(name, {}, { delayMs: 1_000 });
-  }
-
-  assert.equal((await store.queue('q').counts()).waiting, 2);
-  assert.equal(warnings.callCount(), 1);
-  assert.match(String(warnings.calls[0]?.arguments[0]), /ignores its third argument/);
+  // @ts-expect-error -- BullMQ takes these arguments.
+  const adding = store.queue('q').add('mail', {}, { delayMs: 1_000 });
+  await assert.rejects(adding, { kind: 'invalid', message: /no third argument.*add\(value, options\)/ });
+  assert.equal((await store.queue('q').counts()).waiting, 0);
 });
