@@ -10,7 +10,13 @@ const store = await open({ dir: './data' });
 const secret = process.env.SESSION_SECRET || crypto.randomUUID();
 const app = express();
 
-app.use(rateLimit({ store: new RateLimitStore(store), limit: 2, windowMs: 60_000 }));
+app.use(
+  rateLimit({
+    store: new RateLimitStore(store, { prefix: 'limits/all/' }),
+    limit: 2,
+    windowMs: 60_000,
+  }),
+);
 app.use(
   session({ store: new SessionStore(store), secret, resave: false, saveUninitialized: false }),
 );

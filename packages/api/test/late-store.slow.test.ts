@@ -32,7 +32,7 @@ const ADAPTERS = `
   import { SessionStore as Fastify } from 'quorate/fastify-session';
   import { KeyvStore } from 'quorate/keyv';
   import { storageDriver } from 'quorate/unstorage';
-  const [limits, keyv, driver] = [new RateLimitStore(source), new KeyvStore(source), storageDriver(source)];
+  const [limits, keyv, driver] = [new RateLimitStore(source, { prefix: 'rate-limit/' }), new KeyvStore(source), storageDriver(source)];
   calls.push(() => limits.increment('a'), () => keyv.set('a', 'b', 60_000), () => driver.setItem('a', 'b'));
   for (const sessions of [new Express(source), new Fastify(source)])
     calls.push(promisify((done) => sessions.set('a', { cookie: {} }, done)));

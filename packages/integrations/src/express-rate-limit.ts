@@ -7,12 +7,13 @@
  */
 import { type Operation, type OperationResult, op, type Store, when } from '@quorate/api';
 import { checks } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed-store.js';
 import { delayClose } from './waiting-calls.js';
 
 export interface RateLimitStoreOptions extends AdapterOptions {
-  /** The beginning of the limiter's keys. Each limiter needs its own. Default: `rate-limit/`. */
-  readonly prefix?: string | undefined;
+  /** The beginning of the limiter's keys, such as `limits/login/`. Limiters with one prefix share their counts. */
+  readonly prefix: string;
 }
 
 /** A client's request count in its current rate-limit window, and the time at which the window ends. */
@@ -22,20 +23,22 @@ export interface ClientHits {
 }
 
 const checkWindowMs = checks.ttlMs(1);
-/** For each store: the window in milliseconds of each prefix, or `warned` once a prefix has had two. */
-const WINDOWS = new WeakMap<Store, Map<string, number | 'warned'>>();
 
 /**
- * Counts the requests of express-rate-limit across processes: `rateLimit({ store: new RateLimitStore(store), ... })`.
+ * Counts the requests of express-rate-limit across processes:
+ * `rateLimit({ store: new RateLimitStore(store, { prefix: 'limits/login/' }), ... })`.
  */
 export class RateLimitStore {
   readonly prefix: string;
   readonly #keys: PrefixedStore;
   #windowMs = 60_000;
-  #isWindowChecked = false;
 
-  constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: RateLimitStoreOptions) {
-    this.prefix = checks.optionsOf('RateLimitStore', options, ADAPTER_CHECKS).prefix ?? 'rate-limit/';
+  constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options: RateLimitStoreOptions) {
+    const { prefix } = checks.optionsOf('RateLimitStore', options, ADAPTER_CHECKS);
+    if (prefix === undefined) {
+      throw invalid("each limiter needs its own prefix: write new RateLimitStore(store, { prefix: 'limits/login/' })");
+    }
+    this.prefix = prefix;
     this.#keys = new PrefixedStore(store, this.prefix);
   }
 
@@ -54,10 +57,6 @@ export class RateLimitStore {
     const ttlMs = this.#windowMs;
     const begin = op.txn([when.absent(hits)], [op.put(ends, String(Date.now() + ttlMs), { ttlMs })]);
     const [, count, end] = await this.#run(begin, op.increment(hits, 1, { ttlMs }), op.get(ends));
-
-    // The check cannot run in init(), which must not open a lazy store.
-    if (!this.#isWindowChecked) checkWindow(await this.#keys.store, this.prefix, ttlMs);
-    this.#isWindowChecked = true;
     return hitsOf(count, end);
   }
 
@@ -86,29 +85,17 @@ export class RateLimitStore {
     await result;
   }
 
-  /** Runs a transaction, and resolves with the value that each operation has read or computed. */
+  /**
+   * Runs a transaction, and resolves with the value that each operation has read or computed. The adapter adds no retry
+   * to the store's own, because etcd would count the request twice after a lost response.
+   */
   async #run(...operations: readonly Operation[]): Promise<readonly (string | undefined)[]> {
-    const { results } = await this.#keys.write((store) =>
-      store
-        .txn()
-        .do(...operations)
-        .commit(),
-    );
+    const { results } = await (await this.#keys.store)
+      .txn()
+      .do(...operations)
+      .commit();
     return results.map(textIn);
   }
-}
-
-/** Warns if two limiters with different windows share a prefix. The shorter window then resets the other's count. */
-function checkWindow(store: Store, prefix: string, windowMs: number): void {
-  const windows = WINDOWS.get(store) ?? new Map<string, number | 'warned'>();
-  const otherMs = windows.get(prefix) ?? windowMs;
-  WINDOWS.set(store, windows.set(prefix, otherMs === windowMs ? windowMs : 'warned'));
-  if (otherMs === windowMs || otherMs === 'warned') return;
-
-  const problem = `limiters with windows of ${otherMs} ms and ${windowMs} ms share the prefix ${prefix}, so they share their counts and windows`;
-  process.emitWarning(`${problem}; give each its own: new RateLimitStore(store, { prefix })`, {
-    code: 'QUORATE_RATE_LIMIT',
-  });
 }
 
 function textIn(result: OperationResult): string | undefined {

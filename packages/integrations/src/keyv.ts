@@ -29,8 +29,7 @@ export class KeyvStore {
   readonly #namespaces: (string | undefined)[] = [];
   /** True while a Keyv 5 is attaching to this store: it has called on(), but has not set the namespace yet. */
   #isAttaching = false;
-  /** The number of Keyv 6 instances that use this store. */
-  #keyv6Count = 0;
+  #isKeyv6 = false;
   #hasWarnedOfSize = false;
   /** The namespace of the latest call, with its key prefix. */
   #latest = { name: '', prefix: '/' };
@@ -60,7 +59,7 @@ export class KeyvStore {
   on(): this {
     this.#afterInspection?.();
     this.#afterInspection = undefined;
-    this.#isAttaching = this.#keyv6Count === 0;
+    this.#isAttaching = !this.#isKeyv6;
     return this;
   }
 
@@ -93,27 +92,24 @@ export class KeyvStore {
   }
 
   async clear(): Promise<void> {
-    await (this.#keyv6Count === 0 ? this.#keys.clear(this.#namespacePrefixOf('')) : this.#firstNamespace().clear());
+    await (this.#isKeyv6 ? this.#keyv6Namespace().clear() : this.#keys.clear(this.#namespacePrefixOf('')));
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
-    if (this.#keyv6Count === 0) {
+    if (!this.#isKeyv6) {
       const folder = this.#namespacePrefixOf(`${namespace}:`);
       for await (const [key, value] of this.#keys.scan(folder)) yield [key.slice(folder.length), value.toString()];
-    } else if (namespace && namespace !== this.namespace) {
-      for await (const [key, value] of new Namespace(this.#keys, namespace).entries()) {
-        yield [`${namespace}::${key}`, value];
-      }
-    } else yield* this.#firstNamespace().entries();
+    } else yield* this.#keyv6Namespace().entries();
   }
 
   /**
    * Keyv 6 sets `namespace` and sends bare keys if a store has all the methods below, and otherwise sends
-   * `NAMESPACE::KEY`. Bare keys can belong to one Keyv only, so hasMany() is hidden from every later Keyv. Keyv 5 must
+   * `NAMESPACE::KEY`. Bare keys can belong to one Keyv only, so a second one is refused. Keyv 5 must
    * not see these methods, or it would skip its hooks and error handling.
    */
   #prepareForKeyv6(): undefined {
     if (this.#afterInspection !== undefined) return;
+    if (this.#isKeyv6) throw invalid(`this KeyvStore already belongs to a Keyv: ${ADVICE}`);
 
     const has = async (key: string): Promise<boolean> => (await this.get(key)) !== undefined;
     const methods = {
@@ -126,36 +122,16 @@ export class KeyvStore {
     };
     for (const [name, method] of Object.entries(methods)) if (!(name in this)) Reflect.set(this, name, method);
 
-    const hasMany: unknown = Reflect.get(this, 'hasMany');
-    if (this.#keyv6Count > 0) Reflect.set(this, 'hasMany', undefined);
-    this.#afterInspection = () => {
-      Reflect.set(this, 'hasMany', hasMany);
-      this.#keyv6Count += 1;
-      if (this.#keyv6Count !== 2) return;
-      const risk =
-        'several Keyv instances share a KeyvStore, so a key NAME::KEY in the first instance is treated as an entry in the namespace NAME';
-      process.emitWarning(`${risk}; ${ADVICE}`, { code: 'QUORATE_KEYV' });
-    };
+    this.#afterInspection = () => void (this.#isKeyv6 = true);
   }
 
   /** Returns the key space that stores an entry, and the entry's key within it. */
   #locate(key: string): readonly [PrefixedStore | Namespace, string] {
-    if (this.#keyv6Count === 0) return [this.#keys, this.#namespacePrefixOf(key) + key];
-    const end = this.#keyv6Count > 1 ? key.indexOf('::') : -1;
-    if (end <= 0) return [new Namespace(this.#keys, this.namespace), key];
-    return [new Namespace(this.#keys, key.slice(0, end)), key.slice(end + 2)];
+    if (!this.#isKeyv6) return [this.#keys, this.#namespacePrefixOf(key) + key];
+    return [this.#keyv6Namespace(), key];
   }
 
-  /**
-   * Returns the first Keyv 6's namespace. Throws if the caller is ambiguous: the first Keyv's clear() looks like that
-   * of a later Keyv without a namespace, and its iterator() like that of a later Keyv with the same namespace.
-   */
-  #firstNamespace(): Namespace {
-    if (this.#keyv6Count > 1 && this.namespace) {
-      throw invalid(
-        `cannot clear or list namespace ${this.namespace}: several Keyv instances share this KeyvStore; ${ADVICE}`,
-      );
-    }
+  #keyv6Namespace(): Namespace {
     return new Namespace(this.#keys, this.namespace);
   }
 

@@ -20,7 +20,11 @@ const WRITES: Readonly<Record<string, readonly [(store: Store) => unknown, strin
   "Keyv's delete()": [(store) => keyvOf(store).delete('c'), 'keyv/keyv/keyv:c', false],
   "Keyv's clear()": [(store) => keyvOf(store).clear(), 'keyv/keyv/keyv:d', false],
   "a session's destroy()": [(store) => new SessionStore(store).destroy('a'), 'sessions/a', false],
-  "a limiter's resetKey()": [(store) => new RateLimitStore(store).resetKey('a'), 'rate-limit/hits/a', false],
+  "a limiter's resetKey()": [
+    (store) => new RateLimitStore(store, { prefix: 'rate-limit/' }).resetKey('a'),
+    'rate-limit/hits/a',
+    false,
+  ],
 };
 
 describe('close() of an idle client', () => {
@@ -47,7 +51,12 @@ describe('close() of an idle client', () => {
 test('a store keeps no reference to an adapter whose writes have ended', async () => {
   await using store = testStore();
   const keyv = keyvOf(store);
-  await Promise.all([keyv.set('a', 1), keyv.set('a', 2), keyv.set('b', 1), new RateLimitStore(store).resetAll()]);
+  await Promise.all([
+    keyv.set('a', 1),
+    keyv.set('a', 2),
+    keyv.set('b', 1),
+    new RateLimitStore(store, { prefix: 'rate-limit/' }).resetAll(),
+  ]);
 
   await setImmediate();
   assert.equal(store.flushes.size, 0);

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { StoreError } from '@quorate/api';
+import { Store, StoreError } from '@quorate/api';
 import type { SessionData } from 'express-session';
 import { RateLimitStore } from '../src/express-rate-limit.js';
 import { SessionStore } from '../src/express-session.js';
@@ -63,10 +63,15 @@ test('a retried write is stored even if another process extends the session mean
   assert.equal((await get('sessions/a'))?.value.toString(), JSON.stringify(SESSION));
 });
 
-test('the rate limiter counts a request even if its first write to the store is lost', async (t) => {
+test('the rate limiter counts a request once if the response is lost', async (t) => {
   const store = storeForUser(t, 'rate-limit/');
-  t.mock.method(store, 'txn', lose, { times: 1 });
-  assert.equal((await new RateLimitStore(store).increment('a')).totalHits, 1);
+  const limiter = new RateLimitStore(store, { prefix: 'rate-limit/' });
+  const backend = Store.backendOf(store);
+  const txn = backend.txn.bind(backend);
+  t.mock.method(backend, 'txn', (...given: Parameters<typeof txn>) => txn(...given).then(lose), { times: 1 });
+
+  await assert.rejects(limiter.increment('a'), { kind: 'outcome-unknown' });
+  assert.equal((await limiter.get('a'))?.totalHits, 1);
 });
 
 test('a write is retried at most once, and never after its deadline', async (t) => {

@@ -6,7 +6,10 @@ import { RateLimitStore } from '../src/express-rate-limit.js';
 import { storeForUser, testAtBoth } from './stores.js';
 
 testAtBoth('two processes count each request once, and report the same reset time', async (store) => {
-  const [one, two] = [new RateLimitStore(store), new RateLimitStore(store)] satisfies [LimiterStore, LimiterStore];
+  const [one, two] = [
+    new RateLimitStore(store, { prefix: 'rate-limit/' }),
+    new RateLimitStore(store, { prefix: 'rate-limit/' }),
+  ] satisfies [LimiterStore, LimiterStore];
   const counted = await Promise.all(Array.from({ length: 10 }, (_, n) => (n % 2 === 0 ? one : two).increment('a')));
   assert.deepEqual(
     counted.map(({ totalHits }) => totalHits).toSorted((a, b) => a - b),
@@ -29,7 +32,7 @@ testAtBoth('two processes count each request once, and report the same reset tim
 
 test('later requests do not extend the rate limit window, and its keys expire when the window ends', async (t) => {
   const store = storeForUser(t, 'rate-limit/');
-  const limiter = new RateLimitStore(store);
+  const limiter = new RateLimitStore(store, { prefix: 'rate-limit/' });
   limiter.init({ windowMs: 10_000 });
   await limiter.increment('a');
   await store.clock.advance(8_000);
@@ -39,23 +42,9 @@ test('later requests do not extend the rate limit window, and its keys expire wh
   assert.equal((await limiter.increment('a')).totalHits, 1);
 });
 
-test("limiters cause one warning if they give one store's prefix two windows", async (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => {});
-  const [store, other] = [storeForUser(t, 'rate-limit/'), storeForUser(t, 'rate-limit/')];
-
-  await count(new RateLimitStore(store), 1_000);
-  await count(new RateLimitStore(store), 1_000);
-  await count(new RateLimitStore(store, { prefix: 'rate-limit/logins/' }), 2_000);
-  await count(new RateLimitStore(other), 2_000);
-  await new RateLimitStore(store).resetKey('a');
-  assert.equal(mock.callCount(), 0);
-
-  for (const windowMs of [2_000, 3_000]) await count(new RateLimitStore(() => store), windowMs);
-  assert.equal(mock.callCount(), 1);
-  assert.match(String(mock.calls[0]?.arguments[0]), /1000 ms and 2000 ms share the prefix rate-limit\//);
+test('a limiter without a prefix is refused, because it would share the counts of others', (t) => {
+  const store = storeForUser(t, 'rate-limit/');
+  for (const options of [undefined, {}]) {
+    assert.throws(() => new RateLimitStore(store, options as never), { kind: 'invalid', message: /\{ prefix: / });
+  }
 });
-
-async function count(limiter: RateLimitStore, windowMs: number): Promise<void> {
-  limiter.init({ windowMs });
-  await limiter.increment('a');
-}

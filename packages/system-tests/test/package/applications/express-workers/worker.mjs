@@ -8,7 +8,7 @@ import { SessionStore } from 'quorate/express-session';
 const store = await open({ dir: './data', shared: true });
 const app = express();
 
-app.use(rateLimit({ store: new RateLimitStore(store), limit: 24, windowMs: 3_600_000 }));
+app.use(rateLimit({ store: new RateLimitStore(store, { prefix: 'limits/all/' }), limit: 24, windowMs: 3_600_000 }));
 app.use(session({ store: new SessionStore(store), secret: 'for this test', resave: false, saveUninitialized: false }));
 app.get('/', (request, response) => {
   request.session.visits = (request.session.visits ?? 0) + 1;
