@@ -226,7 +226,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   /** Warns that the values are going stale, because get() cannot. A failure of the first read is reported by open(). */
   #warn(what: string, error: unknown): void {
     if (this.#fullReadCount === 0) return;
-    if (this.#store.closing.aborted && this.#store.unhandledStop === undefined) return;
+    if (this.#store.closing.aborted && this.#store.stopError === undefined) return;
     warn(`the cache of ${JSON.stringify(textOf(this.#prefix))} keeps its old values, and ${what}`, error);
   }
 

@@ -224,8 +224,8 @@ export interface Backend extends FastPaths {
   readonly name: string;
   /** A signal that is aborted once the backend accepts no more calls. */
   readonly closed: AbortSignal;
-  /** Returns the error of a member that has stopped by itself, unless the program handles that stop. @internal */
-  readonly unhandledStop?: (() => Error | undefined) | undefined;
+  /** Returns the error of a member that has stopped by itself. @internal */
+  readonly stopError?: (() => Error | undefined) | undefined;
   readonly leases: LeaseBackend;
   /** The deadline in milliseconds of a call that has none of its own. Default: none. */
   readonly callTimeoutMs?: number | undefined;

@@ -115,14 +115,14 @@ export class BasicStore {
     return this.#backend.closed;
   }
 
-  /** The error of a member that has stopped by itself, unless the program handles that stop. @internal */
-  get unhandledStop(): Error | undefined {
-    return this.#backend.unhandledStop?.();
+  /** The error of a member that has stopped by itself. @internal */
+  get stopError(): Error | undefined {
+    return this.#backend.stopError?.();
   }
 
   /** Call this when a long-running call ends. An abort of one of `signals` means that the caller asked. @internal */
   throwIfStopped(...signals: readonly (AbortSignal | undefined)[]): void {
-    const error = this.unhandledStop;
+    const error = this.stopError;
     if (error !== undefined && !signals.some((signal) => signal?.aborted)) throw error;
   }
 

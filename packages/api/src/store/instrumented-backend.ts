@@ -88,7 +88,7 @@ export function instrumentBackend(backend: Backend): Backend {
     quota: (call) => backend.quota?.(call) ?? Promise.resolve({ bytesUsed: 0, bytesMax: 0 }),
     dateOf: (revision, call) => backend.dateOf?.(revision, call) ?? Promise.resolve(undefined),
     readSource: () => backend.readSource?.(),
-    unhandledStop: () => backend.unhandledStop?.(),
+    stopError: () => backend.stopError?.(),
     random: () => backend.random(),
     watch: (range, settings) => backend.watch(range, settings),
     leases: {

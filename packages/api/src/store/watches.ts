@@ -59,7 +59,7 @@ const ENDED = 'the watch has ended';
  * events.
  */
 export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
-  readonly #backend: Pick<Backend, 'clock' | 'closed' | 'watch' | 'unhandledStop'>;
+  readonly #backend: Pick<Backend, 'clock' | 'closed' | 'watch' | 'stopError'>;
   readonly #dialect: Dialect;
   readonly #options: StoreWatchOptions;
   readonly #range: KeyRange;
@@ -166,7 +166,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   }
 
   #throwIfStopped(): void {
-    const error = this.#backend.unhandledStop?.();
+    const error = this.#backend.stopError?.();
     if (error !== undefined && !this.#isClosed && this.#options.signal?.aborted !== true) throw error;
   }
 }

@@ -1,6 +1,7 @@
-/** Warns of a data directory that the application's next build or install would erase. */
+/** Refuses a data directory that the application's next build or install would erase. */
 import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
+import { unusableDirectoryError } from '@quorate/replica/starting';
 
 const TOOL_FOLDERS: ReadonlySet<string> = new Set(['.next', '.nuxt', '.output', '.svelte-kit', 'node_modules']);
 /** Directory names that count as build output only next to a package.json. */
@@ -18,20 +19,18 @@ function enclosingBuildOutput(folder: string): string | undefined {
   return base === '' ? undefined : enclosingBuildOutput(dir);
 }
 
-export function warnOfBuildOutput(dir: string): void {
-  let real: string;
-  try {
-    // Resolve symlinks: a build removes a link to a volume, but not the volume's data.
-    real = realpathSync(dir);
-  } catch {
-    // The store is open already, and advice must not make open() fail.
-    return;
-  }
+/** Resolves symlinks, also above a directory that does not exist yet. */
+function realPathOf(folder: string): string {
+  const { dir, base } = path.parse(folder);
+  return existsSync(folder) || base === '' ? realpathSync(folder) : path.join(realPathOf(dir), base);
+}
 
-  const folder = enclosingBuildOutput(real);
+export function refuseBuildOutput(dir: string): void {
+  // A build removes a link to a volume, but not the volume's data.
+  const folder = enclosingBuildOutput(realPathOf(path.resolve(dir)));
   if (folder === undefined) return;
-  process.emitWarning(
-    `the data directory ${real} is in ${folder}, which the next build or install may erase; stop the store, move the directory out of the project, and give open() its absolute path`,
-    { code: 'QUORATE_DIRECTORY' },
+  throw unusableDirectoryError(
+    new Error(`${dir} is in ${folder}, which the next build or install may erase`),
+    '; move the directory out of there, and give open() its absolute path',
   );
 }

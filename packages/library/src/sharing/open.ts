@@ -7,7 +7,7 @@ import type { Store } from '@quorate/api';
 import { DirectoryInUse, operatingSystem } from '@quorate/io/node';
 import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
 import { checks, unusableDirectoryError } from '@quorate/replica/starting';
-import { warnOfBuildOutput } from './build-output.js';
+import { refuseBuildOutput } from './build-output.js';
 import type { SharedOptions, SharedStore } from './types.js';
 
 const SHARING_ADVICE = '; pass `shared: true` to every open() that uses it, or choose another directory';
@@ -35,9 +35,9 @@ export function open(options: Omit<SharedOptions, 'shared'> & { readonly shared:
 export function open(options: ClusterOptions): Promise<MemberStore>;
 export async function open(options: ClusterOptions & { readonly shared?: boolean | undefined }): Promise<Store> {
   const { shared, own } = splitSharedOption(options);
-  const store = shared === true ? await (await import('./shared-store.js')).openShared(own) : await openUnshared(own);
-  warnOfBuildOutput(own.dir);
-  return store;
+  // Each way to open checks the type of `dir` itself.
+  if (typeof own?.dir === 'string') refuseBuildOutput(own.dir);
+  return shared === true ? await (await import('./shared-store.js')).openShared(own) : await openUnshared(own);
 }
 
 async function openUnshared(own: ClusterOptions): Promise<MemberStore> {

@@ -69,16 +69,14 @@ async function startReport(where: Scene): Promise<SharedStore> {
   return store;
 }
 
-test('two shared stores of one process and directory warn of a schedule that both run', async (t) => {
+test('two shared stores of one process and directory refuse to run one schedule twice', async (t) => {
   const [scene, elsewhere] = [new Scene(t), new Scene(t)];
-  const { mock } = t.mock.method(process, 'emitWarning', () => {});
   await (await startReport(scene)).close();
   await startReport(scene);
   await startReport(elsewhere);
-  assert.equal(mock.callCount(), 0);
 
-  await startReport(scene);
-  assert.match(String(mock.calls[0]?.arguments[0]), /"report" is already running in this process/);
+  const again = (await scene.open()).schedule('report', '0 3 * * *', () => {});
+  await assert.rejects(again, /"report" is already running in this process/);
 });
 
 test('only the owner can access the socket directory, regardless of umask or earlier permissions', async (t) => {
@@ -195,18 +193,18 @@ test('the periodic check of the socket file does not interfere with a slow start
   assert.equal((await new Scene(t).open()).isHost, true);
 });
 
-test('open() warns only if the data directory is inside a build output directory', async (t) => {
-  const { root, warnings } = new Scene(t);
+test("open() refuses a directory inside a build's output, before it creates anything", async (t) => {
+  const { root } = new Scene(t);
   for (const folder of ['app/.next', 'volume']) mkdirSync(path.join(root, folder), { recursive: true });
   writeFileSync(path.join(root, 'app/package.json'), '{}');
   symlinkSync(path.join(root, 'volume'), path.join(root, 'app/.next/linked'));
-  for (const dir of ['app/data', 'build/data', 'app/.next/linked', 'app/.next/standalone/data', 'app/dist/data']) {
-    await (await open({ dir: path.join(root, dir), shared: dir.includes('dist') })).close();
+  for (const dir of ['app/data', 'build/data', 'app/.next/linked/new']) {
+    await (await open({ dir: path.join(root, dir) })).close();
   }
-  assert.deepEqual(
-    warnings.map((text) => /([^/]+), which the next build/.exec(text)?.[1]),
-    ['.next', 'dist'],
-  );
+  for (const dir of ['app/.next/standalone/data', 'app/dist/data'].map((name) => path.join(root, name))) {
+    await assert.rejects(open({ dir, shared: dir.includes('dist') }), /(\.next|dist), which the next build/);
+    assert.equal(existsSync(dir), false);
+  }
 });
 
 test('open() with a bare path shows the right call', async () => {

@@ -97,7 +97,7 @@ export class MemberBackend implements Backend {
   /** Number of gets and ranges, for the metrics. */
   readonly reads: { total: number };
   /** @internal */
-  unhandledStop: Backend['unhandledStop'];
+  stopError: Backend['stopError'];
   readonly #door: ServedDoor;
   readonly #newLeaseId: () => bigint;
   readonly #yielder: EventLoopYielder | undefined;

@@ -36,6 +36,8 @@ const filePath = checks.kind<string>(
 /** The data directories of this process's stores that have neither stopped nor begun to close. */
 const openDirectories = new Set<string | undefined>();
 
+const saveOptions = checks.record<{ readonly overwrite?: boolean }>({ overwrite: checks.optional(checks.flag) });
+
 /** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {
   static {
@@ -49,14 +51,8 @@ export class MemberStore extends Store implements Member {
   readonly auth: MemberAuth;
   /** The low-level interface, for servers that translate a protocol. */
   readonly door: MemberDoor;
-  /**
-   * Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. A
-   * program that reads this property handles such a stop, so its workers, schedules, elections and watches then end
-   * without an error.
-   */
-  declare readonly stopped: Promise<Error | undefined>;
-  /** Like `stopped`, for Quorate's own code, which must not count as the program's handler. @internal */
-  readonly ended: Promise<Error | undefined>;
+  /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. */
+  readonly stopped: Promise<Error | undefined>;
   /** True if this store has stopped by itself, and another has its directory open. @internal */
   declare readonly isReopened?: boolean;
   readonly #member: BareMember;
@@ -74,19 +70,7 @@ export class MemberStore extends Store implements Member {
     this.cluster = member.cluster as Required<Cluster>;
     this.auth = new MemberAuth(member, options.repeated);
     this.door = member.door;
-    this.ended = member.stopped;
-
-    // A getter of the class would fail in a Proxy. An enumerable one would run when a logger prints the store.
-    let { stopped } = member;
-    let isStopHandled = false;
-    const get = (): typeof stopped => {
-      isStopHandled = true;
-      return stopped;
-    };
-    const set = (mock: typeof stopped): void => {
-      stopped = mock;
-    };
-    Object.defineProperty(this, 'stopped', { get, set, configurable: true });
+    this.stopped = member.stopped;
 
     if (options.dir !== undefined) {
       openDirectories.add(options.dir);
@@ -98,7 +82,7 @@ export class MemberStore extends Store implements Member {
       const hasLeft = (error as QuorateError | undefined)?.code === 'removed' && CheckedCluster.isLeaving(this.cluster);
       // A program that has called close(), or has removed its own member, has asked its tasks to end.
       const cause = this.draining.aborted || hasLeft ? undefined : error;
-      backend.unhandledStop = () => (cause === undefined || isStopHandled ? undefined : callError(stopping, cause));
+      backend.stopError = () => (cause === undefined ? undefined : callError(stopping, cause));
       backend.end(cause && callError(stopping, cause));
       if (cause !== undefined) Object.defineProperty(this, 'isReopened', { get: () => openDirectories.has(this.#dir) });
     });
@@ -133,25 +117,19 @@ export class MemberStore extends Store implements Member {
 
   /**
    * Saves a backup with every write acknowledged so far, as `quorate snapshot save` does. The file is verified, synced
-   * and readable only by its owner, and replaces an earlier file only when it is complete. A backup of another cluster,
-   * or one that is ahead of this store, is renamed instead. Rejects with `disk` if the file cannot be written, and as a
-   * read does if the cluster has no quorum.
+   * and readable only by its owner. An existing file is refused, unless `overwrite` is true: it is then replaced once the
+   * new one is complete. Rejects with `disk` if the file cannot be written, and as a read does if the cluster has no
+   * quorum.
    */
-  async saveSnapshot(file: string): Promise<SnapshotSummary> {
+  async saveSnapshot(file: string, options?: { readonly overwrite?: boolean | undefined }): Promise<SnapshotSummary> {
     const path = absolutePath(filePath('file', file));
-    if (arguments[1] !== undefined) {
-      throw invalidArgument('saveSnapshot() takes no options, and replaces an existing file');
-    }
+    const { overwrite = false } = saveOptions('', options ?? {});
 
     // A linearizable read proves that this member is up to date. One that is cut off would save old data.
-    const latestIndex = async (): Promise<number> => {
-      await this.kv.range({ key: '\0', countOnly: true });
-      return this.cluster.status().appliedIndex;
-    };
-    await latestIndex();
+    await this.kv.range({ key: '\0', countOnly: true });
 
     // Saves take turns, or a slow earlier one could replace the file of a later one.
-    const saved = this.#lastSave.then(() => saveSnapshot(this.door, path, latestIndex));
+    const saved = this.#lastSave.then(() => saveSnapshot(this.door, path, overwrite));
     this.#lastSave = saved.catch(() => {});
     return await this.task(saved);
   }

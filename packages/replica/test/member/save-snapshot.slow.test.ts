@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
-  cpSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -30,6 +29,7 @@ import {
   restore,
 } from '../../src/index.js';
 
+const OVERWRITE = { overwrite: true };
 const MAY_MOUNT = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'none', '/mnt']).status === 0;
 
 interface Setting {
@@ -57,13 +57,13 @@ function setUp(t: TestContext): Setting {
   return { folder, file: path.join(folder, 'saved.db'), start };
 }
 
-test('a snapshot replaces the earlier file with a complete backup that only its owner can read', async (t) => {
+test('with `overwrite`, a snapshot replaces the earlier file with a complete backup that only its owner can read', async (t) => {
   const { folder, file, start } = setUp(t);
   for (const store of [await start('a'), openStandalone()]) {
     writeFileSync(file, 'earlier');
     for (const key of ['a', 'b', 'c']) await store.kv.put(key, randomBytes(500_000));
 
-    const summary = await store.saveSnapshot(file);
+    const summary = await store.saveSnapshot(file, OVERWRITE);
     await store.close();
 
     assert.deepEqual([summary.keys, summary.hasDigest], [3, true]);
@@ -73,60 +73,19 @@ test('a snapshot replaces the earlier file with a complete backup that only its 
   }
 });
 
-test('a restored store keeps the backup that it came from, and replaces only its own', async (t) => {
+test('an existing file is refused, also one that appears during the save', async (t) => {
   const { folder, file, start } = setUp(t);
-  const original = await start('a');
-  await original.kv.put('order', 'paid');
-  await original.saveSnapshot(file);
-  const backup = readFileSync(file);
+  const store = await start('a');
+  const snapshot = store.door.snapshot.bind(store.door);
+  t.mock.method(store.door, 'snapshot', () => {
+    writeFileSync(file, 'the only good backup');
+    return snapshot();
+  });
 
-  await restore({ source: backup, dir: path.join(folder, '..', 'b'), name: 'default' });
-  const restored = await start('b');
-  await restored.kv.delete('order');
-  await Promise.all([restored.saveSnapshot(file), restored.saveSnapshot(file)]);
-
-  const [own, kept = '', ...others] = readdirSync(folder).toSorted();
-  assert.deepEqual([own, others], ['saved.db', []]);
-  assert.deepEqual(readFileSync(path.join(folder, kept)), backup);
-  assert.equal((await inspectSnapshot(readFileSync(file))).keys, 0);
-});
-
-test('a store that starts empty under its old cluster id keeps the backup that is ahead of it', async (t) => {
-  const { folder, file, start } = setUp(t);
-  const cluster = (await freePorts(1)).map((port) => `127.0.0.1:${port}`);
-  const listed = (name: string): Promise<MemberStore> => start(name, { cluster, peer: { listen: cluster[0] ?? '' } });
-
-  for (const startEmpty of [listed, async () => openStandalone()]) {
-    for (const name of readdirSync(folder)) rmSync(path.join(folder, name));
-    const original = await startEmpty('a');
-    for (let key = 0; key < 10; key += 1) await original.kv.put(String(key), 'paid');
-    const { clusterId } = await original.saveSnapshot(file);
-    await original.close();
-
-    const empty = await startEmpty('b');
-    assert.equal((await empty.saveSnapshot(file)).clusterId, clusterId);
-    await empty.close();
-
-    const files = readdirSync(folder).toSorted();
-    const keysOf = async (name: string) => (await inspectSnapshot(readFileSync(path.join(folder, name)))).keys;
-    assert.deepEqual(await Promise.all(files.map(keysOf)), [0, 10]);
+  for (const options of [undefined, { overwrite: false }]) {
+    await assert.rejects(store.saveSnapshot(file, options), { kind: 'invalid', message: /exists.*overwrite: true/ });
+    assert.deepEqual([readdirSync(folder), readFileSync(file, 'utf8')], [['saved.db'], 'the only good backup']);
   }
-});
-
-test("a slow save keeps no copy of another member's newer backup", async (t) => {
-  const { folder, file, start } = setUp(t);
-  const first = await start('a', { name: 'a', peer: { listen: '127.0.0.1:0' } });
-  const join: ClusterOptions['join'] = (request) => first.cluster.join(request);
-  const second = await start('b', { name: 'b', peer: { listen: '127.0.0.1:0' }, join });
-  await second.ready();
-
-  // The slow save takes its state now, and ends after the other one.
-  const earlier = second.door.snapshot();
-  t.mock.method(second.door, 'snapshot', () => earlier);
-  await first.kv.put('later', 'write');
-  await first.saveSnapshot(file);
-  assert.equal((await second.saveSnapshot(file)).keys, 0);
-  assert.deepEqual(readdirSync(folder), ['saved.db']);
 });
 
 test('a path with .. after a symbolic link harms no other file', { skip: WITHOUT_LINKS }, async (t) => {
@@ -146,36 +105,13 @@ test('a path with .. after a symbolic link harms no other file', { skip: WITHOUT
   assert.equal(identity(), before);
 });
 
-test("two stores that save to one file at once keep another cluster's backup", async (t) => {
-  const { folder, file, start } = setUp(t);
-  await (await start('a')).saveSnapshot(file);
-  const backup = readFileSync(file);
-
-  // The two stores have one cluster id, as the members of a cluster do.
-  await restore({ source: backup, dir: path.join(folder, '..', 'b'), name: 'default' });
-  cpSync(path.join(folder, '..', 'b'), path.join(folder, '..', 'c'), { recursive: true });
-  const stores = [await start('b'), await start('c')];
-
-  for (let round = 0; round < 30; round += 1) {
-    for (const name of readdirSync(folder)) rmSync(path.join(folder, name));
-    writeFileSync(file, backup);
-    await Promise.all(stores.map((store) => store.saveSnapshot(file)));
-
-    const kept = readdirSync(folder).filter((name) => name !== 'saved.db');
-    assert.deepEqual(
-      kept.map((name) => readFileSync(path.join(folder, name))),
-      [backup],
-    );
-  }
-});
-
 test('a file that cannot be read is not replaced', { skip: process.platform === 'win32' }, async (t) => {
   const { folder, file, start } = setUp(t);
   const store = await start('a');
   // A link to itself is unreadable even for root.
   symlinkSync(file, file);
 
-  await assert.rejects(store.saveSnapshot(file), { code: 'disk', message: /ELOOP/ });
+  await assert.rejects(store.saveSnapshot(file, OVERWRITE), { code: 'disk', message: /ELOOP/ });
   assert.deepEqual([readdirSync(folder), readlinkSync(file)], [['saved.db'], file]);
 });
 
@@ -184,7 +120,7 @@ test('simultaneous saves to one file all succeed', async (t) => {
   const store = await start('a');
   await store.kv.put('a', randomBytes(1_000_000));
 
-  await Promise.all([1, 2, 3].map(() => store.saveSnapshot(file)));
+  await Promise.all([1, 2, 3].map(() => store.saveSnapshot(file, OVERWRITE)));
   assert.equal((await inspectSnapshot(readFileSync(file))).keys, 1);
   assert.deepEqual(readdirSync(folder), ['saved.db']);
 });
@@ -197,7 +133,7 @@ test('the later of two overlapping saves stays in the file, and close() waits fo
 
   const earlier = store.saveSnapshot(file);
   await store.kv.compact((await store.kv.deleteRange({ from: '1' })).revision);
-  const later = store.saveSnapshot(file);
+  const later = store.saveSnapshot(file, OVERWRITE);
   await earlier;
   await waitUntil(() => snapshots.mock.callCount() === 2);
   await store.close({ timeoutMs: 60_000 });
@@ -218,8 +154,7 @@ test('a path that cannot hold the backup is refused', async (t) => {
     kind: 'invalid',
     message: /the directory .*missing does not exist/,
   });
-  const options = [path.join(folder, 'a.db'), { overwrite: false }] as unknown as [string];
-  await assert.rejects(store.saveSnapshot(...options), /takes no options/);
+  await assert.rejects(store.saveSnapshot(file, { force: true } as never), /force/);
   assert.deepEqual(readdirSync(folder), []);
 });
 
@@ -233,7 +168,8 @@ test('a member without a quorum, or a closed store, leaves the earlier file as i
   await stores[0]?.close();
   writeFileSync(file, 'earlier');
 
-  for (const store of stores) await assert.rejects(store.saveSnapshot(file), { name: /^(Quorate|Store)Error$/ });
+  for (const store of stores)
+    await assert.rejects(store.saveSnapshot(file, OVERWRITE), { name: /^(Quorate|Store)Error$/ });
   assert.equal(readFileSync(file, 'utf8'), 'earlier');
 });
 
@@ -248,7 +184,7 @@ test('a full disk leaves the earlier file as it was', { skip: !MAY_MOUNT && 'nee
     const earlier = readFileSync('backups/saved.db');
     for (const key of 'abcd') await store.kv.put(key, randomBytes(500_000));
 
-    const error = await store.saveSnapshot('backups/saved.db').catch((thrown) => thrown);
+    const error = await store.saveSnapshot('backups/saved.db', { overwrite: true }).catch((thrown) => thrown);
     console.log(error.code, error.cause?.code, readdirSync('backups').join(), earlier.equals(readFileSync('backups/saved.db')));
     console.log((await store.saveSnapshot('elsewhere.db')).keys);
     await store.close();`;

@@ -10,7 +10,6 @@
 import type { Member, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
 import type { Log } from './log.js';
-import { endOf } from './member-end.js';
 
 const CHECK_INTERVAL_MS = 1000;
 /**
@@ -102,5 +101,5 @@ export class AbsentMemberRemover {
 export function removeAbsentMembers(member: Member, log: Log, options: AbsenceOptions): void {
   const absent = new AbsentMemberRemover(member, log, options);
   const timer = setInterval(() => absent.check(), CHECK_INTERVAL_MS).unref();
-  void endOf(member).finally(() => clearInterval(timer));
+  void member.stopped.finally(() => clearInterval(timer));
 }

@@ -9,7 +9,6 @@ import { memberIdText } from '../common/member-id.js';
 import { commitProblems, FREE_SPACE_REMEDY, LOST_MAJORITY_REMEDY, SLOW_DISK_REMEDY } from '../common/problems.js';
 import { fetchMemberStatus, type MemberCredentials } from '../http-api/member-status.js';
 import type { Log } from './log.js';
-import { endOf } from './member-end.js';
 
 const CHECK_INTERVAL_MS = 3_000;
 /** Time without a leader before a warning. An election takes much less. */
@@ -307,5 +306,5 @@ export function startHealthMonitor(member: Member, log: Log, options: HealthMoni
   const monitor = new HealthMonitor(member, log, options);
   monitor.check();
   const timer = setInterval(() => monitor.check(), CHECK_INTERVAL_MS).unref();
-  void endOf(member).then(() => clearInterval(timer));
+  void member.stopped.then(() => clearInterval(timer));
 }

@@ -12,7 +12,6 @@ import { unexpandedMessage } from '../config/readings.js';
 import { declaresRoot } from '../config/root-relations.js';
 import { type Config, type SettingKey, settings } from '../config/settings.js';
 import type { Log } from './log.js';
-import { endOf } from './member-end.js';
 
 /**
  * Milliseconds between two attempts to enable authentication. The obstacle may be a member that an operator is about to
@@ -42,7 +41,7 @@ export interface ClientPorts {
  */
 export async function secureStart(member: Member, config: Config, ports: ClientPorts, log: Log): Promise<void> {
   const stopped = new AbortController();
-  void endOf(member).then(() => stopped.abort());
+  void member.stopped.then(() => stopped.abort());
 
   while (!stopped.signal.aborted) {
     try {

@@ -88,16 +88,6 @@ const STOPPED: Cells = {
   'Socket.IO': 'warns',
 };
 
-const STOP_HANDLED: Cells = {
-  ...STOPPED,
-  watch: 'ends',
-  follow: 'ends',
-  cache: '',
-  election: 'ends, signal stopped with the cause',
-  worker: 'ends',
-  schedule: 'ends',
-};
-
 const DENIED: Cells = {
   watch: 'rejects permission-denied',
   follow: 'rejects permission-denied',
@@ -167,7 +157,7 @@ const ENDINGS: Readonly<Record<string, Ending>> = {
   },
   'a member that stops by itself, in a program that has taken `stopped`': {
     provoke: (scene) => Promise.all([Reflect.get(scene.store, 'stopped'), scene.stopMember()]),
-    embedded: STOP_HANDLED,
+    embedded: STOPPED,
     shared: HAS_NO_STOPPED,
     client: HAS_NO_STOPPED,
   },

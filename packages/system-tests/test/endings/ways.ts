@@ -83,7 +83,6 @@ async function embedded(after: After): Promise<Way> {
     other: store,
     async stopMember(data) {
       directories.moveAway();
-      // Reading `stopped` would say that the program handles the stop.
       await new Promise<void>((resolve) => void store.door.onStop(resolve));
       await directories.bringBack(data);
     },

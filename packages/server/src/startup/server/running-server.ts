@@ -14,7 +14,6 @@ import type { HttpServer } from '../../http/server.js';
 import type { HttpApi } from '../../http-api/api.js';
 import type { PageRoute } from '../../ui/server-route.js';
 import type { Log } from '../log.js';
-import { endOf } from '../member-end.js';
 import type { ServerUsers } from '../open-users.js';
 import type { SplitBrainDetector } from '../split-brain-detector.js';
 
@@ -48,7 +47,7 @@ export interface ServerServices {
 export class Server implements RunningServer {
   readonly address: string;
   readonly member: Member;
-  declare readonly stopped: Promise<Error | undefined>;
+  readonly stopped: Promise<Error | undefined>;
   readonly #config: Config;
   readonly #log: Log;
   readonly #services: ServerServices;
@@ -60,17 +59,7 @@ export class Server implements RunningServer {
     this.#services = services;
     this.member = member;
     this.address = address;
-
-    // A program that takes the server's `stopped` handles a stop of the member too, so the member must see that.
-    let stopped = this.#finish();
-    const get = (): typeof stopped => {
-      void member.stopped;
-      return stopped;
-    };
-    const set = (mock: typeof stopped): void => {
-      stopped = mock;
-    };
-    Object.defineProperty(this, 'stopped', { get, set, enumerable: true, configurable: true });
+    this.stopped = this.#finish();
   }
 
   close(): Promise<void> {
@@ -80,7 +69,7 @@ export class Server implements RunningServer {
 
   /** Stops the server when the member stops, for whatever reason. */
   async #finish(): Promise<Error | undefined> {
-    const error = await endOf(this.member);
+    const error = await this.member.stopped;
     if (error !== undefined) this.#log.error(errorFields(error), 'the member stopped itself');
     await this.close();
     return error;
