@@ -10,7 +10,7 @@ async function* follow(prefix, seen) {
       return;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      if (error.code !== 'compacted' && !error.message.includes('cluster ID mismatch')) throw error;
+      if (error.code !== 'compacted' && error.code !== 'cluster-changed') throw error;
       const { keyValues, revision } = await store.kv.range({ prefix });
       seen = revision;
       yield { all: keyValues }; // replace your copy: a key that is missing here was deleted

@@ -80,7 +80,7 @@ export class Client {
 
   /**
    * Reports changes: `for await (const event of client.watch({ prefix: 'jobs/' }))`. Without options it watches every
-   * key. The watch starts when you iterate it.
+   * key. The watch has every write that you begin through `kv` after this call, even before you iterate it.
    */
   watch<Given extends Selecting<Given, WatchOptions>>(options?: Given): Watch {
     return new Watch(this.#calls, options);

@@ -90,7 +90,11 @@ export class GrpcWire implements Wire {
   ): Promise<Response> {
     // Only a transaction can contain messages that the application has built by hand.
     if (method.path === TXN.path) checkRequest(request, method.request.name);
-    return this.calls.call(method, request, options, onSend);
+    const { calls } = this;
+    if (!calls.startingWatches.mustHold(method, request)) return calls.call(method, request, options, onSend);
+    return calls.startingWatches
+      .wait(options, this.callTimeoutMs)
+      .then((left) => calls.call(method, request, left, onSend));
   }
 
   watch(range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined> {

@@ -98,6 +98,7 @@ export class WatchStreams {
   /** First revision that has not been fully received, or 0 if not yet known. */
   #nextRevision: number;
   readonly #clusterGuard = new ClusterGuard();
+  readonly #onBegun: () => void;
   /**
    * Returns the revision of the client's last write before the watch. A watch without a start revision must skip that
    * write, even if its member lags.
@@ -111,6 +112,7 @@ export class WatchStreams {
     this.#nextRevision = settings.startRevision;
     this.#lastWrite = calls.router?.lastWrite();
     onAbort(settings.signal, calls.watches.add(range));
+    this.#onBegun = calls.startingWatches.add(range, settings);
   }
 
   async *batches(): AsyncGenerator<WatchBatch, void, undefined> {
@@ -128,9 +130,7 @@ export class WatchStreams {
         // No deadline: a watch waits until an endpoint can be reached.
         stream = await this.#calls.stream(SERVICES['etcdserverpb.Watch'].Watch, call, Infinity);
         const request = createRequestOf(this.#range, this.#settings, this.#nextRevision);
-        await stream.send({
-          createRequest: { fragment: true, instances: this.#settings.onDoubt !== undefined, ...request },
-        });
+        await stream.send({ createRequest: { fragment: true, ...request } });
 
         for await (const batch of this.#read(stream)) {
           wasCreated = true;
@@ -202,6 +202,7 @@ export class WatchStreams {
 
         this.#calls.hasReachedVoter = true;
         if (this.#nextRevision === 0) this.#nextRevision = Math.max(revision, this.#lastWrite?.(header) ?? 0) + 1;
+        this.#onBegun();
         yield { revision: this.#nextRevision - 1, events: [] };
         continue;
       }

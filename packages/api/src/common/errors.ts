@@ -49,6 +49,7 @@ const KINDS = {
   'request-too-large': 'invalid',
   'answer-too-large': 'invalid',
   compacted: 'invalid',
+  'cluster-changed': 'invalid',
   'future-revision': 'invalid',
   'lease-not-found': 'invalid',
   'member-not-found': 'invalid',
@@ -144,6 +145,15 @@ export function refusalIn(error: unknown): RefusalCode | undefined {
 export function isTooLarge(error: unknown): boolean {
   const refusal = refusalIn(error);
   return refusal === 'RequestTooLarge' || refusal === 'TooManyOps';
+}
+
+/**
+ * @internal Whether a read may succeed in smaller pages. A server reports a response for which it has no room as
+ * `busy`.
+ */
+export function mayNeedSmallerPages(error: unknown): boolean {
+  if (!(error instanceof StoreError)) return false;
+  return error.refusal === 'AnswerTooLarge' || (error.code === 'busy' && error.refusal !== 'RateLimited');
 }
 
 /** Returns the message of anything that was thrown. */

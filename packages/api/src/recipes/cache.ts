@@ -36,7 +36,7 @@ const DENIED_PAUSE_MS = 2_000;
 
 /**
  * A read-only, in-memory Map of the keys under a prefix. A watch applies changes shortly after they happen in the
- * store.
+ * store. If the updates end for good, as when the store stops by itself, every read throws the cause.
  */
 export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable {
   readonly #store: BasicStore;
@@ -55,6 +55,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   /** True from the start of an outage until the cached keys are confirmed to match the store. */
   #mayBeStale = false;
   #error: unknown;
+  /** Whether `#error` has ended the updates, although the program has closed neither the cache nor its store. */
+  #hasFailed = false;
 
   private constructor(store: BasicStore, prefix: Uint8Array, codec: Codec<never, Value>) {
     this.#store = store;
@@ -79,7 +81,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   get size(): number {
-    return this.#values.size;
+    return this.#liveValues.size;
   }
 
   /** Keys whose values do not fit the schema, with the reasons. The cache leaves them out. */
@@ -88,31 +90,36 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   get(name: string): Value | undefined {
-    return this.#values.get(name);
+    return this.#liveValues.get(name);
   }
 
   has(name: string): boolean {
-    return this.#values.has(name);
+    return this.#liveValues.has(name);
   }
 
   keys(): MapIterator<string> {
-    return this.#values.keys();
+    return this.#liveValues.keys();
   }
 
   values(): MapIterator<Value> {
-    return this.#values.values();
+    return this.#liveValues.values();
   }
 
   entries(): MapIterator<[string, Value]> {
-    return this.#values.entries();
+    return this.#liveValues.entries();
   }
 
   [Symbol.iterator](): MapIterator<[string, Value]> {
-    return this.#values[Symbol.iterator]();
+    return this.#liveValues[Symbol.iterator]();
   }
 
   forEach(callback: (value: Value, name: string, map: ReadonlyMap<string, Value>) => void): void {
-    for (const [name, value] of this.#values) callback(value, name, this);
+    for (const [name, value] of this.#liveValues) callback(value, name, this);
+  }
+
+  get #liveValues(): Map<string, Value> {
+    if (this.#hasFailed) throw this.#error;
+    return this.#values;
   }
 
   /**
@@ -192,7 +199,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       deadline.throwIfMissed();
     } catch (error) {
       this.#error = error;
-      this.#warn('has stopped updating', error);
+      this.#hasFailed =
+        !this.#closed.signal.aborted && (!this.#store.closing.aborted || this.#store.stopError !== undefined);
     } finally {
       deadline.clear();
       controller.end();
@@ -217,17 +225,13 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
         return;
       } catch (error) {
         if (this.#fullReadCount === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;
-        if (warnedAt !== this.#fullReadCount) this.#warn('is waiting for its permission to be restored', error);
+        if (warnedAt !== this.#fullReadCount) {
+          const name = `the cache of ${JSON.stringify(textOf(this.#prefix))}`;
+          warn(`${name} keeps its old values, and is waiting for its permission to be restored`, error);
+        }
         warnedAt = this.#fullReadCount;
       }
     }
-  }
-
-  /** Warns that the values are going stale, because get() cannot. A failure of the first read is reported by open(). */
-  #warn(what: string, error: unknown): void {
-    if (this.#fullReadCount === 0) return;
-    if (this.#store.closing.aborted && this.#store.stopError === undefined) return;
-    warn(`the cache of ${JSON.stringify(textOf(this.#prefix))} keeps its old values, and ${what}`, error);
   }
 
   async #apply({ state, revision, events }: FollowedChange): Promise<void> {

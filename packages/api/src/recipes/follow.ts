@@ -9,11 +9,13 @@
 
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
 import { bounded } from '../common/bounds.js';
+import { mayNeedSmallerPages } from '../common/errors.js';
 import { keyIdOf, octets } from '../common/octets.js';
 import { type OnProgress, withIdleTimeout } from '../common/progress.js';
 import { linkSignals } from '../common/signals.js';
 import type { KeyValue, RangeResult, WatchEvent } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
+import type { ScanOptions } from '../store/kv-options.js';
 import { StoreWatch } from '../store/watches.js';
 import { isHistoryGap, retryUntilAborted } from './retry.js';
 
@@ -80,9 +82,9 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
     onDoubt?.(value);
   };
 
-  const keysAt = (revision: number): Promise<RangeResult | undefined> =>
+  const keysAt = (revision: number): Promise<ReadKeys | undefined> =>
     retryUntilAborted(store, controller.signal, () =>
-      store.kv.range(withIdleTimeout({ ...selection, revision, keysOnly, signal: controller.signal }, onProgress)),
+      readKeys(store, { ...selection, revision, keysOnly, signal: controller.signal }, onProgress),
     );
 
   try {
@@ -119,7 +121,32 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
   }
 }
 
-function matchesStore(state: FollowedKeys, read: RangeResult | undefined): boolean {
+type ReadKeys = Pick<RangeResult, 'revision' | 'keyValues'>;
+
+/** Reads the keys with one request, or in pages if they do not fit into one response. */
+async function readKeys(
+  store: BasicStore,
+  options: Omit<ScanOptions, 'pageKeys'>,
+  onProgress?: OnProgress,
+): Promise<ReadKeys> {
+  try {
+    return await store.kv.range(withIdleTimeout(options, onProgress));
+  } catch (error) {
+    if (!mayNeedSmallerPages(error)) throw error;
+  }
+
+  const revision = options.revision || (await store.kv.range({ ...options, countOnly: true })).revision;
+  const keyValues: KeyValue[] = [];
+  let loadedBytes = 0;
+  const paged = withIdleTimeout({ ...options, revision }, (bytes) => onProgress?.(loadedBytes + bytes));
+  for await (const found of store.kv.scan(paged)) {
+    keyValues.push(found);
+    loadedBytes += found.key.length + found.value.length;
+  }
+  return { revision, keyValues };
+}
+
+function matchesStore(state: FollowedKeys, read: ReadKeys | undefined): boolean {
   return (
     read?.keyValues.length === state.size &&
     read.keyValues.every((found) => isSameWrite(found, state.get(keyIdOf(found.key))))

@@ -49,7 +49,7 @@ function isStoreFull(error: unknown): boolean {
  */
 export function isHistoryGap(error: unknown): boolean {
   if (!(error instanceof StoreError)) return false;
-  return error.code === 'compacted' || error.refusal === 'ClusterIdMismatch';
+  return error.code === 'compacted' || error.code === 'cluster-changed';
 }
 
 /**

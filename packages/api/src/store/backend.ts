@@ -118,7 +118,7 @@ export interface WatchSettings {
   readonly onDoubt?: ((isInDoubt: boolean) => void) | undefined;
   /**
    * Marks the watch of a subscription, which cannot read again what it has missed. The watch leaves a frozen member
-   * quickly, and fails if the cluster has lost all its data directories. It may repeat its latest revision. @internal
+   * quickly, and may repeat its latest revision. @internal
    */
   readonly isChannel?: boolean;
   /** Aborted whenever the watch ends. */

@@ -198,7 +198,7 @@ export class BasicStore {
 
   /**
    * Reports changes: `for await (const event of store.watch({ prefix: 'jobs/' }))`. Without options it watches every
-   * key. The watch starts when you iterate it.
+   * key. The watch has every write that you begin at this store after this call, even before you iterate it.
    */
   watch<Given extends Selecting<Given, StoreWatchOptions>>(options?: Given): StoreWatch {
     return new StoreWatch(this.#backend, options);

@@ -16,8 +16,8 @@ import {
 import { checks } from '../arguments/store-checks.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { shareDeadline } from '../common/bounds.js';
-import { invalid, StoreError } from '../common/errors.js';
-import { withIdleTimeout } from '../common/progress.js';
+import { invalid, mayNeedSmallerPages, StoreError } from '../common/errors.js';
+import { onProgressOf, withIdleTimeout } from '../common/progress.js';
 import { addCallerStacks, withCallerStack } from '../common/stacks.js';
 import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult, TxnResult } from './backend.js';
 import { amountFor } from './bounded-increments.js';
@@ -285,14 +285,13 @@ export class Kv {
     let limit = keysOnly === true ? pageKeys : Math.min(pageKeys, FIRST_PAGE_KEYS);
 
     for (;;) {
-      const paged = withIdleTimeout({ ...options, after, limit });
+      const paged = withIdleTimeout({ ...options, after, limit }, onProgressOf(options));
       let page: RangeResult;
       try {
         page = await reads.read((revision, serializable) => this.#read(range, { ...paged, revision }, serializable));
       } catch (error) {
         // The page was too large, because its values are bigger than estimated. Retry with fewer keys.
-        const mayBeTooLarge = error instanceof StoreError && error.code === 'busy' && error.refusal !== 'RateLimited';
-        if (limit === 1 || !mayBeTooLarge) throw withCallerStack(error);
+        if (limit === 1 || !mayNeedSmallerPages(error)) throw withCallerStack(error);
         limit = Math.ceil(limit / 8);
         continue;
       }

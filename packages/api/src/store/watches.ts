@@ -13,7 +13,10 @@ import type { Backend, WatchBatch, WatchEvent, WatchSettings } from './backend.j
 
 /** If no key, prefix or range is given, the watch reports every key. */
 export interface WatchOptions extends SelectionOptions {
-  /** First revision to report. By default, only changes made after the watch is established are reported. */
+  /**
+   * First revision to report. By default, the watch begins at once, and reports every write that you begin at this
+   * store after watch() has returned.
+   */
   readonly startRevision?: number | undefined;
   /** Whether events include the previous key-value pair. Default: false. */
   readonly previous?: boolean | undefined;
@@ -47,6 +50,13 @@ const STORE_WATCH_CHECKS: OptionChecks<StoreWatchOptions> = { ...WATCH_CHECKS, .
 
 type Batches = AsyncGenerator<WatchBatch, void, undefined>;
 
+/** A watch of the backend. */
+interface Source {
+  readonly batches: Batches;
+  readonly first: Promise<IteratorResult<WatchBatch, void>>;
+  readonly ended: AbortController;
+}
+
 /**
  * The reason with which a watch aborts its backend's signal. Without a reason, each abort would build an error with a
  * stack.
@@ -63,7 +73,8 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   readonly #dialect: Dialect;
   readonly #options: StoreWatchOptions;
   readonly #range: KeyRange;
-  readonly #ended = new AbortController();
+  #source: Source | undefined;
+  #hasEnded = false;
   /** Functions that unsubscribe from the caller's signal and the store's. */
   #unsubscribers: readonly (() => void)[] = [];
   #nextRevision: number;
@@ -82,6 +93,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     this.#options = dialect.options('watch', options, STORE_WATCH_CHECKS);
     this.#range = dialect.check(watchedRangeOf, 'watch', this.#options);
     this.#nextRevision = this.#options.startRevision ?? 0;
+    if (this.#nextRevision === 0) void this.#fixStart();
   }
 
   /** Sets WatchSettings.onDoubt for a watch that has not begun. @internal */
@@ -118,8 +130,41 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   }
 
   #end(): void {
+    this.#hasEnded = true;
+    this.#closeSource();
+  }
+
+  /**
+   * Begins the watch before its loop does, because the program may write in between. A watch that is not iterated by
+   * then keeps only its revision, so that a forgotten watch holds no stream.
+   */
+  async #fixStart(): Promise<void> {
+    const source = this.#openSource();
+    const first = await source?.first.catch(() => undefined);
+    if (this.#isIterated) return;
+    // A failed source stays, so that the loop throws its error.
+    if (first === undefined || first.done === true) return this.#closeSource();
+    this.#nextRevision = first.value.revision + 1;
+    this.#closeSource();
+    this.#source = undefined;
+  }
+
+  /** Returns undefined if the watch has ended. */
+  #openSource(): Source | undefined {
+    this.#unsubscribers = [this.#options.signal, this.#backend.closed].map((one) => onAbort(one, () => this.#end()));
+    if (this.#hasEnded) return undefined;
+
+    const { previous = false, noPut = false, noDelete = false } = this.#options;
+    const [ended, startRevision, onDoubt] = [new AbortController(), this.#nextRevision, this.#onDoubt];
+    const settings = { ...this.#options, startRevision, previous, noPut, noDelete, signal: ended.signal, onDoubt };
+    const batches = this.#backend.watch(this.#range, settings);
+    this.#source = { batches, first: batches.next(), ended };
+    return this.#source;
+  }
+
+  #closeSource(): void {
     for (const stop of this.#unsubscribers) stop();
-    this.#ended.abort(ENDED);
+    this.#source?.ended.abort(ENDED);
   }
 
   #iterate<Item>(itemsOf: (batch: WatchBatch) => readonly Item[]): AsyncGenerator<Item, void, undefined> {
@@ -132,24 +177,15 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   }
 
   async *#read<Item>(itemsOf: (batch: WatchBatch) => readonly Item[]): AsyncGenerator<Item, void, undefined> {
-    const { clock, closed } = this.#backend;
-    const {
-      startRevision = 0,
-      previous = false,
-      noPut = false,
-      noDelete = false,
-      deadlineMs = Infinity,
-    } = this.#options;
-    const { signal } = this.#ended;
-    this.#unsubscribers = [this.#options.signal, closed].map((one) => onAbort(one, () => this.#end()));
-
+    const { deadlineMs = Infinity } = this.#options;
     try {
       this.#throwIfStopped();
-      if (signal.aborted) return;
-      const settings = { ...this.#options, startRevision, previous, noPut, noDelete, signal, onDoubt: this.#onDoubt };
-      const source = this.#backend.watch(this.#range, settings);
-      let next = await bounded(clock, { deadlineMs }, 'rejected', () => source.next());
-      for (; next.done !== true && !signal.aborted; next = await source.next()) {
+      const source = this.#source ?? this.#openSource();
+      if (source === undefined || this.#hasEnded) return;
+      // A deadline of 0 ends the call before it awaits `first`.
+      source.first.catch(() => {});
+      let next = await bounded(this.#backend.clock, { deadlineMs }, 'rejected', () => source.first);
+      for (; next.done !== true && !this.#hasEnded; next = await source.batches.next()) {
         this.#nextRevision = next.value.revision + 1;
         // An abort lets the loop finish its batch, so that a new watch from `nextRevision` misses nothing.
         for (const item of itemsOf(next.value)) {

@@ -22,8 +22,8 @@ function withAnotherId(door: MemberDoor): MemberDoor {
  * Starts two clusters behind one address, which leads to the first until restore() is called. The second has lower
  * revisions.
  */
-async function twoClusters(t: TestContext) {
-  const [first, second] = [await runEtcd(t), await runEtcd(t, { door: withAnotherId })];
+async function twoClusters(t: TestContext, door: (door: MemberDoor) => MemberDoor = withAnotherId) {
+  const [first, second] = [await runEtcd(t), await runEtcd(t, { door })];
   for (let count = 0; count < 50; count += 1) await first.member.kv.put('other', '');
   let target: RunningEtcd = first;
   const link = await Link.to(() => target.address);
@@ -60,12 +60,23 @@ for (const [name, open] of Object.entries(CLIENTS)) {
     restore();
     await waitUntil(() => cache.current().then(() => true), 'the client reaches the new cluster');
     assert.deepEqual([...cache.keys()], ['sale']);
-    await assert.rejects(watch.next(), /cluster ID mismatch/);
+    await assert.rejects(watch.next(), { code: 'cluster-changed', message: /mismatch: .* read the keys again/ });
     await store.queue('mail').add('after', { id: 'same' });
     await Promise.race([working, waitUntil(() => done.length === 2, 'the second job is done')]);
     stop.abort();
     await working;
     assert.deepEqual(done, ['before', 'after']);
+  });
+
+  test(`a watch fails in a store that was emptied and refilled beyond its revision (${name})`, async (t) => {
+    const { address, restored, restore } = await twoClusters(t, (door) => door);
+    await using store = await open(address);
+    const watch = store.watch({ prefix: 'flags/' }).batches();
+    await watch.next();
+
+    for (let count = 0; count < 60; count += 1) await restored.put(`flags/${count}`, '');
+    restore();
+    await assert.rejects(watch.next(), { code: 'cluster-changed' });
   });
 }
 
@@ -87,4 +98,17 @@ test('a cache warns when its user loses permission, and resumes when access is r
   await root.client.auth.grantRole('reader', 'reads');
   await cache.current();
   assert.equal(String(cache.get('/sale')), 'new');
+});
+
+test('a cache loads keys that do not fit into one response, and names a value that never fits', async (t) => {
+  const server = await runEtcd(t);
+  await using store = await connect({ endpoints: [server.address], messageBytesMax: 100_000 });
+  for (let count = 0; count < 50; count += 1) await store.kv.put(`routes/${count}`, 'x'.repeat(10_000));
+  const cache = await store.cache({ prefix: 'routes/' });
+  await store.kv.delete('routes/0');
+  await cache.current();
+  assert.equal(cache.size, 49);
+
+  await server.member.kv.put('large/one', 'x'.repeat(200_000));
+  await assert.rejects(store.cache({ prefix: 'large/' }), { code: 'answer-too-large', message: /messageBytesMax/ });
 });

@@ -35,6 +35,7 @@ class WatchBuffer implements Subscriber {
   readonly #settings: WatchSettings;
   readonly #unread: WatchBatch[] = [];
   readonly #clusterGuard = new ClusterGuard();
+  readonly #onBegun: () => void;
   #unreadBytes = 0;
   /** First revision that has not been received, or 0 if not yet known. */
   #nextRevision: number;
@@ -48,6 +49,7 @@ class WatchBuffer implements Subscriber {
     this.#range = range;
     this.#settings = settings;
     this.#nextRevision = settings.startRevision;
+    this.#onBegun = watches.starting.add(range, settings);
   }
 
   /** Returns the next batch, if there is one. A failure is thrown only after all earlier batches were taken. */
@@ -79,6 +81,7 @@ class WatchBuffer implements Subscriber {
 
   startAt(revision: number): void {
     this.#nextRevision = revision;
+    this.#onBegun();
   }
 
   receive(response: WatchResponse): void {
@@ -98,6 +101,7 @@ class WatchBuffer implements Subscriber {
     if (created ? this.#isCreated : revision < this.#nextRevision) return;
     this.#isCreated = true;
     if (!created || this.#nextRevision === 0) this.#nextRevision = revision + 1;
+    if (created) this.#onBegun();
 
     const batch = { revision: this.#nextRevision - 1, events: eventsOf(events) };
     this.#unread.push(batch);

@@ -13,6 +13,7 @@ import { StoreError, systemClock } from '@quorate/api';
 import { backoffMs } from '@quorate/api/common';
 import { type MessageInit, SERVICES, type WatchCreateRequest, type WatchResponse } from '@quorate/proto';
 import { ClientError, isTransient } from '../common/errors.js';
+import { StartingWatches } from '../common/starting-watches.js';
 import { cancellationOf } from '../common/watch-messages.js';
 import type { HttpCalls } from './http-calls.js';
 
@@ -39,6 +40,7 @@ interface Stream {
 
 export class HttpWatches {
   readonly calls: HttpCalls;
+  readonly starting: StartingWatches = new StartingWatches();
   readonly #streams = new Set<Stream>();
   /** Watches that cannot start until the store's current revision has been read. */
   readonly #starting = new Set<Subscriber>();

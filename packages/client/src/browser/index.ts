@@ -38,7 +38,10 @@ export class BrowserStore extends Store {
       name: `browser/${crypto.randomUUID()}`,
       leases,
       callTimeoutMs: calls.callTimeoutMs,
-      call: (method, request, options) => calls.call(method, request, options),
+      call: (method, request, options) =>
+        watches.starting.mustHold(method, request)
+          ? watches.starting.wait(options, calls.callTimeoutMs).then((left) => calls.call(method, request, left))
+          : calls.call(method, request, options),
       watch: (range, settings) => watchOf(watches, range, settings),
     });
 

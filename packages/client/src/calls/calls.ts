@@ -21,6 +21,8 @@ import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
 import { explainDenial } from '../common/denials.js';
 import { type CallFailure, type ClientError, ignoreDenialOfEtcd, invalidRequest } from '../common/errors.js';
+import { StartingWatches } from '../common/starting-watches.js';
+import { WatchedRanges } from '../common/watched-ranges.js';
 import { Backoff } from '../transport/backoff.js';
 import type { Connection, ConnectionDependencies, LeaseClock } from '../transport/connection.js';
 import { Endpoints } from '../transport/endpoints.js';
@@ -38,7 +40,6 @@ import { ClientStream } from './stream.js';
 import { type Token, TokenCache } from './tokens.js';
 import { tracedError } from './traced-error.js';
 import { sendUnary, UnaryAttemptFailure } from './unary.js';
-import { WatchedRanges } from './watched-ranges.js';
 import { WriteRouter } from './write-router.js';
 
 /**
@@ -74,6 +75,7 @@ export class Calls {
   readonly highWater: RevisionHighWater = new RevisionHighWater();
   readonly requestIds: RequestIdIssuer = new RequestIdIssuer(systemClock);
   readonly watches: WatchedRanges = new WatchedRanges();
+  readonly startingWatches: StartingWatches = new StartingWatches();
   /** Sends writes directly to the leader. Undefined for a client with one endpoint. */
   readonly router: WriteRouter | undefined;
   /** The connection and member that served the last read. The object is replaced whenever either changes. */

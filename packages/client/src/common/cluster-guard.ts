@@ -1,6 +1,7 @@
 /** Notices that a watch has reconnected to another cluster, where its revision means nothing. */
 
 import type { KeyRange, WatchSettings } from '@quorate/api';
+import { withDetail } from '@quorate/api/common';
 import { ETCD_ERRORS, type ResponseHeader, SERVICES, type WatchResponse } from '@quorate/proto';
 import { ClientError } from './errors.js';
 import type { Wire } from './wire-backend.js';
@@ -30,11 +31,11 @@ export class ClusterGuard {
   /**
    * Checks the data directories in a `created` response, because a restored or refilled store may keep its cluster id.
    */
-  checkDirectories({ instances }: WatchResponse, { onDoubt, isChannel }: WatchSettings): ClientError | undefined {
+  checkDirectories({ instances }: WatchResponse, { onDoubt }: WatchSettings): ClientError | undefined {
     const known = this.#directoryIds;
     this.#directoryIds = instances;
     if (instances.some((one) => known.includes(one))) onDoubt?.(false);
-    else if (isChannel === true && known.length > 0 && instances.length > 0) return clusterMismatchError(undefined);
+    else if (known.length > 0 && instances.length > 0) return clusterMismatchError(undefined);
     return undefined;
   }
 
@@ -62,5 +63,6 @@ export class ClusterGuard {
 
 function clusterMismatchError(endpoint: string | undefined): ClientError {
   const { grpcCode, text } = ETCD_ERRORS.ClusterIdMismatch;
-  return new ClientError(grpcCode, 'rejected', text, { endpoint });
+  const advice = 'the cluster was restored or has lost its data, so read the keys again, and watch from that revision';
+  return withDetail(new ClientError(grpcCode, 'rejected', text, { endpoint }), advice) as ClientError;
 }

@@ -76,6 +76,7 @@ const CODES_BY_REFUSAL: Partial<Record<RefusalCode, AnyErrorCode>> = {
   EmptyKey: 'key-empty',
   RequestTooLarge: 'request-too-large',
   Compacted: 'compacted',
+  ClusterIdMismatch: 'cluster-changed',
   FutureRevision: 'future-revision',
   LeaseNotFound: 'lease-not-found',
   NoSpace: 'no-space',

@@ -19,8 +19,9 @@ export function createRequestOf(
 ): MessageInit<WatchCreateRequest> & { readonly startRevision: number } {
   const filters = [...(noPut ? (['NOPUT'] as const) : []), ...(noDelete ? (['NODELETE'] as const) : [])];
   // Older etcd silently omits the messages of the revision at which it has compacted. An earlier start fails instead.
-  const start = isChannel ? { startRevision: nextRevision - 1, instances: true } : { startRevision: nextRevision };
-  return { key, rangeEnd, ...start, prevKv: previous, filters, progressNotify: true, holdersMax, keysOnly };
+  const startRevision = isChannel ? nextRevision - 1 : nextRevision;
+  const extensions = { holdersMax, keysOnly, instances: true };
+  return { key, rangeEnd, startRevision, prevKv: previous, filters, progressNotify: true, ...extensions };
 }
 
 export function eventsOf(events: readonly WireEvent[]): readonly WatchEvent[] {

@@ -49,6 +49,8 @@ export function withRequestId(frame: Uint8Array, requestId: RequestId, clusterId
 
 export class FrameError extends Error {
   override readonly name = 'FrameError';
+  /** The protocol's code, if the message is too large. */
+  refusal: 'AnswerTooLarge' | undefined;
 }
 
 export interface MessageSink {
@@ -126,7 +128,9 @@ export class MessageReader {
     }
     const length = readU32(bytes, start + 1);
     if (length > this.#bytesMax) {
-      throw new FrameError(`the response is ${length} bytes, which exceeds the limit of ${this.#bytesMax}`);
+      const message = `the response is ${length} bytes, which exceeds the limit of ${this.#bytesMax}`;
+      const advice = 'read the keys with kv.scan(), or raise messageBytesMax';
+      throw Object.assign(new FrameError(`${message}: ${advice}`), { refusal: 'AnswerTooLarge' });
     }
     return length;
   }

@@ -233,7 +233,8 @@ export class GrpcCall implements Interruptible, MessageSink {
       this.#messages.push(bytes, start, end);
     } catch (error) {
       if (!(error instanceof FrameError)) throw error;
-      this.cancel(GRPC_CODES.RESOURCE_EXHAUSTED, error.message);
+      const { message, refusal } = error;
+      this.#finish({ grpcCode: GRPC_CODES.RESOURCE_EXHAUSTED, message, stage: this.stage, refusal });
     }
   }
 

@@ -27,7 +27,7 @@ export type FailureCode =
   | 'request-too-large'
   /**
    * The write was applied, but its response cannot be delivered. The response is too large for the JavaScript heap, or
-   * too large for the leader to send to this member.
+   * too large for the leader to send to this member. A client also uses it for any response above `messageBytesMax`.
    */
   | 'answer-too-large'
   | 'member-not-found'

@@ -167,7 +167,15 @@ export class ReplicaDoor implements ServedDoor {
   }
 
   instances(): string[] {
-    return this.#replica.state.directory.list().flatMap(({ instance }) => directoryIdOf(instance)?.toString(16) ?? []);
+    const { directory } = this.#replica.state;
+    const present = directory.list().map(({ instance }) => directoryIdOf(instance));
+
+    // An operator may replace every member while a watch is connected, and the watch must recognize the cluster when it
+    // reconnects. Only a cluster whose id can repeat records its first voters. Any other is known by its id.
+    const { firstVoters } = directory;
+    const removed = firstVoters.filter(({ id }) => directory.isRemoved(id)).map(({ mark }) => mark);
+    const lasting = firstVoters.length === 0 ? [this.header.clusterId] : removed;
+    return [...present, ...lasting].flatMap((id) => id?.toString(16) ?? []);
   }
 
   get hasPeers(): boolean {

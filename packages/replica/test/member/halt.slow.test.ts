@@ -107,6 +107,7 @@ describe('internal errors', () => {
   it('every later call names the cause, and says to open the store again', async () => {
     const store = await open(optionsOf('alone'));
     const job = await store.queue('mail').add('hello');
+    const cache = await store.cache({ prefix: 'flags/' });
     // A logger reads every property, and that must not count as taking `stopped`.
     Object.values(store);
     breakStore(store);
@@ -132,6 +133,7 @@ describe('internal errors', () => {
     for (const call of calls) {
       await assert.rejects(call, { kind: 'unavailable', code: 'stopped', message }, String(call));
     }
+    for (const read of [() => cache.get('a'), () => cache.size, () => [...cache]]) assert.throws(read, { message });
     await store.close();
   });
 

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import { STEADY_ELECTION_MS } from '@quorate/testkit/common/waiting';
+import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { type Member, type OpenOptions, open, type StaticCluster, staticIds } from '../../src/index.js';
 
@@ -41,6 +41,19 @@ function answering(answer: unknown): NonNullable<OpenOptions['join']> {
 function rejecting(): Promise<never> {
   return Promise.reject(new Error('nobody there'));
 }
+
+it('a watch can recognize a cluster whose members have all been replaced', async () => {
+  const idsOf = ({ door }: Member): readonly string[] => (door as unknown as { instances(): string[] }).instances();
+  const first = await start({ name: 'a' });
+  await first.kv.put('a', '');
+  const known = idsOf(first);
+
+  const second = await start({ name: 'b', join: (request) => first.cluster.join(request) });
+  await waitUntil(async () => (await second.cluster.members()).every(({ voter }) => voter), 'b is a voter');
+  await first.cluster.transferLeadership();
+  await second.cluster.remove(first.cluster.status().id);
+  assert.ok(idsOf(second).some((id) => known.includes(id)));
+});
 
 describe('the `join` callback', () => {
   it('open() fails if the callback adds the member to a cluster but returns nothing', async () => {

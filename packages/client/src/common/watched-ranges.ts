@@ -25,9 +25,8 @@ export class WatchedRanges {
 
   mayOverlapWrite({ path }: Pick<AnyMethod, 'path'>, request: unknown): boolean {
     if (this.#spans.size === 0) return false;
-    if (this.#spans.size > COMPARED_RANGES_MAX || path === LeaseRevoke.path) return true;
     if (path === Put.path || path === DeleteRange.path) return this.#overlaps(spanOf(request as Partial<KeyRange>));
-    if (path !== Txn.path) return false;
+    if (path !== Txn.path) return path === LeaseRevoke.path;
     for (const part of txnKeyRanges(request as MessageInit<TxnRequest>)) {
       if (!part.isRead && this.#overlaps(spanOf(part))) return true;
     }
@@ -35,6 +34,7 @@ export class WatchedRanges {
   }
 
   #overlaps(written: KeySpan): boolean {
+    if (this.#spans.size > COMPARED_RANGES_MAX) return true;
     for (const span of this.#spans) if (overlaps(span, written)) return true;
     return false;
   }
