@@ -12,7 +12,7 @@ await settings.update((old) => ({ ...old, theme: 'dark' }));
 console.log(await settings.get()); // => { theme: 'dark', uploadsMax: 10 }
 
 for await (const current of settings.follow()) {
-  console.log(current.theme); // => dark
+  console.log(current?.theme); // => dark
   break;
 }
 await store.close();

@@ -16,6 +16,7 @@ export { bounded } from './common/bounds.js';
 export { type Clock, systemClock } from './common/clock.js';
 export { type AnyErrorCode, type ErrorKind, type Outcome, STORE_CLOSED, StoreError } from './common/errors.js';
 export { withReturnHook } from './common/generators.js';
+export type { JsonInput, JsonOutput } from './common/json.js';
 export { octets } from './common/octets.js';
 export { linkSignals, onAbort } from './common/signals.js';
 export { type KeptStore, type KeptTasks, keepStore } from './keep-store.js';

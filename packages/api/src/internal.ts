@@ -22,7 +22,7 @@ export { QUEUES_PREFIX, queueIn } from './recipes/queue/registry.js';
 export { type JobWindow, windowOf } from './recipes/queue/windows.js';
 export { retryUntilAborted } from './recipes/retry.js';
 export { isMissed, keysOf, parseRuns, SCHEDULES_PREFIX, scheduleNameOf } from './recipes/schedule/state.js';
-export { muteTransactionWarnings } from './recipes/transact/mistakes.js';
+export { allowAnyPut } from './recipes/transact/mistakes.js';
 export type { DispatchWorker, PlainPutOptions, SendToDispatcher } from './store/backend.js';
 export { BasicStore } from './store/basic-store.js';
 export { withBoundedKey } from './store/bounded-increments.js';

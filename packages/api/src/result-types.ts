@@ -19,6 +19,8 @@ export type {
   FailedJob,
   Job,
   JobState,
+  JsonInput,
+  JsonOutput,
   KeyValue,
   Kv,
   Leader,

@@ -3,6 +3,7 @@
 import { checks } from './arguments/store-checks.js';
 import type { Bytes } from './arguments/values.js';
 import { invalid } from './common/errors.js';
+import type { JsonInput, JsonOutput } from './common/json.js';
 import { addCallerStacks } from './common/stacks.js';
 import { WAIT_TRACING } from './common/tracing.js';
 import { type BarrierOptions, barrier } from './recipes/barrier.js';
@@ -90,10 +91,26 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
    * must have no other effects. If it throws, nothing is written. `work` and its helpers must use the store only
    * through `tx`.
    *
-   * `deadlineMs` covers all runs. After a call with `once` has written, a repetition does not run `work`, and returns
-   * the first result from its JSON.
+   * `deadlineMs` covers all runs.
    */
-  async transact<Result>(work: (tx: Tx) => Result | PromiseLike<Result>, options?: TransactOptions): Promise<Result> {
+  transact<Result>(
+    work: (tx: Tx) => Result | PromiseLike<Result>,
+    options?: TransactOptions & { readonly once?: undefined },
+  ): Promise<Result>;
+  /**
+   * Runs a transaction that is safe to repeat. Once a call has written, a repetition does not run `work`. Every call,
+   * also the first, returns the result from its JSON.
+   */
+  transact<Result>(
+    work: (tx: Tx) => Result | PromiseLike<Result>,
+    options: TransactOptions & { readonly once: string },
+  ): Promise<JsonOutput<Result>>;
+  /** Runs a transaction whose options may have a `once` id. */
+  transact<Result>(
+    work: (tx: Tx) => Result | PromiseLike<Result>,
+    options?: TransactOptions,
+  ): Promise<Result | JsonOutput<Result>>;
+  async transact(work: (tx: Tx) => unknown, options?: TransactOptions): Promise<unknown> {
     return await transact(this, work, options);
   }
 
@@ -171,8 +188,17 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     return channel(this, name, options);
   }
 
-  /** Returns a job queue. Each job is handled by one process, and is requeued if that process dies. */
-  queue<Type = unknown, Input = Type>(name: string, options?: QueueOptions<Type, Input>): Queue<Type, Input> {
+  /**
+   * Returns a job queue. Each job is handled by one process, and is requeued if that process dies. A job's value is
+   * stored as JSON, so a handler gets a `Date` as a string.
+   */
+  queue<Type = unknown>(
+    name: string,
+    options?: QueueOptions<unknown> & { readonly schema?: undefined },
+  ): Queue<JsonOutput<Type>, JsonInput<Type>, JsonOutput<Type>>;
+  /** Returns a job queue whose `schema` checks each value, and makes the value that a handler gets. */
+  queue<Type = unknown, Input = Type>(name: string, options?: QueueOptions<Type, Input>): Queue<Type, Input>;
+  queue<Type, Input>(name: string, options?: QueueOptions<Type, Input>): Queue<Type, Input> {
     return new Queue<Type, Input>(this, name, options);
   }
 

@@ -11,6 +11,7 @@ import { testBounds } from './bounds-contract.js';
 import { testChannels } from './channel-contract.js';
 import { type Opened, type StoreKind } from './stores.js';
 import { testTransactions } from './transact-contract.js';
+import { testValues } from './values-contract.js';
 
 /** Awaits a call that must fail, and returns the `kind` and `outcome` fields of its error. */
 async function errorOf(call: Promise<unknown>): Promise<readonly [kind: string, outcome: string]> {
@@ -92,6 +93,7 @@ export function testContract(kind: StoreKind): void {
     });
 
     testTransactions(() => opened);
+    testValues(() => opened);
     testChannels(kind, () => opened);
     testBounds(() => opened);
 

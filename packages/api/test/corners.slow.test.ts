@@ -248,7 +248,7 @@ for (const mode of MODES) {
       const settings = store.value('settings', z.object({ a: z.number() }));
       const seen: number[] = [];
       const following = (async () => {
-        for await (const { a } of settings.follow({ signal, onError })) seen.push(a);
+        for await (const now of settings.follow({ signal, onError })) if (now !== undefined) seen.push(now.a);
       })();
       await settings.put({ a: 1 });
       await store.kv.put('settings', '{}');

@@ -43,7 +43,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       const stopping = new AbortController();
       const following = (async () => {
         for await (const now of settings.follow({ signal: stopping.signal })) {
-          if (seen.push(now.visits) === 21) stopping.abort();
+          if (seen.push(now?.visits ?? -1) === 21) stopping.abort();
         }
       })();
       const visit = (from: Store): Promise<unknown> =>

@@ -1,5 +1,30 @@
-/** JSON serialization that rejects values which JSON.stringify() would silently turn into null or {}. */
+/** JSON serialization that rejects the values which JSON would lose, and the types of what it returns. */
 import { invalid, messageOf } from './errors.js';
+
+type Scalar = string | number | boolean | null | undefined;
+type PlainJson = Scalar | readonly PlainJson[] | { readonly [name: string]: PlainJson };
+
+/** The type that a read returns for a value that was stored as JSON without a schema. A `Date` becomes a `string`. */
+export type JsonOutput<Type> = 0 extends 1 & Type
+  ? Type
+  : Type extends PlainJson
+    ? Type
+    : Type extends { toJSON(): infer Json }
+      ? Json
+      : Type extends object
+        ? { [Name in keyof Type]: JsonOutput<Type[Name]> }
+        : Type;
+
+/** The type that a write takes without a schema. Each `Date` may also be the `string` that a read has returned. */
+export type JsonInput<Type> =
+  | Type
+  | (Type extends PlainJson
+      ? never
+      : Type extends { toJSON(): infer Json }
+        ? Json
+        : Type extends object
+          ? { [Name in keyof Type]: JsonInput<Type[Name]> }
+          : never);
 
 /**
  * Returns the built-in type name of a value, such as `Map`. Unlike `instanceof`, this also works for values from
@@ -18,7 +43,9 @@ const SERIALIZABLE = new Set(['Object', 'Array', 'Number', 'String', 'Boolean'])
 function describeUnserializable(original: unknown, value: unknown): string | undefined {
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);
   if (value === null) return tagOf(original) === 'Date' ? 'an invalid Date' : undefined;
-  if (typeof value !== 'object' || SERIALIZABLE.has(tagOf(value))) return undefined;
+  if (typeof value !== 'object') return undefined;
+  if (ArrayBuffer.isView(original)) return "bytes; pass them as text, such as buffer.toString('base64')";
+  if (SERIALIZABLE.has(tagOf(value))) return undefined;
   return Object.keys(value).length === 0 ? `of type ${tagOf(value)}` : undefined;
 }
 
@@ -38,4 +65,34 @@ export function jsonOf(name: string, value: unknown): string {
   }
   if (json === undefined) throw invalid(`${name} is ${typeof value}, which JSON cannot represent`);
   return json;
+}
+
+const STRINGS_AND_NUMBERS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+/** Most digits with which other languages print a 64-bit float. They stand for the same float as JavaScript's fewer. */
+const FLOAT_DIGITS_MAX = 17;
+
+/** Throws if the new JSON has a number of the stored JSON in rounded form, as happens to a 64-bit id. */
+export function checkNotRounded(stored: string, next: string): void {
+  if (!/\d[\d.]{15}/.test(stored)) return;
+  const tokens: readonly string[] = stored.match(STRINGS_AND_NUMBERS) ?? [];
+  const rounded = tokens.filter(isRounded).map((token) => String(Number(token)));
+  if (rounded.length === 0) return;
+
+  const written = new Set(next.match(STRINGS_AND_NUMBERS));
+  if (!rounded.some((token) => written.has(token))) return;
+  throw invalid(
+    'the stored value has a number with more digits than JavaScript keeps, and this write would round it: ' +
+      'store such numbers as strings, or change the value with store.value(key).text().update()',
+  );
+}
+
+function isRounded(token: string): boolean {
+  if (token.length < 16 || token.startsWith('"')) return false;
+  const digits = digitsOf(token);
+  return (/^-?\d+$/.test(token) || digits.length > FLOAT_DIGITS_MAX) && digits !== digitsOf(String(Number(token)));
+}
+
+/** Returns a number's significant digits. */
+function digitsOf(number: string): string {
+  return number.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '');
 }

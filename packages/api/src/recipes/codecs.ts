@@ -2,8 +2,10 @@
 import { type Bytes, textOf } from '../arguments/values.js';
 import { copyOf } from '../common/copy.js';
 import { invalid, StoreError } from '../common/errors.js';
-import { jsonOf } from '../common/json.js';
+import { checkNotRounded, type JsonInput, type JsonOutput, jsonOf } from '../common/json.js';
+import { type Checked, withDefaults, withFields } from './added-fields.js';
 import { findDoubleTransform } from './double-transform.js';
+import { trackUnknownFields } from './unknown-fields.js';
 
 /** Turns values into bytes and back. */
 export interface Codec<Input, Output> {
@@ -17,10 +19,20 @@ export interface Codec<Input, Output> {
    */
   checkOutput?(value: unknown): Promise<void>;
   /**
-   * Rejects an update whose new value copies an already transformed field from the old value. The next read would
-   * transform that field a second time. `old` is the decoded old value, and `next` is the encoded new value.
+   * Rejects a new value that would damage a part which it has copied from the old one. `stored` has the old value's
+   * bytes, `old` decodes them, and `next` is the encoded new value.
    */
-  checkUpdate?(old: unknown, next: Bytes): Promise<void>;
+  checkRewrite?(stored: Uint8Array | undefined, next: string, old: () => Promise<unknown>): void | Promise<void>;
+  /** Runs the callback of an update, in a codec that hides a part of the stored value from the callback. */
+  update?(stored: Uint8Array | undefined, old: Output, change: Change<Input, Output>): Promise<Updated<Output>>;
+}
+
+export type Change<Input, Output> = (old: Output) => Input | PromiseLike<Input>;
+
+/** An update's new value, encoded (`next`) and as a read would decode it (`written`). */
+export interface Updated<Output> {
+  readonly next: Bytes;
+  readonly written: Output;
 }
 
 type SchemaResult<Output> =
@@ -55,13 +67,17 @@ export const asText: Codec<string, string> = {
   decode: textOf,
 };
 
-export function asJson<Type>(): Codec<Type, Type> {
-  return { encode: (value) => jsonOf('the value', value), decode: (bytes) => parseJson(bytes) as Type };
+export function asJson<Type>(): Codec<JsonInput<Type>, JsonOutput<Type>> {
+  return {
+    encode: (value) => jsonOf('the value', value),
+    decode: (bytes) => parseJson(bytes) as JsonOutput<Type>,
+    checkRewrite: (stored, next) => stored && checkNotRounded(textOf(stored), next),
+  };
 }
 
 /**
  * A JSON codec that validates with a schema. The codec stores values untransformed and applies the schema's transforms
- * on each read, so that no value is transformed twice.
+ * on each read, so that no value is transformed twice. It does store the schema's defaults.
  *
  * A write validates the value after a round trip through JSON, because serialization can change a value. For example, a
  * Date becomes a string.
@@ -77,12 +93,22 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
     return result.value;
   };
 
+  const checked = async (value: Input): Promise<Checked<Output>> => {
+    const json = jsonOf('the value', value);
+    return { json, output: await check(JSON.parse(json)) };
+  };
+
+  const checkTransforms = async (old: unknown, { json, output }: Checked): Promise<void> => {
+    const path = await findDoubleTransform(old, json, output, (text) => check(JSON.parse(text)));
+    if (path === undefined) return;
+    throw invalid(
+      `the schema would transform ${path.join('.') || 'the value'} a second time: ` +
+        'the update() callback must return the untransformed value, as you would pass it to put()',
+    );
+  };
+
   return {
-    encode: async (value) => {
-      const json = jsonOf('the value', value);
-      await check(JSON.parse(json));
-      return json;
-    },
+    encode: async (value) => await withDefaults(check, await checked(value)),
     // A schema puts the same default object into every value. A reader who changed that object would change all other
     // records.
     decode: async (bytes) => {
@@ -96,13 +122,24 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
         if (acceptsItsOutput(schema)) throw error;
       }
     },
-    checkUpdate: async (old, next) => {
-      const path = await findDoubleTransform(old, String(next), (json) => check(JSON.parse(json)));
-      if (path === undefined) return;
-      throw invalid(
-        `the schema would transform ${path.join('.') || 'the value'} a second time: ` +
-          'the update() callback must return the untransformed value, as you would pass it to put()',
-      );
+    checkRewrite: async (stored, json, decodeOld) => {
+      if (stored !== undefined) checkNotRounded(textOf(stored), json);
+      const old = await decodeOld();
+      if (old !== undefined) await checkTransforms(old, { json, output: await check(JSON.parse(json)) });
+    },
+    update: async (stored, old, change) => {
+      // The callback may mutate its argument, and checkTransforms() needs the old value.
+      const given = copyOf(old);
+      const text = stored && textOf(stored);
+      const unknownFieldsOf = text === undefined ? undefined : trackUnknownFields(JSON.parse(text), given);
+      const result = await change(given);
+
+      const { json, output } = await checked(result);
+      await checkTransforms(old, { json, output });
+      let next = await withDefaults(check, { json, output });
+      if (unknownFieldsOf) next = await withFields(check, { json: next, output }, unknownFieldsOf(result, json));
+      if (text !== undefined) checkNotRounded(text, next);
+      return { next, written: copyOf(output, { stored: JSON.parse(json) }) };
     },
     absent: async () => {
       const result = await schema['~standard'].validate(undefined);

@@ -5,18 +5,19 @@
  * must return seconds. If the callback copies the field unchanged, every update converts the field again.
  */
 
-type Path = readonly string[];
+export type Path = readonly string[];
 
 /**
  * Returns the path of a field that the schema would transform twice, or undefined if there is none. This happens when
- * an update copies an already transformed field from the old value into the new JSON.
+ * an update copies an already transformed field from the old value into the new JSON. `output` is the
+ * schema's output for that JSON.
  */
 export async function findDoubleTransform(
   old: unknown,
   json: string,
+  output: unknown,
   parse: (json: string) => Promise<unknown>,
 ): Promise<Path | undefined> {
-  const output = await parse(json);
   const suspects = [...copiedAndChanged(old, JSON.parse(json), output, [])];
   if (suspects.length === 0) return undefined;
 
@@ -48,7 +49,7 @@ function* copiedAndChanged(old: unknown, input: unknown, output: unknown, path: 
   }
 }
 
-function valueAt(value: unknown, path: Path): unknown {
+export function valueAt(value: unknown, path: Path): unknown {
   return path.reduce(fieldOf, value);
 }
 

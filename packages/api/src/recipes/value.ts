@@ -6,9 +6,10 @@ import { checks } from '../arguments/store-checks.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { type Bounds, shareDeadline } from '../common/bounds.js';
 import { CONFLICT, type OptimisticWrite } from '../common/contention.js';
-import { copyOf } from '../common/copy.js';
+import { copyOf, isPlain } from '../common/copy.js';
 import { StoreError } from '../common/errors.js';
 import { abortableGenerator } from '../common/generators.js';
+import type { JsonInput, JsonOutput } from '../common/json.js';
 import { keyIdOf, octets } from '../common/octets.js';
 import { addCallerStacks } from '../common/stacks.js';
 import type { KeyValue } from '../store/backend.js';
@@ -22,7 +23,7 @@ import {
   type PutResult,
 } from '../store/kv-options.js';
 import { hasLifetime, op } from '../store/operations.js';
-import { asBytes, asJson, asText, type Codec, type Schema, schemaCodec } from './codecs.js';
+import { asBytes, asJson, asText, type Change, type Codec, type Schema, schemaCodec, type Updated } from './codecs.js';
 import { follow, isSameWrite } from './follow.js';
 import { callHook, warn } from './retry.js';
 
@@ -51,19 +52,13 @@ export interface FollowSettings {
 const FOLLOW_CHECKS: OptionChecks<FollowSettings> = { ...CALL_OPTION_CHECKS, onError: checks.callback() };
 const INITIAL_CHECKS: OptionChecks<Initial<unknown>> = { initial: (_, value) => copyOf(value) };
 
-/** An update's new value, encoded (`next`) and as a read would decode it (`written`). */
-interface UpdatedValue<Output> {
-  readonly next: Bytes;
-  readonly written: Output;
-}
-
 /** The parts of a typed value that a transaction needs. */
 export interface ValueParts {
   readonly key: Uint8Array;
   encode(value: unknown): Bytes | Promise<Bytes>;
   decode(found: KeyValue | undefined): Promise<unknown>;
-  changed(found: KeyValue | undefined, change: (old: unknown) => unknown): Promise<UpdatedValue<unknown>>;
-  readonly checkUpdate: Codec<unknown, unknown>['checkUpdate'];
+  changed(found: KeyValue | undefined, change: (old: unknown) => unknown): Promise<Updated<unknown>>;
+  readonly checkRewrite: Codec<unknown, unknown>['checkRewrite'];
 }
 
 /**
@@ -100,7 +95,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       encode: (input) => value.#codec.encode(input),
       decode: (found) => value.#decode(found),
       changed: (found, change) => value.#applyChange(found, change),
-      checkUpdate: value.#codec.checkUpdate?.bind(value.#codec),
+      checkRewrite: value.#codec.checkRewrite,
     };
   }
 
@@ -121,12 +116,13 @@ export class Value<Input, Output = Input, Absent = undefined> {
 
   /**
    * Atomically replaces the value with the result of `change(old)`, and returns the written value. If another client
-   * writes the key in between, `change` is called again. Rejects if the key does not exist and has no initial value.
+   * writes the key in between, `change` is called again. Rejects if the key does not exist and has no initial value,
+   * or if the write would round a stored number, such as a 64-bit id.
    *
    * With a schema:
    * - `change` receives the schema's output type but must return its input type, so `change` must undo any transforms.
-   * - Fields that the schema strips are lost, because the result replaces the whole value. Use `z.looseObject()` to
-   *   keep them.
+   * - Stored fields that the schema does not know are kept. An item of an array keeps them if `change` returns that
+   *   item, or spreads it into a new one.
    *
    * With the `once` option:
    * - update() returns the key's current value instead of the written value, unless that read fails.
@@ -170,14 +166,17 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Yields the current value, then every change. When the key is missing or deleted, yields the initial value, or
-   * nothing if there is no initial value. Ends when the signal is aborted or the store is closed.
+   * Yields what get() would return, now and after every change. So a missing or deleted key yields the initial value,
+   * or undefined. Ends when the signal is aborted or the store is closed.
    */
-  follow(options?: FollowSettings): AsyncGenerator<Output, void, undefined> {
+  follow(options?: FollowSettings): AsyncGenerator<Output | Absent, void, undefined> {
     return abortableGenerator((left) => this.#follow(options, left));
   }
 
-  async *#follow(options: FollowSettings | undefined, left: AbortSignal): AsyncGenerator<Output, void, undefined> {
+  async *#follow(
+    options: FollowSettings | undefined,
+    left: AbortSignal,
+  ): AsyncGenerator<Output | Absent, void, undefined> {
     const {
       signal,
       deadlineMs,
@@ -200,7 +199,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
         void callHook(`onError of ${textOf(this.#key)}`, () => onError(error));
         continue;
       }
-      if (value !== undefined) yield value;
+      yield value as Output | Absent;
     }
   }
 
@@ -220,18 +219,17 @@ export class Value<Input, Output = Input, Absent = undefined> {
     }
   }
 
-  async #applyChange(
-    found: KeyValue | undefined,
-    change: (old: Output) => Input | PromiseLike<Input>,
-  ): Promise<UpdatedValue<Output>> {
+  async #applyChange(found: KeyValue | undefined, change: Change<Input, Output>): Promise<Updated<Output>> {
     const old = await this.#decode(found);
     if (old === undefined) {
       const advice = 'write a value first, or pass { initial } where you define the value';
       throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
     }
-    // The callback may mutate its argument, and the check needs the old value.
+    if (this.#codec.update !== undefined) return await this.#codec.update(found?.value, old, change);
+
+    // The callback may mutate its argument, and `found` shares its bytes with that argument.
     const next = await this.#codec.encode(await change(copyOf(old)));
-    await this.#codec.checkUpdate?.(old, next);
+    await this.#codec.checkRewrite?.(found?.value, next as string, async () => old);
     return { next, written: await this.#codec.decode(octets(checks.textOrBytes('value', next))) };
   }
 
@@ -270,12 +268,26 @@ export class BytesValue extends Value<Bytes, Buffer> {
     return new Value(this.#store, this.#key, asText, options);
   }
 
-  /** Treats the value as JSON. `Type` is not checked at run time; use `store.value(key, schema)` for validation. */
-  json<Type = unknown>(): Value<Type>;
-  json<Type = unknown>(options: Initial<Type>): Value<Type, Type, never>;
-  json<Type = unknown>(options?: Initial<Type>): Value<Type, Type, never> {
-    return new Value(this.#store, this.#key, asJson<Type>(), options);
+  /**
+   * Treats the value as JSON, in which a `Date` is read as a string. `Type` is not checked at run time; use
+   * `store.value(key, schema)` for validation.
+   */
+  json<Type = unknown>(): Value<JsonInput<Type>, JsonOutput<Type>>;
+  json<Type = unknown>(options: Initial<Type>): Value<JsonInput<Type>, JsonOutput<Type>, never>;
+  json<Type = unknown>(options?: Initial<Type>): Value<JsonInput<Type>, JsonOutput<Type>, never> {
+    return new Value(this.#store, this.#key, asJson<Type>(), asStored(options) as Initial<JsonOutput<Type>>);
   }
+}
+
+/**
+ * Turns the dates of an initial value into text, so that a missing key is read like a stored one. A round trip through
+ * JSON would refuse Infinity, with which a program may begin its search for a minimum.
+ */
+function asStored(value: unknown): unknown {
+  if (typeof (value as Partial<Date> | null | undefined)?.toJSON === 'function') return (value as Date).toJSON();
+  if (Array.isArray(value)) return value.map(asStored);
+  if (!isPlain(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, asStored(field)]));
 }
 
 /** Implements Store.value(). */

@@ -1,5 +1,5 @@
 /**
- * Tests which calls in a transaction's function cause a warning. transact-contract.ts has the mistakes that stop a
+ * Tests which calls in a transaction's function cause a warning or are refused. transact-contract.ts has the mistakes that stop a
  * transaction.
  */
 import assert from 'node:assert/strict';
@@ -40,10 +40,6 @@ const SLIPS: readonly (readonly [RegExp, Work])[] = [
   [/reads slips\/a outside the transaction/, (_, store) => store.kv.getMany(['slips/a'])],
   [/writes slips\/sum outside the transaction/, (_, __, sum) => sum.put(1, { once: 'id' })],
   [/writes slips\/mails.* outside the transaction/, (_, store) => store.queue('slips/mails').add(1)],
-  [/first write is lost/, (tx, _, sum) => Promise.all([1, 2].map(async () => tx.put(sum, added(await tx.get(sum)))))],
-  [/first write is lost/, async (tx, _, sum) => (await tx.getMany([sum, sum])).map((old) => tx.put(sum, old))],
-  [/no longer expires/, async (tx) => (await tx.get('slips/hold')) && tx.put('slips/hold', '2')],
-  [/no longer expires/, async (tx) => (await tx.range()).keyValues.map(({ key }) => tx.put(key, '2'))],
   [/guard: false/, async (tx, _, sum) => tx.put(sum, await tx.get(sum, { guard: false }))],
 ];
 
@@ -52,6 +48,36 @@ test('each kind of transact() misuse causes one warning', async () => {
     const warnings = await warningsOf(work);
     assert.equal(warnings.filter((text) => expected.test(text)).length, 1, `${expected}: ${warnings.join('\n')}`);
   }
+});
+
+const REFUSED: readonly (readonly [RegExp, Work])[] = [
+  [/put would be lost/, (tx, _, sum) => Promise.all([1, 2].map(async () => tx.put(sum, added(await tx.get(sum)))))],
+  [/put would be lost/, async (tx, _, sum) => (await tx.getMany([sum, sum])).map((old) => tx.put(sum, old))],
+  [/make it permanent/, async (tx) => (await tx.get('slips/hold')) && tx.put('slips/hold', '2')],
+  [/make it permanent/, async (tx) => (await tx.range()).keyValues.map(({ key }) => tx.put(key, '2'))],
+  [
+    /make it permanent/,
+    async (tx, _, sum) => {
+      tx.put(sum, 1, { ttlMs: 60_000 });
+      tx.put(sum, added(await tx.get(sum)));
+    },
+  ],
+];
+
+test("a put that would lose another put or a key's expiry is refused", async () => {
+  for (const [message, work] of REFUSED) await assert.rejects(warningsOf(work), { kind: 'invalid', message });
+});
+
+test('a key may be put twice after a read in pages, and after its expiry was ended', async () => {
+  await using store = testStore();
+  for (const key of 'abc') await store.kv.put(key, '', { ttlMs: 60_000 });
+  await store.transact(async (tx) => {
+    for (const after of [undefined, 'a', 'b']) await tx.range({ limit: 1, after });
+    for (const key of 'abc') {
+      tx.put(key, '1', { keepLease: false });
+      tx.put(key, '2');
+    }
+  });
 });
 
 test('a nested transaction causes a warning, even if it only reads', async () => {

@@ -101,10 +101,14 @@ test('update() preserves fields that the schema adds or passes through', async (
     [z.object({ n, d: n.default(7) }), { d: 7 }],
     [z.object({ n }).transform((old) => ({ ...old, twice: 2 * old.n })), { twice: 2 }],
     [z.object({ n }).transform((old) => ({ ...old, read: reads++ })), { read: 0 }],
-    [z.looseObject({ n }), { newer: true }],
+    [z.looseObject({ n }), {}],
   ];
   for (const [schema, others] of cases) {
-    assert.deepEqual(await updated(schema, { n: 1, newer: true }, (old) => ({ ...old, n: 2 })), { n: 2, ...others });
+    assert.deepEqual(await updated(schema, { n: 1, newer: true }, (old) => ({ ...old, n: 2 })), {
+      n: 2,
+      newer: true,
+      ...others,
+    });
   }
 });
 

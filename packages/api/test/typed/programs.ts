@@ -26,7 +26,7 @@ export async function programs(signal: AbortSignal): Promise<void> {
 
   const settings = store.value('config/app', Settings);
   await settings.put({ theme: 'dark' });
-  for await (const now of settings.follow({ signal })) apply(now);
+  for await (const now of settings.follow({ signal })) if (now !== undefined) apply(now);
   await settings.update((old) => ({ ...old, visits: old.visits + 1 }));
 
   await store.lock('nightly-report', { ttlMs: 30_000 }, async (lock) => {

@@ -8,7 +8,7 @@
  * was acknowledged before the call, although later reads may reach a member that lags or is cut off.
  */
 import type { KeyValue, Store, Tx } from '@quorate/api';
-import { muteTransactionWarnings } from '@quorate/api/internal';
+import { allowAnyPut } from '@quorate/api/internal';
 import type { Store as StoreState } from '@quorate/store';
 import { require } from '../checks/violation.js';
 import { entriesOf } from './check-helpers.js';
@@ -82,8 +82,8 @@ export function transact(env: ProgramEnvironment): RecipeWorkload {
     processes: 3,
     readsLocally: true,
     program: async (store) => {
-      // Silence transact()'s warnings about usage mistakes, which random steps would trigger.
-      muteTransactionWarnings(store);
+      // Random steps make the puts that transact() refuses as mistakes.
+      allowAnyPut(store);
       await settleAll([callOnce(store), callOnce(store)]);
       if (randomBelow(4) === 0) await store.kv.compact((await store.kv.range({ countOnly: true })).revision);
     },

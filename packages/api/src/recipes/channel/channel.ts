@@ -4,6 +4,7 @@ import type { OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/store-checks.js';
 import { type Bytes, describeType, isBytes } from '../../arguments/values.js';
 import { invalid } from '../../common/errors.js';
+import type { JsonInput, JsonOutput } from '../../common/json.js';
 import { octets } from '../../common/octets.js';
 import { addCallerStacks, withCallerStack } from '../../common/stacks.js';
 import type { Operation } from '../../store/backend.js';
@@ -121,7 +122,7 @@ export class BytesChannel extends Channel<Bytes, Buffer> {
   }
 
   /** Treats the messages as JSON. `Type` is not checked at run time; use the option `schema` for validation. */
-  json<Type = unknown>(): Channel<Type> {
+  json<Type = unknown>(): Channel<JsonInput<Type>, JsonOutput<Type>> {
     return new Channel(this.#store, this.name, asJson<Type>());
   }
 }

@@ -12,7 +12,7 @@ import { describeValue, isObject, textOf } from '../../arguments/values.js';
 import { shareDeadline } from '../../common/bounds.js';
 import { errorAfterWrite, invalid, StoreError } from '../../common/errors.js';
 import { withFallback } from '../../common/fallback.js';
-import { jsonOf } from '../../common/json.js';
+import { type JsonOutput, jsonOf } from '../../common/json.js';
 import { withIdleTimeout } from '../../common/progress.js';
 import { addCallerStacks } from '../../common/stacks.js';
 import { mayBatch, WriteBatcher } from '../../common/write-batcher.js';
@@ -112,10 +112,10 @@ function orderedIds(count: number): readonly string[] {
 }
 
 /**
- * `Input` is the type of the values that are added and stored. It differs from `Type`, which handlers get, if a schema
- * transforms them.
+ * `Input` is the type of the values that are added. It differs from `Type`, which handlers get, if a schema transforms
+ * them. `Stored` is an added value as JSON returns it.
  */
-export class Queue<Type, Input = Type> {
+export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
   static {
     addCallerStacks(Queue.prototype);
   }
@@ -221,13 +221,13 @@ export class Queue<Type, Input = Type> {
    * Processes jobs, up to `parallel` at a time, until the signal is aborted. A job is done when `handler` returns, and
    * is retried later if `handler` throws. Resolves once the worker has stopped and its running jobs have finished.
    */
-  work(handler: JobHandler<Type>, options?: WorkOptions<Input>): Promise<void>;
+  work(handler: JobHandler<Type>, options?: WorkOptions<Stored>): Promise<void>;
   /**
    * Processes jobs with a handler that uses no completion. A type that is derived from this method takes this
    * signature.
    */
-  work(handler: JobWork<Type>, options?: WorkOptions<Input>): Promise<void>;
-  async work(handler: JobHandler<Type>, options?: WorkOptions<Input>): Promise<void> {
+  work(handler: JobWork<Type>, options?: WorkOptions<Stored>): Promise<void>;
+  async work(handler: JobHandler<Type>, options?: WorkOptions<Stored>): Promise<void> {
     await this.#store.task(work(this.#store, this.#queue, handler, options as WorkOptions | undefined));
   }
 
@@ -240,7 +240,7 @@ export class Queue<Type, Input = Type> {
   }
 
   /** Reads one job. Returns undefined if the job was never added, or is done and not kept. */
-  async get(id: string, options?: CallOptions): Promise<QueuedJob<Input> | undefined> {
+  async get(id: string, options?: CallOptions): Promise<QueuedJob<Stored> | undefined> {
     return await jobOf(
       this.#store,
       this.#keys,
@@ -253,7 +253,7 @@ export class Queue<Type, Input = Type> {
    * Waits until a job is done, has failed for good or is removed, and then returns what get() does. Only workers with
    * `keepDoneMs` keep a result. Without `deadlineMs`, the wait has no limit.
    */
-  async finished(id: string, options?: CallOptions): Promise<QueuedJob<Input> | undefined> {
+  async finished(id: string, options?: CallOptions): Promise<QueuedJob<Stored> | undefined> {
     return await waitUntilFinished(
       this.#store,
       this.#keys,
@@ -266,7 +266,7 @@ export class Queue<Type, Input = Type> {
    * Lists jobs: `for await (const job of queue.jobs({ state: 'failed' }))`. Waiting and delayed jobs come in the order
    * in which they will start, and the others oldest first. `deadlineMs` applies to each request.
    */
-  jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Input>, void, undefined> {
+  jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Stored>, void, undefined> {
     const { state, group, ...call } = checks.optionsOf('jobs', options, JOBS_CHECKS);
     return jobsOf(this.#store, this.#keys, state === undefined ? JOB_STATES : [state], withIdleTimeout(call), group);
   }
@@ -275,7 +275,7 @@ export class Queue<Type, Input = Type> {
    * Returns the jobs that failed on every attempt, oldest first. A group keeps its order if you retry them one after
    * another.
    */
-  async failed(options?: Omit<JobsOptions, 'state'>): Promise<readonly FailedJob<Input>[]> {
+  async failed(options?: Omit<JobsOptions, 'state'>): Promise<readonly FailedJob<Stored>[]> {
     const { group, ...call } = checks.optionsOf('failed', options, FAILED_CHECKS);
     const prefix = this.#keys.of('failed', '');
     const { keyValues } = await this.#store.kv.range(withIdleTimeout({ prefix, ...call }));
@@ -284,7 +284,12 @@ export class Queue<Type, Input = Type> {
       const job = jobIn(value);
       if (job === undefined || (group !== undefined && job.group !== group)) return [];
       const id = textOf(key).slice(prefix.length);
-      return { id, value: job.value as Input, error: errorOf(job) ?? '', ...(job.group && { group: job.group }) };
+      return {
+        id,
+        value: job.value as Stored,
+        error: errorOf(job) ?? '',
+        ...(job.group && { group: job.group }),
+      };
     });
   }
 

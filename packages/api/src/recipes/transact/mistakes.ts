@@ -1,7 +1,9 @@
 /**
- * Warns of calls in a transaction's function that are probably mistakes. They do not throw, because they may be
- * intended.
+ * Finds mistakes in a transaction's function. A put that would lose data throws. The other calls only cause a warning,
+ * because a correct program may make them too.
  */
+import { contains, type KeySpan } from '../../arguments/key-order.js';
+import { invalid } from '../../common/errors.js';
 import { textOfId } from '../../common/key-texts.js';
 import { warnOfMistake } from '../../common/warnings.js';
 import type { Backend, KeyValue } from '../../store/backend.js';
@@ -14,10 +16,6 @@ const MISTAKES = {
     `reads ${key} outside the transaction, so the commit cannot detect a conflict: use tx.get() or tx.range(), and pass tx to helpers`,
   write: (key: string) =>
     `writes ${key} outside the transaction. That write is never rolled back, and runs again on each retry: use tx.put() or tx.do() (for a job or a message, with prepare()), and pass tx to helpers`,
-  overwritten: (key: string) =>
-    `reads ${key} twice and then writes it twice, so the first write is lost: use tx.update(), which is safe even in Promise.all()`,
-  permanent: (key: string) =>
-    `overwrites ${key} without its lease, so the key no longer expires: use tx.update(), or pass ttlMs or keepLease`,
   unguarded: (key: string) =>
     `writes ${key} after reading it with guard: false, so it may overwrite another write: use tx.update()`,
 } as const;
@@ -25,6 +23,7 @@ const MISTAKES = {
 type Mistake = keyof typeof MISTAKES;
 
 const warned = new WeakMap<Backend, Set<Mistake>>();
+const unchecked = new WeakSet<Backend>();
 
 /** Warns once for each store and kind of mistake. `id` is the affected key (see keyIdOf). */
 export function warnOnce(backend: Backend, mistake: Mistake, id: string = ''): void {
@@ -34,55 +33,96 @@ export function warnOnce(backend: Backend, mistake: Mistake, id: string = ''): v
   warnOfMistake('QUORATE_TRANSACTION', `a transaction's function ${MISTAKES[mistake](textOfId(id))}`);
 }
 
-/** Turns off a store's warnings, for the simulator. */
-export function muteTransactionWarnings(store: BasicStore): void {
-  warned.set(BasicStore.backendOf(store), new Set(Object.keys(MISTAKES) as Mistake[]));
+/** Turns off a store's checks of puts, for the simulator's random steps. */
+export function allowAnyPut(store: BasicStore): void {
+  unchecked.add(BasicStore.backendOf(store));
+}
+
+/** The reads that began between two puts of a key. */
+interface Reads {
+  /** The number of reads of the key alone. */
+  single: number;
+  /** The positions, in the list of all ranges, of the first of these reads and after the last. */
+  readonly rangesFrom: number;
+  rangesTo?: number;
 }
 
 interface KeyUsage {
-  /** The number of reads that have begun since the last put. */
-  reads: number;
+  sinceLastPut: Reads;
+  beforeLastPut?: Reads;
   /** Whether the key was read more than once before a put, which left one of those reads stale. */
-  hasStaleRead: boolean;
-  hasLease: boolean;
-  isGuarded: boolean;
+  hasStaleRead?: boolean;
+  /** Whether the key has an expiry, after the function's own puts. */
+  expires?: boolean;
+  /** Whether any read of the key is guarded. Undefined if no read has returned the key. */
+  isGuarded?: boolean;
 }
 
-/**
- * Detects likely mistakes, such as lost updates, by comparing each put of an attempt with the earlier reads of its key.
- */
+/** Compares each put of an attempt with the earlier reads of its key. */
 export class KeyUses {
   readonly #backend: Backend;
   readonly #uses = new Map<string, KeyUsage>();
+  /** The ranges that were read. A range also reads its missing keys: two steps may count the keys, and add the next. */
+  readonly #ranges: { span: KeySpan }[] = [];
 
   constructor(backend: Backend) {
     this.#backend = backend;
   }
 
-  noteRead(id: string, isGuarded: boolean): void {
-    const use = this.#uses.get(id) ?? { reads: 0, hasStaleRead: false, hasLease: false, isGuarded };
-    use.reads += 1;
+  noteRead(id: string): void {
+    this.#useOf(id).sinceLastPut.single += 1;
+  }
+
+  /** Notes the start of a read. The caller narrows the returned span if a limit has ended the read early. */
+  noteRange(span: KeySpan): { span: KeySpan } {
+    const range = { span };
+    this.#ranges.push(range);
+    return range;
+  }
+
+  noteFound(id: string, found: KeyValue | undefined, isGuarded: boolean): void {
+    const use = this.#useOf(id);
+    use.expires ??= found !== undefined && found.lease !== 0n;
     use.isGuarded ||= isGuarded;
-    this.#uses.set(id, use);
   }
 
-  noteFound(id: string, found: KeyValue | undefined): void {
-    const use = found !== undefined && found.lease !== 0n ? this.#uses.get(id) : undefined;
-    if (use !== undefined) use.hasLease = true;
-  }
+  checkPut(id: string, settings: PutSettings): void {
+    if (unchecked.has(this.#backend)) return;
+    const use = this.#useOf(id);
 
-  notePut(id: string, settings: PutSettings): void {
-    const use = this.#uses.get(id);
-    if (use === undefined) return;
-    if (use.reads === 0 && use.hasStaleRead) warnOnce(this.#backend, 'overwritten', id);
-    if (use.hasLease && !hasLifetime(settings)) warnOnce(this.#backend, 'permanent', id);
-    if (!use.isGuarded) warnOnce(this.#backend, 'unguarded', id);
-    use.hasStaleRead ||= use.reads > 1;
-    use.reads = 0;
+    // Only a second put counts the reads, so that many ranges and many puts do not take quadratic time.
+    use.hasStaleRead ||= use.beforeLastPut !== undefined && this.#count(id, use.beforeLastPut) > 1;
+    if (use.hasStaleRead && this.#count(id, use.sinceLastPut) === 0) {
+      throw invalid(
+        `${textOfId(id)} is read twice and then put twice, so the first put would be lost: ` +
+          'use tx.update(), which is safe in Promise.all(), or read the key again after each put',
+      );
+    }
+    if (use.expires === true && use.isGuarded !== undefined && !hasLifetime(settings)) {
+      throw invalid(
+        `${textOfId(id)} expires, and this put would make it permanent: ` +
+          'use tx.update(), or pass ttlMs, keepLease: true to keep the expiry, or keepLease: false to end it',
+      );
+    }
+    if (use.isGuarded === false) warnOnce(this.#backend, 'unguarded', id);
+
+    if (settings.keepLease !== true) use.expires = settings.ttlMs !== undefined || (settings.lease ?? 0n) !== 0n;
+    use.beforeLastPut = Object.assign(use.sinceLastPut, { rangesTo: this.#ranges.length });
+    use.sinceLastPut = { single: 0, rangesFrom: this.#ranges.length };
   }
 
   /** A put after a deletion makes a new key, which does not depend on the earlier reads. */
   noteDeletion(id: string): void {
-    this.#uses.delete(id);
+    this.#uses.set(id, { sinceLastPut: { single: 0, rangesFrom: this.#ranges.length }, expires: false });
+  }
+
+  #count(id: string, { single, rangesFrom, rangesTo }: Reads): number {
+    return single + this.#ranges.slice(rangesFrom, rangesTo).filter(({ span }) => contains(span, id)).length;
+  }
+
+  #useOf(id: string): KeyUsage {
+    const use = this.#uses.get(id) ?? { sinceLastPut: { single: 0, rangesFrom: 0 } };
+    this.#uses.set(id, use);
+    return use;
   }
 }

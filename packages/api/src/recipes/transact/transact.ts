@@ -14,7 +14,7 @@ import { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
 import { withRefusedKey } from '../../store/refused-keys.js';
 import { COMMIT_CHECKS, type CommitOptions } from '../../store/txn.js';
-import type { FirstWrite, GuardedResult, Guards, Transaction } from '../../store/writes.js';
+import type { GuardedResult, Guards, Transaction } from '../../store/writes.js';
 import { KeyUses } from './mistakes.js';
 import { OutsideCallDetector } from './outside-calls.js';
 import { ReadSet } from './read-set.js';
@@ -89,7 +89,7 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     // The function reads at the revision of this lookup, so it never sees the writes of an earlier call with its own
     // id.
     const { revision, first } = await this.#lookUpOnce();
-    if (first !== undefined) return savedResultOf(first) as Result;
+    if (first !== undefined) return parseResult(first.note) as Result;
 
     const backend = BasicStore.backendOf(this.#store);
     const [reads, writes] = [new ReadSet(backend, this.remaining, revision, this.#recentReadSets[0]), new WriteSet()];
@@ -110,12 +110,14 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
 
     const { result, success } = ran;
     if (reads.isCompacted) return this.#conflict(reads);
-    if (success.length === 0) return result;
-    if (!mayCommit(reads.contendedKeys((span) => writes.changes(span)))) return this.#conflict(reads);
-
     const note = this.#onceScope && {
       text: result === undefined ? '' : jsonOf('the result of a transaction with a "once" id', result),
     };
+    // The first call returns what a repetition would, so that no bug shows only after a retry.
+    const returned = note === undefined ? result : (parseResult(note.text) as Result);
+    if (success.length === 0) return returned;
+    if (!mayCommit(reads.contendedKeys((span) => writes.changes(span)))) return this.#conflict(reads);
+
     const commit = await this.#commit({
       compare: reads.conditions,
       success,
@@ -123,8 +125,8 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
       note,
       scope: this.#onceScope,
     });
-    if (commit.first !== undefined) return savedResultOf(commit.first) as Result;
-    return commit.succeeded ? result : this.#conflict(reads);
+    if (commit.first !== undefined) return parseResult(commit.first.note) as Result;
+    return commit.succeeded ? returned : this.#conflict(reads);
   }
 
   #conflict(reads: ReadSet): typeof CONFLICT {
@@ -192,6 +194,6 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
   }
 }
 
-function savedResultOf({ note }: FirstWrite): unknown {
+function parseResult(note: string): unknown {
   return note === '' ? undefined : JSON.parse(note);
 }

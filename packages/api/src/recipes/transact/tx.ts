@@ -72,7 +72,7 @@ const TX_PUT_CHECKS: OptionChecks<TxPutOptions> = {
 export class Tx {
   readonly #reads: ReadSet;
   readonly #writes: WriteSet;
-  /** The last read of each typed value with a schema. */
+  /** The last read of each typed value that is stored as JSON. */
   readonly #typedReads = new Map<string, KeyValue | undefined>();
   readonly #uses: KeyUses;
   /** The newest update() of each key. */
@@ -179,7 +179,10 @@ export class Tx {
     });
   }
 
-  /** Writes a value at the commit. Without options, a key that had an expiry loses it. */
+  /**
+   * Writes a value at the commit. Without options, a key that had an expiry loses it, so the call throws if the function
+   * has read such a key. It also throws at the second put of a key that was read twice, which would lose the first put.
+   */
   put(key: Bytes, value: Bytes, options?: TxPutOptions): void;
   put<Input, Output, Absent>(key: Value<Input, Output, Absent>, value: NoInfer<Input>, options?: TxPutOptions): void;
   put(target: unknown, given: unknown, options?: TxPutOptions): void {
@@ -191,8 +194,8 @@ export class Tx {
     // Avoid an unhandled rejection: a validation error fails the commit, which awaits the value only later.
     value.catch(() => {});
     const key = typed?.key ?? checks.key('key', target);
+    this.#uses.checkPut(keyIdOf(key), settings);
     this.#writes.write({ key, value, settings });
-    this.#uses.notePut(keyIdOf(key), settings);
   }
 
   /** Deletes one key at the commit. */
@@ -233,27 +236,26 @@ export class Tx {
 
     const mayExpire = found !== undefined && (own !== undefined || found.lease !== 0n);
     const settings = mayExpire && !hasLifetime(given) ? { keepLease: true } : given;
+    this.#uses.checkPut(keyIdOf(key), settings);
     this.#writes.write({ key, value: Promise.resolve(toOwnedBytes(next)), settings });
-    this.#uses.notePut(keyIdOf(key), settings);
     return written;
   }
 
-  /**
-   * A value that was read and is put back gets the check of update(), so that a schema does not transform a field
-   * twice.
-   */
+  /** A value that was read and is put back gets the checks of update() for rounding and for a second transform. */
   async #encode(typed: ValueParts, given: unknown): Promise<Uint8Array> {
     const encoding = typed.encode(given);
-    if (!(encoding instanceof Promise)) return checks.bytes('value', encoding);
     const id = keyIdOf(typed.key);
     const [wasRead, found] = [this.#typedReads.has(id), this.#typedReads.get(id)];
-    const encoded = await encoding.catch((cause: unknown) => {
-      throw invalid(`the value for ${textOf(typed.key)} is invalid: ${messageOf(cause)}`, cause);
-    });
+    const encoded =
+      encoding instanceof Promise
+        ? await encoding.catch((cause: unknown) => {
+            throw invalid(`the value for ${textOf(typed.key)} is invalid: ${messageOf(cause)}`, cause);
+          })
+        : encoding;
     // The function may be replacing a stored value that does not fit the schema.
-    const old = wasRead ? await typed.decode(found).catch(() => undefined) : undefined;
-    if (old !== undefined) await typed.checkUpdate?.(old, encoded);
-    return toOwnedBytes(encoded);
+    const old = (): Promise<unknown> => typed.decode(found).catch(() => undefined);
+    if (wasRead && typed.checkRewrite !== undefined) await typed.checkRewrite(found?.value, encoded as string, old);
+    return checks.bytes('value', encoded);
   }
 
   async #getMany(targets: readonly unknown[], { guard = true }: TxReadOptions): Promise<unknown[]> {
@@ -262,7 +264,7 @@ export class Tx {
       const typed = Value.partsOf(target);
       const key = typed?.key ?? checks.bytes('key', target);
       const id = keyIdOf(key);
-      this.#uses.noteRead(id, guard);
+      this.#uses.noteRead(id);
       // The empty key never exists, like a deleted one.
       return { typed, key, id, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
     });
@@ -276,8 +278,8 @@ export class Tx {
     let next = 0;
     for (const { typed, id, write } of wanted) {
       const found = write === undefined ? stored[next++] : await keyValueOf(write);
-      this.#uses.noteFound(id, found);
-      if (typed?.checkUpdate !== undefined) this.#typedReads.set(id, found);
+      this.#uses.noteFound(id, found, guard);
+      if (typed?.checkRewrite !== undefined) this.#typedReads.set(id, found);
       results.push(typed === undefined ? found : await typed.decode(found));
     }
     return results;
@@ -286,6 +288,7 @@ export class Tx {
   async #readPage(range: KeyRange, page: RangePageOptions, isGuarded: boolean): Promise<readonly KeyValue[]> {
     const { limit, descending, keysOnly } = page;
     const writes = this.#writes.seenBy(range);
+    const noted = this.#uses.noteRange(spanOf(range));
     const deletions = writes.filter(({ value }) => value === undefined).length;
     const { keyValues: stored } = await this.#reads.range(range, { ...page, limit: limit && limit + deletions });
 
@@ -296,11 +299,10 @@ export class Tx {
       .flatMap((id) => merged.get(id) ?? [])
       .slice(0, limit || undefined);
 
-    for (const found of seen) {
-      const id = keyIdOf(found.key);
-      this.#uses.noteRead(id, isGuarded);
-      this.#uses.noteFound(id, found);
-    }
+    // The function does not get the key beyond its limit, which the next page reads again.
+    const returned = limit > 0 && seen.length === limit ? seen.slice(0, -1) : seen;
+    for (const found of returned) this.#uses.noteFound(keyIdOf(found.key), found, isGuarded);
+    if (returned !== seen) noted.span = spanOf(rangeThrough(range, (returned.at(-1) as KeyValue).key, descending));
     if (!isGuarded) return seen;
 
     const last = seen[limit - 1]?.key;

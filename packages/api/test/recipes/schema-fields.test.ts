@@ -1,0 +1,123 @@
+/** Tests which fields a write with a schema stores: the schema's defaults, and those that the schema does not know. */
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { test } from 'node:test';
+import type { Schema } from '@quorate/api';
+import { testStore } from '@quorate/replica/test-store';
+import { z } from 'zod';
+
+const n = z.number();
+const random = z.string().default(() => randomUUID());
+
+async function updated<Output>(
+  schema: Schema<unknown, Output>,
+  stored: unknown,
+  change: (old: Output) => unknown,
+): Promise<unknown> {
+  await using store = testStore();
+  await store.value('v').json().put(stored);
+  await store.value('v', schema).update(change);
+  return await store.value('v').json().get();
+}
+
+async function stored(schema: Schema<unknown, unknown>, value: unknown): Promise<unknown> {
+  await using store = testStore();
+  await store.value('v', schema).put(value);
+  return await store.value('v').json().get();
+}
+
+test('unknown fields stay at their path, and the callback does not see them', async () => {
+  const schema = z.object({ stats: z.object({ n }) });
+  const result = await updated(schema, { stats: { n: 1, last: 5 }, newer: [1] }, (old) => {
+    assert.equal(JSON.stringify(old), '{"stats":{"n":1}}');
+    return { stats: { n: 2 } };
+  });
+  assert.deepEqual(result, { stats: { n: 2, last: 5 }, newer: [1] });
+});
+
+test('unknown fields move with their object', async () => {
+  const place = z.object({ n });
+  const schema = z.object({ home: place, former: place.optional() });
+  const result = await updated(schema, { home: { n: 1, zip: 7 } }, ({ home }) => ({ home: { n: 2 }, former: home }));
+  assert.deepEqual(result, { home: { n: 2 }, former: { n: 1, zip: 7 } });
+});
+
+test('unknown fields stay with their item when the callback or the schema reorders an array', async () => {
+  const items = z.array(z.object({ n }));
+  const list = [3, 1, 2].map((one) => ({ n: one, note: one }));
+  const changed = await updated(items, list, (old) => [{ n: 9 }, ...old.slice(1).map((one) => ({ ...one, n: 0 }))]);
+  assert.deepEqual(changed, [{ n: 9 }, { n: 0, note: 1 }, { n: 0, note: 2 }]);
+
+  const sorted = items.transform((all) => all.toSorted((a, b) => a.n - b.n));
+  assert.deepEqual(await updated(sorted, list, (old) => old), [list[1], list[2], list[0]]);
+});
+
+test('the callback can delete a field, also one that the schema does not know', async () => {
+  const schema = z.object({ n: n.optional() });
+  assert.deepEqual(await updated(schema, { n: 1, retired: 1, newer: 1 }, () => ({ retired: undefined })), { newer: 1 });
+});
+
+test('an old field that a schema migrates does not undo an update', async () => {
+  const schema = z
+    .object({ name: z.string().optional(), title: z.string().optional() })
+    .transform(({ name, title }) => ({ title: name ?? title }));
+  const result = await updated(schema, { name: 'old', newer: 1 }, () => ({ title: 'new' }));
+  assert.deepEqual(result, { title: 'new', newer: 1 });
+});
+
+test('a write stores nested defaults, and those of a schema that copies its input', async () => {
+  const payment = z.object({ key: random, at: z.coerce.date().default(() => new Date()) });
+  const schemas = [payment, z.preprocess((given) => ({ ...(given as object) }), payment), payment.strict()];
+  for (const schema of schemas) {
+    await using store = testStore();
+    const value = store.value('v', z.object({ list: z.array(schema) }));
+    await value.put({ list: [{}, {}] });
+    const keys = async (): Promise<unknown> => (await value.get())?.list.map(({ key }) => key);
+    assert.deepEqual(await keys(), await keys());
+  }
+});
+
+test('a write stores no field that a transform has computed or changed', async () => {
+  for (const object of [z.object, z.looseObject, z.strictObject]) {
+    const schema = object({ d: n.default(1) }).transform((old) => ({ ...old, secret: 'plain', nonce: randomUUID() }));
+    assert.deepEqual(await stored(schema, {}), { d: 1 });
+  }
+  const seconds = n.default(5).transform((count) => count * 1000);
+  assert.deepEqual(await stored(z.object({ seconds, d: n.default(1), big: z.bigint().default(1n) }), {}), { d: 1 });
+});
+
+test('update() refuses only a number that would change', async () => {
+  await using store = testStore();
+  const value = store.value('v').json<{ id?: unknown }>();
+  for (const id of ['"1234567890123456789"', '9007199254740992', '0.10000000000000001', `1${'0'.repeat(21)}`]) {
+    await store.kv.put('v', `{"id":${id}}`);
+    await value.update((old) => old);
+  }
+  for (const id of ['9007199254740993', '-1234567890123456768', '1234567890.1234567890123']) {
+    await store.kv.put('v', `{"id":${id}}`);
+    await assert.rejects(
+      value.update((old) => old),
+      /would round/,
+    );
+    await value.update(() => ({ id: 1 }));
+  }
+});
+
+test('without a schema, a Date is read as a string, and has that type', async () => {
+  await using store = testStore();
+  interface Trial {
+    readonly ends: Date;
+    readonly paid: readonly Date[];
+  }
+  const [date, text] = [new Date(0), new Date(0).toISOString()];
+  const trial = store.value('v').json<Trial>({ initial: { ends: date, paid: [] } });
+  assert.equal((await trial.get()).ends satisfies string, text);
+  const { paid } = await trial.update((old) => ({ ...old, paid: [...old.paid, date] }));
+  assert.deepEqual(paid satisfies readonly string[], [text]);
+
+  const queue = store.queue<Trial>('q');
+  const { id } = await queue.add({ ends: date, paid: [] });
+  assert.equal((await queue.get(id))?.value.ends satisfies string | undefined, text);
+  const ends = await new Promise<string>((resolve) => void queue.work((job) => resolve(job.value.ends)));
+  assert.equal(ends, text);
+});
