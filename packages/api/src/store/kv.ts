@@ -123,6 +123,7 @@ export class Kv {
   /** Writes a value. */
   async put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
     const checked = this.#checkPut('put', key, value, options);
+    this.#dialect.check(checkRepeatable, 'put', checked);
     try {
       const direct = allowsFastPath(checked) ? this.#backend.put?.(key, value, checked) : undefined;
       if (direct !== undefined) return await direct;
@@ -267,6 +268,7 @@ export class Kv {
   }
 
   async #delete(range: KeyRange, options: DeleteOptions): Promise<DeleteResult> {
+    this.#dialect.check(checkRepeatable, 'a deletion', options);
     if (this.#backend.delete !== undefined && !isGuarded(options)) return await this.#backend.delete(range, options);
     const { key, rangeEnd } = range;
     const success = [{ requestDeleteRange: { key, rangeEnd, prevKv: options.previous } }];
@@ -318,6 +320,15 @@ function checkSortOptions(method: string, { sort, descending, after }: RangeOpti
   if (after !== undefined && sort.by !== 'key') {
     throw invalid(`${method} accepts the "after" option only when sorting by key`);
   }
+}
+
+/** The record of a `once` id has no room for old values, and the history that has them may be compacted at any time. */
+function checkRepeatable(what: string, { once, previous }: DeleteOptions): void {
+  if (once === undefined || previous !== true) return;
+  throw invalid(
+    `${what} cannot combine "previous" with "once", because a repeated call would not return the old value; ` +
+      'read and write the key in store.transact(fn, { once }), and return the value from fn',
+  );
 }
 
 /**
