@@ -6,7 +6,7 @@ const steps = [];
 // Each worker could be another process.
 async function worker() {
   for (const step of ['load', 'index']) {
-    const arrival = await store.barrier(`import/${step}`, { count: 2, waitMs: 60_000 });
+    const arrival = await store.barrier('import', { count: 2, waitMs: 60_000 });
     steps.push(step);
     await arrival.release();
   }

@@ -4,8 +4,9 @@
  * Each arriving process writes a key with a lease, and the barrier opens when `count` keys exist. Every process watches
  * all changes in order, so it sees the barrier open even if some processes leave right afterwards.
  *
- * The barrier stays open as long as `count` keys exist, so a restarted process can pass again. In a loop, use a new
- * barrier name for each iteration.
+ * The barrier stays open as long as `count` keys exist, so a restarted process can pass again. A store that has passed
+ * and released the barrier is in the next *round*, and no longer counts the arrivals that let it pass. In a loop, a
+ * fast process would otherwise pass again and again while a slow one is still in its first step.
  */
 
 import type { OptionChecks } from '../arguments/checks.js';
@@ -26,12 +27,18 @@ export interface BarrierOptions extends HoldOptions {
 const BARRIER_CHECKS: OptionChecks<BarrierOptions> = { ...HOLD_CHECKS, count: checks.integer(1) };
 const NOT_ARRIVED_MESSAGE = 'still waiting for other participants';
 
+/** Maximum number of barriers whose last round a store remembers. */
+const ROUNDS_MAX = 10_000;
+/** For each store, the revision of the last arrival in the round that it has left, by name, oldest first. */
+const LEFT_ROUNDS = new WeakMap<BasicStore, Map<string, number>>();
+
 /** Resolves when `count` processes are at the barrier. To leave the barrier, call release() on the result. */
 export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<WaitQueueEntry> {
   const { count, ...holdOptions } = checks.optionsOf('barrier', options, BARRIER_CHECKS);
   const settings = {
     count: BARRIER_CHECKS.count('count', count),
     mayWait: holdOptions.waitMs !== 0,
+    leftRevision: LEFT_ROUNDS.get(store)?.get(name) ?? 0,
   };
 
   return await withWaitTimeout(store, checks.name('name', name), holdOptions, async (signal, onWaiting) => {
@@ -52,6 +59,16 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
 interface BarrierSettings {
   readonly count: number;
   readonly mayWait: boolean;
+  /** Revision up to which the arrivals belong to a round that this store has left. */
+  readonly leftRevision: number;
+}
+
+function leaveRound(store: BasicStore, name: string, revision: number): void {
+  const rounds = LEFT_ROUNDS.get(store) ?? new Map<string, number>();
+  LEFT_ROUNDS.set(store, rounds);
+  rounds.delete(name);
+  rounds.set(name, revision);
+  if (rounds.size > ROUNDS_MAX) rounds.delete(rounds.keys().next().value as string);
 }
 
 /**
@@ -68,6 +85,8 @@ async function waitUntilOpen(
 ): Promise<boolean> {
   const { name } = arrived;
   const own = keyIdOf(octets(arrived.key));
+  // A cluster that has started afresh counts its revisions from 1 again.
+  const leftRevision = settings.leftRevision < arrived.revision ? settings.leftRevision : 0;
   let isOpen = false;
 
   try {
@@ -75,8 +94,13 @@ async function waitUntilOpen(
     // barrier may have opened meanwhile, and some processes may already have left.
     for await (const { state } of follow(store, { prefix: `${name}/` }, { signal, revision: arrived.revision })) {
       if (state.get(own)?.createRevision !== arrived.revision) return false;
-      isOpen = state.size >= settings.count && queueOf(name, state.values()).length >= settings.count;
-      if (isOpen) return true;
+      const arrivals = state.size < settings.count ? [] : queueOf(name, state.values());
+      const last = arrivals.filter(({ createRevision }) => createRevision > leftRevision)[settings.count - 1];
+      if (last !== undefined) {
+        isOpen = true;
+        arrived.onRelease = () => leaveRound(store, name, Math.max(last.createRevision, arrived.revision));
+        return true;
+      }
       if (!settings.mayWait) throw new StoreError('conflict', 'rejected', `${name}: ${NOT_ARRIVED_MESSAGE}`);
     }
     throw signal.reason;

@@ -53,6 +53,8 @@ export class WaitQueueEntry {
   readonly key: string;
   readonly revision: number;
   readonly release = (): Promise<void> => (this.#released ??= this.#doRelease());
+  /** Called when release() begins. */
+  onRelease: (() => void) | undefined;
   readonly #store: BasicStore;
   readonly #keyBytes: Uint8Array;
   readonly #lease: PooledLease;
@@ -165,6 +167,7 @@ export class WaitQueueEntry {
   }
 
   async #doRelease(): Promise<void> {
+    this.onRelease?.();
     const store = this.#store;
     const lease = this.#lease;
     const lost = reasonOf(lease.granted.signal);
