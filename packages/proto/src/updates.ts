@@ -97,7 +97,7 @@ const DAY_MS = 86_400_000;
 const UNITS_MS = [1, 10, 100, 1_000, 10_000, 60_000, 600_000, 3_600_000];
 const UNITS_MAX = 120;
 
-function isRoundPeriod(periodMs: number): boolean {
+export function isRoundPeriod(periodMs: number): boolean {
   return periodMs % DAY_MS === 0 || UNITS_MS.some((unit) => periodMs % unit === 0 && periodMs <= UNITS_MAX * unit);
 }
 

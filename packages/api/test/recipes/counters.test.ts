@@ -155,26 +155,6 @@ test('the error for an invalid resetAt lists the allowed values', async () => {
   }
 });
 
-test('rateLimit() warns once if perMs or resetAt keeps changing between calls', async (t) => {
-  const warnings = warningsOf(t);
-  await using store = testStore();
-  for (let call = 0; call < 30; call++) {
-    for (const perMs of [1_000, 10_000, MINUTE_MS, HOUR_MS, DAY_MS]) {
-      await store.rateLimit('fixed', { count: 5, perMs });
-    }
-    await store.rateLimit(`user-${call}`, { count: 5, perMs: HOUR_MS + call });
-    await store.rateLimit(`user-${call}`, { count: 5, resetAt: store.clock.dateMs() + HOUR_MS + call });
-  }
-  assert.deepEqual(warnings(), []);
-  for (let call = 0; call < 30; call++) {
-    await store.rateLimit('countdown', { count: 5, perMs: DAY_MS - (store.clock.dateMs() % DAY_MS) });
-    await store.rateLimit('sliding', { count: 5, resetAt: store.clock.dateMs() + HOUR_MS });
-    await store.clock.advance(1_000);
-  }
-  assert.equal(warnings().length, 2);
-  assert.match(warnings().join('\n'), /"sliding" keeps getting a new resetAt.*\n.*"countdown" .* pass resetAt/);
-});
-
 test('a transaction that reads several keys sequentially commits even if one is a hot key', async () => {
   await using store = testStore();
   const [writer, reader] = [store.another({ delayMs: 10 }), store.another({ delayMs: 10 })];

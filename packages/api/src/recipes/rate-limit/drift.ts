@@ -1,49 +1,74 @@
-/** Warns of a limit whose `perMs` or `resetAt` is computed anew for each call. */
-import { warnOfMistake } from '../../common/warnings.js';
-
-/** Maximum number of rate limits whose option values are remembered. */
-const NAMES_MAX = 1_000;
-
 /**
- * For each option, the number of distinct values that triggers the warning. One name may rightly have limits per
- * second, minute, etc.
+ * Refuses a limit whose `perMs` or `resetAt` follows the clock, because it is computed anew for each call.
+ *
+ * A new value alone proves nothing: a plan or a deployment changes a limit, and a name may have several. So a value is
+ * refused only if several earlier ones, whose windows are still open, differ from it by the time that has passed.
  */
-const DRIFT_WARNINGS = {
-  perMs: {
-    values: 8,
-    advice:
-      'so it may allow too many calls, or delay the other limits of that name. To reset the count at a fixed time, such as midnight, pass resetAt instead of perMs',
-  },
-  resetAt: {
-    values: 4,
-    advice:
-      'and each value starts a new count, so it may never refuse a call. Pass a fixed time, such as the next full hour, and give each limit with resetAt its own name',
-  },
-} as const;
+import { continuesCountdown } from '@quorate/proto/countdowns';
+import { isRoundPeriod } from '@quorate/proto/updates';
+import { invalid } from '../../common/errors.js';
 
-export class OptionDriftDetector {
-  readonly #option: keyof typeof DRIFT_WARNINGS;
-  /** The option's distinct values, by limit name. Undefined once the warning was emitted. */
-  #values: Map<string, readonly number[]> | undefined = new Map();
+/** Maximum number of names, and of values for each, that are remembered. */
+const NAMES_MAX = 1_000;
+const VALUES_MAX = 16;
 
-  constructor(option: keyof typeof DRIFT_WARNINGS) {
-    this.#option = option;
+/** A value of the option, and the time of the first call with that value, both in milliseconds. */
+interface Use {
+  readonly valueMs: number;
+  readonly dateMs: number;
+}
+
+interface DriftRule {
+  /** The time at which the window of that first call ends. */
+  endOf(use: Use): number;
+  isDrifting(use: Use, earlier: readonly Use[]): boolean;
+  readonly problem: string;
+}
+
+export const COUNTDOWN: DriftRule = {
+  endOf: ({ valueMs, dateMs }) => dateMs + valueMs,
+  isDrifting({ valueMs, dateMs }, earlier) {
+    const steps = earlier.filter((use) => continuesCountdown(valueMs, use.valueMs, use.dateMs + use.valueMs - dateMs));
+    // Round periods are separate limits, such as those of a minute and an hour, so a few may end together by chance.
+    const odd = isRoundPeriod(valueMs) ? [] : steps.filter((use) => !isRoundPeriod(use.valueMs));
+    return odd.length >= 2 || steps.length >= 7;
+  },
+  problem:
+    'a perMs that counts down, so it would allow too many calls, or use up the other limits of that name; ' +
+    'pass a constant perMs, or the time of the reset as resetAt',
+};
+
+export const MOVING_RESET: DriftRule = {
+  endOf: ({ valueMs }) => valueMs,
+  isDrifting({ valueMs, dateMs }, earlier) {
+    // A whole minute comes from a calendar: a task may book a day of the next week at the same time each morning.
+    if (valueMs % 60_000 === 0) return false;
+    return earlier.filter((use) => Math.abs(valueMs - use.valueMs - (dateMs - use.dateMs)) < 1_000).length >= 3;
+  },
+  problem:
+    'a resetAt that moves with the clock, so each call would start a new count; ' +
+    'pass that duration as perMs, or a fixed resetAt such as the next full hour',
+};
+
+export class DriftCheck {
+  readonly #rule: DriftRule;
+  readonly #uses = new Map<string, readonly Use[]>();
+
+  constructor(rule: DriftRule) {
+    this.#rule = rule;
   }
 
-  /**
-   * Records a name's value. Values up to `endedMs` are forgotten, because a `resetAt` that has passed is rightly
-   * replaced.
-   */
-  record(name: string, valueMs: number, endedMs: number = 0): void {
-    const known = this.#values?.get(name) ?? [];
-    if (this.#values === undefined || known.includes(valueMs)) return;
-    if (known.length === 0 && this.#values.size >= NAMES_MAX) this.#values.clear();
-    const values = [...known.filter((earlierMs) => earlierMs > endedMs), valueMs];
-    this.#values.set(name, values);
-    const drift = DRIFT_WARNINGS[this.#option];
-    if (values.length < drift.values) return;
-    this.#values = undefined;
-    const text = `the rate limit ${JSON.stringify(name)} keeps getting a new ${this.#option}, ${drift.advice}`;
-    warnOfMistake('QUORATE_RATE_LIMIT', text);
+  check(name: string, valueMs: number, dateMs: number): void {
+    const known = this.#uses.get(name) ?? [];
+    if (known.some((use) => use.valueMs === valueMs)) return;
+
+    const use = { valueMs, dateMs };
+    const open = known.filter((earlier) => this.#rule.endOf(earlier) > dateMs);
+    if (this.#rule.isDrifting(use, open)) {
+      throw invalid(`the rate limit ${JSON.stringify(name)} has ${this.#rule.problem}`);
+    }
+
+    if (known.length === 0 && this.#uses.size >= NAMES_MAX) this.#uses.clear();
+    this.#uses.set(name, [...open, use].slice(-VALUES_MAX));
   }
 }

@@ -1,0 +1,65 @@
+/** Tests barriers in a loop, limits that follow the clock, and `once` with `previous`, at every kind of store. */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import { type Opened, STORES } from '../stores.js';
+
+for (const kind of STORES) {
+  describe(kind.name, { skip: kind.skip }, () => {
+    let opened: Opened;
+    before(async () => void (opened = await kind.open()));
+    after(() => opened.close());
+
+    test('a barrier in a loop waits for a process that is still in the previous step', async () => {
+      const { store, other } = opened;
+      const arrive = (at: typeof store, waitMs?: number) => at.barrier('app/step', { count: 2, waitMs });
+      for (let step = 0; step < 3; step++) {
+        const [fast, slow] = await Promise.all([arrive(store), arrive(other)]);
+        // A latecomer passes as long as its store has not left the round.
+        await (await arrive(store, 0)).release();
+        await fast.release();
+        await assert.rejects(arrive(store, 0), { kind: 'conflict' });
+        await slow.release();
+      }
+    });
+
+    test('a perMs that counts down and a resetAt that moves are refused', async () => {
+      const { store } = opened;
+      const nowMs = Math.floor(store.clock.dateMs() / 10) * 10;
+      const countdown = (step: number) => store.rateLimit('app/down', { count: 9, perMs: 3_477_000 - step * 1_000 });
+      const moving = (step: number) => store.rateLimit('app/moving', { count: 9, resetAt: nowMs + 3_600_001 + step });
+      const refusal = { kind: 'invalid', message: /moves with the clock.*perMs/ };
+      await Promise.all([
+        countdown(0),
+        countdown(1),
+        moving(0),
+        moving(1),
+        moving(2),
+        assert.rejects(moving(3), refusal),
+      ]);
+      await assert.rejects(countdown(2), { kind: 'invalid', message: /counts down.*resetAt/ });
+    });
+
+    test('"once" with "previous" is refused before the write, and transact() repeats the old value', async () => {
+      const { store } = opened;
+      await store.kv.put('app/token', 'ada');
+      const [both, refusal] = [
+        { previous: true, once: 'app/request-7' },
+        { kind: 'invalid', message: /transact\(fn, \{ once \}\)/ },
+      ];
+      await assert.rejects(store.kv.put('app/token', 'bob', both), refusal);
+      await assert.rejects(store.kv.delete('app/token', both), refusal);
+      await assert.rejects(store.kv.deleteRange({ prefix: 'app/token', ...both }), refusal);
+
+      const take = () =>
+        store.transact(
+          async (tx) => {
+            const owner = (await tx.get('app/token'))?.value.toString();
+            tx.delete('app/token');
+            return owner;
+          },
+          { once: 'app/request-7' },
+        );
+      assert.deepEqual([await take(), await take()], ['ada', 'ada']);
+    });
+  });
+}

@@ -1,0 +1,53 @@
+/** Tests which changes of a rate limit's `perMs` or `resetAt` are refused, and which are not. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { testStore } from '@quorate/replica/test-store';
+
+const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
+const startDate = new Date('2030-01-01T09:02:03.500Z');
+
+type Limit = { readonly perMs: number } | { readonly resetAt: number };
+
+/** Makes a check after each pause, and returns how many ended without an error. */
+async function acceptedOf(calls: number, pauseMs: number, limitOf: (nowMs: number, call: number) => Limit) {
+  await using store = testStore({ startDate });
+  for (let call = 0; call < calls; call++) {
+    try {
+      await store.rateLimit('name', { count: 5, ...limitOf(store.clock.dateMs(), call) });
+    } catch (error) {
+      assert.match(String(error), /"name" has a (perMs that counts down|resetAt that moves).*; pass /);
+      return call;
+    }
+    await store.clock.advance(pauseMs);
+  }
+  return calls;
+}
+
+test('a resetAt that moves with the clock is refused at its fourth value', async () => {
+  for (const pauseMs of [1, 1_234, 10 * MINUTE_MS]) {
+    assert.equal(await acceptedOf(9, pauseMs, (nowMs) => ({ resetAt: nowMs + HOUR_MS })), 3);
+  }
+  assert.equal(await acceptedOf(9, 1_234, (nowMs) => ({ resetAt: Math.floor(nowMs / 1_000) * 1_000 + HOUR_MS })), 3);
+});
+
+test('a perMs that counts down is refused at its third value, or at its eighth round one', async () => {
+  assert.equal(await acceptedOf(20, 20_000, (nowMs) => ({ perMs: DAY_MS - (nowMs % DAY_MS) })), 2);
+  assert.equal(await acceptedOf(20, MINUTE_MS, (_, call) => ({ perMs: HOUR_MS - call * MINUTE_MS })), 7);
+});
+
+test('a name may have several periods, and change them with a plan or a penalty', async () => {
+  const plans = [1_000, 10_000, MINUTE_MS, 150_000, 210_000, 5 * MINUTE_MS, HOUR_MS, 2 * HOUR_MS, DAY_MS, 7 * DAY_MS];
+  for (const pauseMs of [0, 1_000, 30_000, MINUTE_MS, HOUR_MS]) {
+    for (const periods of [plans, plans.toReversed()]) {
+      assert.equal(await acceptedOf(30, pauseMs, (_, call) => ({ perMs: periods[call % 10] as number })), 30);
+    }
+    assert.equal(await acceptedOf(30, pauseMs, (_, call) => ({ perMs: 1_000 * 2 ** (call % 15) })), 30);
+  }
+});
+
+test('a name may have many fixed times ahead, and a new one after each reset', async () => {
+  const midnightAfter = (nowMs: number, days: number): number => nowMs - (nowMs % DAY_MS) + days * DAY_MS;
+  assert.equal(await acceptedOf(20, 0, (nowMs, call) => ({ resetAt: midnightAfter(nowMs, call + 1) - 1 })), 20);
+  assert.equal(await acceptedOf(20, DAY_MS, (nowMs) => ({ resetAt: midnightAfter(nowMs, 7) })), 20);
+  assert.equal(await acceptedOf(20, 1_000, (nowMs) => ({ resetAt: Math.ceil(nowMs / 1_000) * 1_000 })), 20);
+});
