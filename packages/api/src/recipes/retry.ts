@@ -39,7 +39,7 @@ export function isTransient(error: unknown): boolean {
 }
 
 /** Whether the error reports a full store. At etcd, the `kind` of that error is `outcome-unknown`. */
-function isStoreFull(error: unknown): boolean {
+export function isStoreFull(error: unknown): error is StoreError & { readonly code: 'no-space' } {
   return error instanceof StoreError && error.code === 'no-space';
 }
 

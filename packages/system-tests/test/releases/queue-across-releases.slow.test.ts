@@ -42,6 +42,23 @@ test('a 0.7.0 worker skips grouped jobs so that newer workers can run them in or
   assert.deepEqual(runs, ['old plain', 'new a 1', 'new b 1']);
 });
 
+test("a worker of the previous release obeys the producer's attempts, and runs jobs that have an order key", async (t) => {
+  const { old, ours } = await storesOf(t, previousRelease());
+  const [queue, runs] = [ours.queue('q', { attempts: 1 }), [] as string[]];
+  const ids = ['c', 'a', 'b'];
+  await queue.addMany(ids.map((id) => ({ value: 0, id })));
+  disablePrefetch(old);
+  void old
+    .queue('q', { retryAfterMs: 0 })
+    .work(({ id }) => Promise.reject(new Error(`run ${runs.push(id)}`)), { onFailure() {} });
+  await waitUntil(async () => (await queue.failed()).length === ids.length, 'all jobs have failed');
+  assert.deepEqual(runs, ids);
+
+  await old.queue('q').add(0, { id: 'theirs' });
+  await queue.finished('theirs');
+  await queue.destroy();
+});
+
 for (const release of releasesFrom('0.6.0')) {
   test(`every job runs exactly once when workers from ${release} and the current release share a queue`, async (t) => {
     const { old, ours } = await storesOf(t, release);
@@ -103,7 +120,9 @@ for (const [release, server] of releasesFrom('0.8.0').flatMap((old) => [
     const values = Array.from({ length: 30 }, (_, value) => value);
     const events: Record<string, number[]> = { a: [], b: [], c: [] };
     for (const value of values) {
-      await stores[value % 2]?.queue('q').addMany(Object.keys(events).map((group) => ({ value, group })));
+      // The ids descend, so the present release writes order keys, which an old server must ignore.
+      const jobs = Object.keys(events).map((group, at) => ({ value, group, id: `${value}-${9 - at}` }));
+      await stores[value % 2]?.queue('q').addMany(jobs);
     }
     const workers = new Set<unknown>();
     for (const store of stores) {

@@ -10,6 +10,7 @@ import type { Transaction } from '../../store/writes.js';
 import { firstKeyValueOf } from '../results.js';
 import { DedupKeys, isIdFree, retryLimiter } from './dedup-keys.js';
 import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
+import { orderKeyOf } from './order-keys.js';
 import { register } from './registry.js';
 
 /** A job that is ready to be written. */
@@ -17,6 +18,7 @@ export interface PreparedJob {
   readonly id: string;
   /** The token in the stored job. Undefined if the id is random, and so no other call can have used it. */
   readonly token: string | undefined;
+  readonly priority: number;
   /** The operations that put the job into the queue. */
   readonly success: readonly Operation[];
   /** True if the write must not check the job's deduplication key (dedup-keys.ts). */
@@ -158,6 +160,7 @@ async function write(
   jobs: readonly PreparedJob[],
   call: Bounds,
 ): Promise<FallbackResult<readonly PartResult[]>> {
+  const orderKey = orderKeyOf(keys, jobs);
   const withExplicitId = jobs.filter(({ token }) => token !== undefined);
   const explicitIdParts = (isRepeated: boolean): Transaction[] =>
     withExplicitId.map(({ id, success, skipsDedupKey }) => {
@@ -170,7 +173,7 @@ async function write(
   const ids = random.filter(({ hasOwnCaller }, at) => at === 0 || hasOwnCaller).map(({ id }) => id);
   if (ids.length === 0) {
     return await withFallback(BasicStore.backendOf(store), call, (bounds, isRetry) =>
-      send(store, explicitIdParts(isRetry), bounds),
+      send(store, explicitIdParts(isRetry), orderKey, bounds),
     );
   }
 
@@ -181,7 +184,7 @@ async function write(
     const last = { compare, success, failure: [] };
     const limited = retryLimiter(store);
     return withFallback(BasicStore.backendOf(store), call, (bounds, isRetry) =>
-      send(store, [...explicitIdParts(isRetry), last], isRetry ? limited(bounds) : bounds),
+      send(store, [...explicitIdParts(isRetry), last], orderKey, isRetry ? limited(bounds) : bounds),
     );
   };
 
@@ -194,14 +197,21 @@ async function write(
   return written;
 }
 
-async function send(store: BasicStore, parts: readonly Transaction[], bounds: Bounds): Promise<readonly PartResult[]> {
+async function send(
+  store: BasicStore,
+  parts: readonly Transaction[],
+  orderKey: string | undefined,
+  bounds: Bounds,
+): Promise<readonly PartResult[]> {
   // The conditions make the write safe to repeat, so a client need not wait for an unresponsive member.
   const options = { ...bounds, isRepeatedByCaller: true };
   const writes = BasicStore.writesOf(store);
-  if (parts.length === 1) return [await writes.run(parts[0] as Transaction, options)];
+  if (parts.length === 1 && orderKey === undefined) return [await writes.run(parts[0] as Transaction, options)];
   const nested = parts.map(({ compare, success, failure }) => op.txn(compare, success, failure));
-  const { results } = await writes.run({ compare: [], success: nested, failure: [] }, options);
-  return results.filter((result) => result.kind === 'txn');
+  // The order key comes first, so that a dispatcher sees it before its jobs. A repeated write keeps the key's revision.
+  const ordering = orderKey === undefined ? [] : [op.txn([when.absent(orderKey)], [op.put(orderKey, '')])];
+  const { results } = await writes.run({ compare: [], success: [...ordering, ...nested], failure: [] }, options);
+  return results.slice(ordering.length).filter((result) => result.kind === 'txn');
 }
 
 function tokenIn(jobKeys: readonly OperationResult[]): string | undefined {

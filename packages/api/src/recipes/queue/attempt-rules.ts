@@ -6,7 +6,6 @@ export type HandlerOutcome =
   | 'never started'
   | 'postponed the job'
   | 'threw JobError, or timed out'
-  | 'threw the abort'
   | 'threw, perhaps for the abort'
   | 'threw'
   | 'outlasts close()';
@@ -27,8 +26,7 @@ const RULES: Record<HandlerOutcome, Record<Interruption, Rule>> = {
   'never started': { none: 'failed', stop: 'excused', loss: 'excused' },
   'postponed the job': { none: 'excused', stop: 'excused', loss: 'excused' },
   'threw JobError, or timed out': { none: 'failed', stop: 'failed', loss: 'failed' },
-  'threw the abort': { none: 'failed', stop: 'excused', loss: 'excused-if-retryable' },
-  // Many libraries turn an abort into an error of their own.
+  // The abort may have cut off a request that has had its effect. Many libraries turn it into an error of their own.
   'threw, perhaps for the abort': { none: 'failed', stop: 'excused-if-retryable', loss: 'excused-if-retryable' },
   threw: { none: 'failed', stop: 'failed', loss: 'excused-if-retryable' },
   'outlasts close()': { none: 'failed', stop: 'excused-if-retryable', loss: 'failed' },

@@ -226,8 +226,10 @@ export class Attempt<Type> {
     if (isJobError(error) && error.postponeMs !== undefined) return 'postponed the job';
     if (isJobError(error) || this.#timeoutError !== undefined) return 'threw JobError, or timed out';
     if (this.#handlerState === 'not-started') return 'never started';
-    if (isAbort(error, this.#worker.interrupted)) return 'threw the abort';
-    const mayBeAbort = this.#hasUsedSignal || (error as Partial<Error> | undefined)?.name === 'AbortError';
+    const mayBeAbort =
+      this.#hasUsedSignal ||
+      (error as Partial<Error> | undefined)?.name === 'AbortError' ||
+      isAbort(error, this.#worker.interrupted);
     return mayBeAbort ? 'threw, perhaps for the abort' : 'threw';
   }
 

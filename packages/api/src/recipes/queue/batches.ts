@@ -6,6 +6,7 @@ import { isTooLarge, StoreError } from '../../common/errors.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { type AddResult, addJobs, type PreparedJob } from './adding.js';
 import type { QueueKeys } from './keys.js';
+import { hashOf } from './order-keys.js';
 
 /**
  * Maximum number of jobs, and of operations, in one transaction. etcd allows 128 operations, and the deduplication key
@@ -41,18 +42,19 @@ export async function addInBatches(
 
 /**
  * Returns the first jobs that fit into a transaction. A transaction may write a key only once, so a repeated id begins
- * the next.
+ * the next. So does an id with an earlier one's hash, which the order key could not tell apart.
  */
 function batchOf(jobs: readonly PreparedJob[]): readonly PreparedJob[] {
-  const ids = new Set<string>();
+  const hashes = new Set<number>();
   let [operations, bytes] = [0, 0];
   for (const { id, success } of jobs) {
     operations += success.length;
     for (const { requestPut } of success) bytes += requestPut?.value?.length ?? 0;
-    if (ids.size > 0 && (ids.has(id) || operations > OPERATIONS_MAX || bytes > BYTES_MAX)) break;
-    ids.add(id);
+    const hash = hashOf(id);
+    if (hashes.size > 0 && (hashes.has(hash) || operations > OPERATIONS_MAX || bytes > BYTES_MAX)) break;
+    hashes.add(hash);
   }
-  return jobs.slice(0, ids.size);
+  return jobs.slice(0, hashes.size);
 }
 
 /**

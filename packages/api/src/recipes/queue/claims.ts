@@ -9,7 +9,7 @@ import { op, when } from '../../store/operations.js';
 import { SharedLeases } from '../../store/shared-leases.js';
 import { commit } from '../reserve.js';
 import { firstKeyValueOf } from '../results.js';
-import { isRetryable, isTransient, retryUntilAborted, warn } from '../retry.js';
+import { isRetryable, isStoreFull, isTransient, retryUntilAborted, warn } from '../retry.js';
 import { newToken } from './adding.js';
 import { CompletionWrites } from './completion.js';
 import {
@@ -71,6 +71,8 @@ export interface NextJobCallbacks {
   choose(allowSuccessor: boolean): ChosenJob | undefined;
   /** Gets the claim, or undefined if another worker has won the job. It is not called if the write has failed. */
   onClaimed(claim: Claim | undefined): void;
+  /** Called each time that a full store refuses the job's completion. */
+  onStoreFull(): void;
 }
 
 /** Where a job goes after a failed attempt. */
@@ -191,9 +193,9 @@ export class Claims {
   }
 
   /**
-   * Like finish(), with the handler's writes, whose puts may not use the store's reserved space. Rejects if the store
-   * refuses them, or if one of their conditions is false. Returns false if the job has changed, as it has when the
-   * write is repeated after a lost response.
+   * Like finish(), with the handler's writes, whose puts may not use the store's reserved space, and so wait
+   * while it is full. Rejects if the store refuses them for another reason, or if one of their conditions is false.
+   * Returns false if the job has changed, as it has when the write is repeated after a lost response.
    */
   async finishWith(done: DoneJob, { conditions, operations, mayNeedSpace }: CompletionWrites): Promise<boolean> {
     const { claim } = done;
@@ -213,7 +215,11 @@ export class Claims {
         return writeWithRecord(undefined, lease);
       });
 
-    const shouldRetry = mayNeedSpace ? isTransient : isRetryable;
+    const slot = this.slots.get(claim);
+    const shouldRetry = (error: unknown): boolean => {
+      if (isStoreFull(error)) slot?.onStoreFull();
+      return isRetryable(error);
+    };
     const written = await this.#writeResult(claim, () => this.#withDoneLease([done], write), shouldRetry);
 
     const [inner] = written?.results ?? [];
@@ -323,9 +329,7 @@ export class Claims {
   ): Promise<Result | undefined> {
     return retryUntilAborted(this.#store, signal, write, (error) => {
       if (!shouldRetry(error)) return false;
-      if (error instanceof StoreError && error.code === 'no-space') {
-        this.#warn('is waiting for free space in the store', error);
-      }
+      if (isStoreFull(error)) this.#warn('is waiting for free space in the store', error);
       return true;
     });
   }

@@ -6,7 +6,8 @@ import { checkedCondition, checkedOperation } from '../../store/txn.js';
 
 /**
  * The transaction that records a job as done. It commits after the handler has returned, and at most once for a job. If
- * a condition is false or the store refuses a write, nothing is written and the attempt fails.
+ * a condition is false or the store refuses a write, nothing is written and the attempt fails. While the store is
+ * full, the completion waits for room.
  */
 export interface Completion {
   /** Adds conditions. */

@@ -2,6 +2,7 @@
 import type { OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/store-checks.js';
 import { invalid } from '../../common/errors.js';
+import { delay } from './delay-check.js';
 
 export interface JobErrorOptions {
   /** False makes the job fail for good, whatever attempts it has left. Default: true. */
@@ -19,8 +20,8 @@ export interface JobErrorOptions {
 
 const JOB_ERROR_CHECKS: OptionChecks<JobErrorOptions> = {
   retry: checks.flag,
-  retryAfterMs: checks.ttlMs(0),
-  postponeMs: checks.ttlMs(0),
+  retryAfterMs: delay,
+  postponeMs: delay,
   cause: (_, value) => value,
 };
 

@@ -6,6 +6,7 @@ import type { SharedLeases } from '../../store/shared-leases.js';
 import type { Codec, Schema } from '../codecs.js';
 import { standardSchema } from '../schemas.js';
 import type { Completion } from './completion.js';
+import { delay } from './delay-check.js';
 import type { Eviction } from './eviction.js';
 import { GROUP_LENGTH_MAX, isGroup, type QueueKeys } from './keys.js';
 
@@ -19,11 +20,14 @@ export interface QueueOptions<Type, Input = Type> {
    * `retryAfterMs`.
    */
   readonly retryAfterMaxMs?: number | undefined;
-  /** Maximum attempts per job. Jobs that use up their attempts are listed by failed(). Default: 5. */
+  /**
+   * Maximum attempts per job, after which failed() lists it. A job keeps the value of the queue that added it, and
+   * otherwise gets its worker's. Default: 5.
+   */
   readonly attempts?: number | undefined;
   /**
-   * Time limit of an attempt in milliseconds. The handler's signal is then aborted, and the attempt fails. Default:
-   * none.
+   * Time limit of an attempt in milliseconds. The handler's signal is then aborted, and the attempt fails. A job keeps
+   * the value of the queue that added it, and otherwise gets its worker's. Default: none.
    */
   readonly timeoutMs?: number | undefined;
   /**
@@ -77,9 +81,9 @@ export interface JobSettings {
    * group.
    */
   readonly group?: string | undefined;
-  /** Maximum attempts for this job. Default: the `attempts` of the worker's queue. */
+  /** Maximum attempts for this job. Default: the queue's `attempts`. */
   readonly attempts?: number | undefined;
-  /** Time limit of an attempt at this job in milliseconds. Default: the `timeoutMs` of the worker's queue. */
+  /** Time limit of an attempt at this job in milliseconds. Default: the queue's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -92,7 +96,7 @@ export interface NewJob<Type> extends JobSettings {
 
 export const JOB_CHECKS: OptionChecks<JobSettings> = {
   id: checks.name,
-  delayMs: checks.ttlMs(0),
+  delayMs: delay,
   priority: checks.integer(-2_097_152, 2_097_152),
   group: checks.kind(`a well-formed Unicode string of 1 to ${GROUP_LENGTH_MAX} characters`, isGroup),
   attempts: QUEUE_CHECKS.attempts,
@@ -162,7 +166,7 @@ export interface WorkOptions<Type = unknown> {
   readonly deadlineMs?: number | undefined;
   /**
    * Abort this signal to stop the worker. If a handler throws because its own signal is aborted, the attempt does not
-   * count.
+   * count, unless the job has `attempts: 1`.
    */
   readonly signal?: AbortSignal | undefined;
   /**

@@ -8,9 +8,9 @@
 import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
 import type { OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/store-checks.js';
-import { describeValue, isObject, textOf } from '../../arguments/values.js';
+import { isObject, textOf } from '../../arguments/values.js';
 import { shareDeadline } from '../../common/bounds.js';
-import { errorAfterWrite, invalid, StoreError } from '../../common/errors.js';
+import { invalid } from '../../common/errors.js';
 import { withFallback } from '../../common/fallback.js';
 import { type JsonOutput, jsonOf } from '../../common/json.js';
 import { withIdleTimeout } from '../../common/progress.js';
@@ -34,6 +34,7 @@ import {
 import { addInBatches } from './batches.js';
 import { delayOperations, doneLeasesOf } from './claims.js';
 import { DedupKeys } from './dedup-keys.js';
+import { destroyQueue } from './destroy.js';
 import { Eviction } from './eviction.js';
 import {
   errorOf,
@@ -61,7 +62,7 @@ import {
   type WorkOptions,
 } from './options.js';
 import { countsOf } from './readiness.js';
-import { queueBelow, register, unregisterOperation } from './registry.js';
+import { register } from './registry.js';
 import { removeJob } from './removal.js';
 import { waitUntilFinished } from './results.js';
 import { work } from './worker.js';
@@ -106,7 +107,7 @@ function boundsOf({ deadlineMs, signal }: NewJobOptions): CallOptions {
   return { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
 }
 
-/** Returns sorted random ids, because the jobs of one transaction start in the order of their ids. */
+/** Returns sorted random ids, so that the jobs of one transaction start in order without an order key. */
 function orderedIds(count: number): readonly string[] {
   return Array.from({ length: count }, () => crypto.randomUUID()).toSorted();
 }
@@ -123,6 +124,8 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
   readonly #queue: QueueSettings<Type>;
+  /** The options that each new job takes with it, so that they hold whichever worker runs the job. */
+  readonly #jobDefaults: Pick<JobSettings, 'attempts' | 'timeoutMs'>;
   #batcher: WriteBatcher<AddRequest, AddResult> | undefined;
 
   /** Created by Store.queue(). */
@@ -148,6 +151,7 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
 
     this.#store = store;
     this.#keys = keys;
+    this.#jobDefaults = { attempts: checked.attempts, timeoutMs };
     this.#queue = {
       keys,
       codec,
@@ -186,19 +190,19 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
   }
 
   /**
-   * Adds any number of jobs, and returns one result for each. All values and options are checked first. The store
-   * checks a job's size when it is written, in a transaction of up to 100. If a later one fails, the error has the
-   * outcome `unknown` and says how many jobs are in the queue.
+   * Adds any number of jobs in the order of the array, and returns one result for each. All values and options are
+   * checked first. The store checks a job's size when it is written, in a transaction of up to 100. If a later one
+   * fails, the error has the outcome `unknown` and says how many jobs are in the queue.
    */
   async addMany(jobs: readonly NewJob<Input>[], options?: CallOptions): Promise<readonly AddResult[]> {
     const call = checks.optionsOf('addMany', options, CALL_OPTION_CHECKS);
     if (!Array.isArray(jobs)) throw checks.invalidValue('jobs', jobs, 'a list of jobs, each as { value, ...options }');
     const checked = Array.from(jobs, (job, index) => checks.optionsOf(`jobs[${index}]`, job, NEW_JOB_CHECKS));
-    const randomIds = orderedIds(checked.length);
+    const randomIds = orderedIds(checked.filter(({ id }) => id === undefined).length).values();
     const additions: PreparedJob[] = [];
     for (const [index, { value, ...settings }] of checked.entries()) {
       const json = await this.#encode(`the value of jobs[${index}]`, value as Input);
-      additions.push(this.#prepareJob(json, settings, randomIds[index]));
+      additions.push(this.#prepareJob(json, settings, settings.id ?? randomIds.next().value));
     }
     this.#batcher?.flush();
     return await addInBatches(this.#store, this.#keys, additions, call);
@@ -349,41 +353,11 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
 
   /**
    * Deletes all jobs and remembered ids, ends a pause, and takes the queue off the list of `store.queues()`. Workers
-   * keep running.
+   * keep running. Rejects with `invalid` if that would also delete another queue, or keys that are not the queue's.
    */
   async destroy(options?: CallOptions): Promise<void> {
     const remaining = shareDeadline(this.#store.clock, checks.optionsOf('destroy', options, CALL_OPTION_CHECKS));
-    const keys = this.#keys;
-    const kinds = ['jobs', 'claims', 'delays', 'failed', 'done'] as const;
-    const prefixes = kinds.map((kind) => keys.of(kind, ''));
-
-    const nested = await queueBelow(this.#store, keys.name, [...prefixes, keys.internalPrefix], remaining());
-    if (nested !== undefined) {
-      const problem = `destroying ${describeValue(keys.name)} would also delete the queue ${describeValue(nested)}`;
-      throw new StoreError(
-        'invalid',
-        'invalid',
-        `${problem}; destroy that queue first, or remove the jobs by their ids`,
-      );
-    }
-
-    const deletions = prefixes.map((prefix) => op.delete({ prefix }));
-    // The workers' keys sort last below `.queue/`, so this range deletes all other keys there.
-    await commit(
-      this.#store,
-      [],
-      [...deletions, op.delete({ from: keys.internalPrefix, to: keys.workers })],
-      [],
-      remaining(),
-    );
-
-    await commit(this.#store, [], [unregisterOperation(this.#store, keys.name)], [], remaining()).catch(
-      (error: unknown) => {
-        if (!(error instanceof StoreError) || error.kind !== 'denied') {
-          throw errorAfterWrite('the jobs were deleted', error);
-        }
-      },
-    );
+    await destroyQueue(this.#store, this.#keys, remaining);
   }
 
   #addOne({ json, options }: AddRequest): Promise<AddResult> {
@@ -416,8 +390,8 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
       addedAt: store.clock.dateMs(),
       priority: priority || undefined,
       group,
-      attempts,
-      timeoutMs,
+      attempts: attempts ?? this.#jobDefaults.attempts,
+      timeoutMs: timeoutMs ?? this.#jobDefaults.timeoutMs,
       token,
       randomId: given === undefined || undefined,
     };
@@ -426,6 +400,7 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     return {
       id,
       token,
+      priority,
       success: [...enqueueOperations(store, keys, id, json, job), ...delayOperations(store, keys, id, delayMs)],
     };
   }

@@ -87,6 +87,11 @@ function firstFailureWarner(queue: string): WorkerContext<unknown>['onUnexpected
 const CRASHES_BEFORE_ISOLATION = 2;
 /** Shortest pause in milliseconds for a job whose result could not be recorded. */
 const UNRECORDED_DELAY_MS = 10_000;
+/**
+ * Maximum number of a worker's completions that wait for room without taking a slot. Each keeps a claim in the store's
+ * reserved space, and its handler would run again after a crash.
+ */
+const PARKED_MAX = 100;
 
 class Worker<Type> implements IsolationWorker, OffersDependencies {
   readonly parallel: number;
@@ -100,6 +105,8 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
   readonly #crashingJobs: CrashingJobs;
   readonly #completions: CompletionBatcher;
   readonly #slots = new Set<Promise<void>>();
+  /** The jobs whose completions wait for room in a full store. Their slots do not count, as a later job may make room. */
+  readonly #parked = new Set<Claim>();
   /**
    * The jobs that slots are claiming, running or recording, by id. Isolation knows a job by the object that is kept
    * here.
@@ -161,20 +168,27 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
 
   fill(): void {
     this.#updateIsolation();
-    while (this.#slots.size < this.parallel) {
+    while (this.#freeSlots > 0) {
       const claiming = this.#recover() ?? this.#takeNext();
       if (claiming === undefined) return;
-
-      this.#isolation.enter();
-      const slot = this.#runSlot(claiming)
-        .catch(this.fail)
-        .then(() => {
-          this.#slots.delete(slot);
-          this.#isolation.exit();
-          this.fill();
-        });
-      this.#slots.add(slot);
+      this.#startSlot(claiming);
     }
+  }
+
+  get #freeSlots(): number {
+    return this.parallel - this.#slots.size + this.#parked.size;
+  }
+
+  #startSlot(claiming: Promise<Claim | undefined>): void {
+    this.#isolation.enter();
+    const slot = this.#runSlot(claiming)
+      .catch(this.fail)
+      .then(() => {
+        this.#slots.delete(slot);
+        this.#isolation.exit();
+        this.fill();
+      });
+    this.#slots.add(slot);
   }
 
   readonly fail = (error: unknown): void => {
@@ -245,7 +259,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
     const [isolation, offers, lease] = [this.#isolation, this.#offers, this.#lease];
     if (lease === undefined) return undefined;
     while (this.#updateIsolation()) {
-      const freeSlots = isolation.isOpen ? this.parallel - this.#slots.size + Number(isRecording) : 1;
+      const freeSlots = isolation.isOpen ? this.#freeSlots + Number(isRecording) : 1;
       const offer = successor ?? offers.first(freeSlots);
       if (offer === undefined) return undefined;
 
@@ -306,7 +320,17 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
       }
       return next;
     };
-    claims.slots.set(claim, { choose, onClaimed: (won) => (taken = won) });
+    const onStoreFull = (): void => {
+      if (this.#parked.has(claim) || this.#parked.size >= PARKED_MAX) return;
+      this.#parked.add(claim);
+      // The refused write has already chosen the next job, which another slot now takes over.
+      claims.slots.delete(claim);
+      if (next?.isSuccessor) this.#release(next.id);
+      else if (next !== undefined) this.#startSlot(this.#take(next));
+      next = undefined;
+      this.fill();
+    };
+    claims.slots.set(claim, { choose, onClaimed: (won) => (taken = won), onStoreFull });
 
     await this.#attempt(claim, async (done) => {
       // The write below deletes the claim. The dispatcher's report of that deletion must not count as the loss of the
@@ -318,6 +342,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
     });
 
     claims.slots.delete(claim);
+    this.#parked.delete(claim);
     this.#release(claim.id, claim.revision);
     if (next === undefined) return undefined;
 

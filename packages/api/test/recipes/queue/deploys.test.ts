@@ -59,7 +59,8 @@ test('an attempt is not counted if it failed only because the worker was stopped
     [1, () => AbortSignal.abort().reason, 0],
     [5, ({ signal }) => signal.aborted && declined, 1],
     [1, ({ signal }) => signal.aborted && declined, 0],
-    [1, ({ signal }) => new Error('wrapped', { cause: signal.reason }), 1],
+    [5, ({ signal }) => new Error('wrapped', { cause: signal.reason }), 1],
+    [1, ({ signal }) => new Error('wrapped', { cause: signal.reason }), 0],
   ];
   for (const [attempts, errorOf, waiting] of cases) {
     await using store = testStore();

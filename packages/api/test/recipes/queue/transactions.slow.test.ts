@@ -119,30 +119,32 @@ test('addMany() adapts its batches to a server that allows fewer operations per 
   assert.equal((await queue.counts()).waiting, 60);
 });
 
-test('when the store is full, only jobs that store new data on completion fail', async (t) => {
-  const opened = await openMember('plain', { quotaBytes: 2 ** 21 });
-  t.after(() => opened.close());
-  const { store } = opened;
-  const queue = store.queue('q', { attempts: 1 });
-  await queue.addMany(['effect', 'plain', 'cleaning'].map((id) => ({ value: 0, id })));
-  await store.kv.put('small', '');
-  await assert.rejects(
-    async () => {
+for (const [name, openSmall] of Object.entries({
+  'a member': () => openMember('plain', { quotaBytes: 2 ** 21 }),
+  'a client': () => openClients(QUORATE_ETCD, 'plain', { 'quota-backend-bytes': String(2 ** 21) }),
+})) {
+  test(`completions wait for room in a full store while a later job makes that room, at ${name}`, async (t) => {
+    t.mock.method(process, 'emitWarning', () => {});
+    const opened = await openSmall();
+    t.after(() => opened.close());
+    const { store } = opened;
+    const queue = store.queue('q', { attempts: 1 });
+    const mails = ['a', 'b', 'c'].map((id) => ({ value: 0, id, group: id === 'a' ? undefined : 'g' }));
+    await queue.addMany([...mails, ...['plain', 'cleaning'].map((id) => ({ value: 0, id, priority: -1 }))]);
+    const fill = async (): Promise<void> => {
       for (let key = 0; ; key += 1) await store.kv.put(`full/${key}`, 'x'.repeat(500_000));
-    },
-    { kind: 'no-space' },
-  );
-  const kinds: string[] = [];
-  const writes: Record<string, Operation[]> = {
-    effect: [op.txn([when.absent('full/0')], [], [op.put('effect', '')])],
-    cleaning: [op.delete('small')],
-  };
-  void queue.work(({ id }, { completion }) => completion.do(...(writes[id] ?? [])), {
-    onFailure: (error) => kinds.push((error as StoreError).kind),
+    };
+    await assert.rejects(fill, { kind: 'no-space' });
+    await assert.rejects(store.rateLimit('api', { count: 5, perMs: 1_000 }), { message: /the store is too full/ });
+
+    const runs: string[] = [];
+    void queue.work(async ({ id }, { completion }) => {
+      runs.push(id);
+      if (id === 'cleaning') completion.do(op.delete({ prefix: 'full/' }));
+      else if (id !== 'plain') completion.do(op.put(`sent/${id}`, ''));
+      if (id === 'cleaning') assert.equal((await store.kv.range({ prefix: 'sent/' })).count, 0);
+    });
+    await waitUntil(async () => (await store.kv.range({ prefix: 'sent/' })).count === 3, 'all mails are recorded');
+    assert.deepEqual([runs.toSorted(), await queue.failed()], [['a', 'b', 'c', 'cleaning', 'plain'], []]);
   });
-  await waitUntil(async () => (await queue.get('plain')) === undefined, 'the plain job is done');
-  assert.deepEqual(
-    [kinds, await store.kv.get('effect'), await store.kv.get('small')],
-    [['no-space'], undefined, undefined],
-  );
-});
+}

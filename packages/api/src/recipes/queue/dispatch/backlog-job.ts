@@ -13,6 +13,7 @@ export class BacklogJob implements RankedJob {
   /** Revision of the latest event about the job. */
   seenRevision = 0;
   priority = 0;
+  position = 0;
   /** The key prefix of the job's group, if the job is known to hold the group lock. */
   groupPrefix: string | undefined;
   isDelayed = false;

@@ -16,6 +16,7 @@ import type { KeyValue, WatchEvent } from '../../../store/backend.js';
 import type { BasicStore } from '../../../store/basic-store.js';
 import { type KeyName, type KeyState, type QueueKeys, stateOf } from '../keys.js';
 import { BacklogJob } from './backlog-job.js';
+import { BatchOrders } from './batch-orders.js';
 import { PAGES_MAX, PageReader } from './pages.js';
 import { byPriorityAndAge, type Rank, ReadyJobs, wasRequeued } from './ready-jobs.js';
 
@@ -36,7 +37,7 @@ const QUEUE_START: Rank = { priority: Number.MAX_SAFE_INTEGER, rankRevision: 0 }
 /** The changes of one read or one batch of events. */
 export interface BacklogChanges {
   readonly entries: Iterable<BacklogJob>;
-  /** Marker keys that have outlived their job, because a process of an earlier release has finished it. */
+  /** Order keys whose jobs are gone, and the markers of jobs that a process of an earlier release has finished. */
   readonly staleMarkers: KeyState[];
   /** The claims that have begun, and with the revision 0, those that have ended. */
   readonly claims: (JobRevision & { readonly lease: bigint })[];
@@ -59,6 +60,7 @@ export class Backlog {
   /** The jobs that may be offered. An entry is taken out before it changes, because a change may alter its rank. */
   readonly ready: ReadyJobs<BacklogJob> = new ReadyJobs();
   readonly #keys: QueueKeys;
+  readonly #orders: BatchOrders;
   #pageJobs: number;
   readonly #entries = new Map<string, BacklogJob>();
   /** The entries that must be read, because they may be ready. */
@@ -81,12 +83,13 @@ export class Backlog {
   /** With Infinity as `pageJobs`, the copy is always whole. */
   constructor(keys: QueueKeys, pageJobs: number = Backlog.pageJobs) {
     this.#keys = keys;
+    this.#orders = new BatchOrders(keys);
     this.#pageJobs = pageJobs;
     this.#readyMax = 2 * pageJobs;
   }
 
   get size(): number {
-    return this.#entries.size + this.#lockReleases.size;
+    return this.#entries.size + this.#lockReleases.size + this.#orders.size;
   }
 
   /** Reads the present state. Call this once, before everything else. */
@@ -100,7 +103,7 @@ export class Backlog {
     const { revision } = claims;
     const isLong = jobs.count > this.#pageJobs;
 
-    const prefixes = [keys.marker('alone', ''), keys.marker('shared', ''), keys.paused, keys.permits];
+    const prefixes = [keys.orders, keys.marker('alone', ''), keys.marker('shared', ''), keys.paused, keys.permits];
     if (!isLong) {
       prefixes.push(
         keys.of('jobs', ''),
@@ -270,14 +273,17 @@ export class Backlog {
       return;
     }
     if (entry.isLoaded && (entry.addedRevision > 0 || entry.isHeldBack)) {
-      const isBeyond = this.#loadBoundary !== undefined && byPriorityAndAge(entry, this.#loadBoundary) >= 0;
       const keepsPosition = wasRequeued(entry) && this.ready.requeuedCount <= this.#requeuedMax;
-      if (!(entry.isHeldBack ? this.#entries.size > this.#pageJobs : isBeyond && !keepsPosition)) return;
+      if (!(entry.isHeldBack ? this.#entries.size > this.#pageJobs : this.#isBeyond(entry) && !keepsPosition)) return;
       this.#isPartial = true;
     }
     this.ready.delete(entry);
     this.#entries.delete(entry.id);
   }
+
+  /** Whether waiting jobs of this rank may not have been loaded. */
+  readonly #isBeyond = (rank: Rank): boolean =>
+    this.#loadBoundary !== undefined && byPriorityAndAge(rank, this.#loadBoundary) >= 0;
 
   /** Moves the load boundary back, so that only about one page of ready jobs stays in memory. */
   #shorten(): void {
@@ -308,12 +314,17 @@ export class Backlog {
   #takeChanges(revision: number, some: Iterable<BacklogJob> | undefined): BacklogChanges {
     this.revision = revision;
     const entries = some ?? [...this.#entries.values()];
+    let changed = 0;
     for (const entry of entries) {
+      changed += 1;
       if (entry.isLoaded) this.#dropStaleMarkers(entry);
       const mayRun = entry.claim === undefined && !entry.isHeldBack;
       if (!entry.isLoaded && mayRun) this.#unloaded.add(entry);
       else this.#unloaded.delete(entry);
     }
+    for (const key of this.#orders.takeStale(changed, this.#entries, this.#isBeyond))
+      this.#changes.staleMarkers.push(key);
+
     const changes = { ...this.#changes, entries };
     this.#changes = noChanges();
     return changes;
@@ -326,7 +337,7 @@ export class Backlog {
     }
 
     const name = this.#keys.parse(found.key);
-    if (name === undefined) return this.#applyGroupOrPermitKey(found, exists);
+    if (name === undefined) return this.#applySharedKey(found, exists);
     const entry = this.#entryForUpdate(name.id);
     // The revision that adds or deletes a job writes all its other keys too.
     if (name.kind === 'jobs' && (!exists || found.version === 1)) entry.isLoaded = true;
@@ -352,7 +363,8 @@ export class Backlog {
     return entry;
   }
 
-  #applyGroupOrPermitKey(found: KeyState, exists: boolean): BacklogJob | undefined {
+  /** Applies a key that belongs to no single job: that of a group, a permit or an order. */
+  #applySharedKey(found: KeyState, exists: boolean): BacklogJob | undefined {
     const { permits } = this.#keys;
     const groupPrefix = this.#keys.groupPrefixIn(found.key);
     if (groupPrefix !== undefined) {
@@ -364,6 +376,7 @@ export class Backlog {
       const [periodMs = 0, permit = 0] = found.key.slice(permits.length).split('/', 2).map(Number);
       this.#changes.permits.push({ periodMs, permit, isTaken: exists });
     }
+    this.#orders.apply(found, exists);
     return undefined;
   }
 
@@ -396,6 +409,7 @@ export class Backlog {
     if (kind === 'jobs') {
       entry.addedRevision = found?.createRevision ?? 0;
       entry.modRevision = found?.modRevision ?? 0;
+      entry.position = this.#orders.positionOf(entry.id, entry.addedRevision);
     } else if (kind === 'delays') entry.isDelayed = found !== undefined;
     else if (kind === 'behind') entry.isBlockedByGroup = found !== undefined;
     else if (kind === 'claims') this.#setClaim(entry, found);

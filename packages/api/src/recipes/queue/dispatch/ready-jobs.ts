@@ -14,7 +14,8 @@ export interface Rank {
 export interface RankedJob extends Rank {
   /** Revision since which the job has been ready. It is later than `rankRevision` for a job that was requeued. */
   readonly readyRevision: number;
-  /** Orders the jobs that one transaction has added. */
+  /** The order of the jobs that one transaction has added: by position (order-keys.ts), and then by id. */
+  readonly position: number;
   readonly id: string;
   /** Index in the heap, or NOT_READY. */
   heapIndex: number;
@@ -34,6 +35,7 @@ export function byStartOrder(one: RankedJob, other: RankedJob): number {
     other.priority - one.priority ||
     one.readyRevision - other.readyRevision ||
     one.rankRevision - other.rankRevision ||
+    one.position - other.position ||
     (one.id < other.id ? -1 : 1)
   );
 }

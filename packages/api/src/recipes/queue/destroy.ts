@@ -1,0 +1,92 @@
+/** Deletes a whole queue, unless that would also delete another queue or a program's own keys. */
+import type { CallOptions } from '../../arguments/call-options.js';
+import { describeValue, textOf } from '../../arguments/values.js';
+import { errorAfterWrite, invalid, StoreError } from '../../common/errors.js';
+import type { Condition, KeyValue } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { op, when } from '../../store/operations.js';
+import { commit } from '../reserve.js';
+import { firstKeyValueOf } from '../results.js';
+import { type QueueKeys, unparsedJobIn } from './keys.js';
+import { queueBelow, unregisterOperation } from './registry.js';
+
+/** What a queue's keys of one kind look like. */
+interface KeyShape {
+  readonly matches: (found: KeyValue) => boolean;
+  /** Nearly the same test for all keys with a prefix, which the store makes without sending them. */
+  readonly conditions: (prefix: string) => readonly Condition[];
+}
+
+const JOB: KeyShape = {
+  matches: ({ value }) => unparsedJobIn(value) !== undefined,
+  conditions: (prefix) => [when.value({ prefix }, '>', '{"value":'), when.value({ prefix }, '<', '{"value";')],
+};
+/** A claim, a delay or a remembered id. Each expires, and none holds a JSON object. */
+const EXPIRING: KeyShape = {
+  matches: ({ lease, value }) => lease !== 0n && !textOf(value).startsWith('{'),
+  conditions: (prefix) => [when.lease({ prefix }, '!=', 0n), when.value({ prefix }, '<', '{')],
+};
+const SHAPES = [
+  ['jobs', JOB],
+  ['failed', JOB],
+  ['claims', EXPIRING],
+  ['delays', EXPIRING],
+  ['done', EXPIRING],
+] as const;
+
+export async function destroyQueue(store: BasicStore, keys: QueueKeys, remaining: () => CallOptions): Promise<void> {
+  const prefixes = SHAPES.map(([kind]) => keys.of(kind, ''));
+  const problem = `destroying ${describeValue(keys.name)} would also delete`;
+
+  const nested = await queueBelow(store, keys.name, [...prefixes, keys.internalPrefix], remaining());
+  if (nested !== undefined) {
+    throw invalid(
+      `${problem} the queue ${describeValue(nested)}; destroy that queue first, or remove the jobs by their ids`,
+    );
+  }
+  const foreign = await foreignKeyOf(store, keys, remaining);
+  if (foreign !== undefined) {
+    throw invalid(
+      `${problem} the key ${describeValue(foreign)}, which is not the queue's; ` +
+        'move or delete such keys first, or remove the jobs by their ids',
+    );
+  }
+
+  const deletions = prefixes.map((prefix) => op.delete({ prefix }));
+  // The workers' keys sort last below `.queue/`, so this range deletes all other keys there.
+  await commit(store, [], [...deletions, op.delete({ from: keys.internalPrefix, to: keys.workers })], [], remaining());
+
+  await commit(store, [], [unregisterOperation(store, keys.name)], [], remaining()).catch((error: unknown) => {
+    if (!(error instanceof StoreError) || error.kind !== 'denied') {
+      throw errorAfterWrite('the jobs were deleted', error);
+    }
+  });
+}
+
+/**
+ * Returns a key that the queue has not written, if one is found. Reading a long queue would cost many times its
+ * deletion, so all keys of a kind are read only if the first one or the store's own test raises a doubt.
+ */
+async function foreignKeyOf(
+  store: BasicStore,
+  keys: QueueKeys,
+  remaining: () => CallOptions,
+): Promise<string | undefined> {
+  const tests = SHAPES.map(([kind, { conditions }]) => {
+    const prefix = keys.of(kind, '');
+    const readFirst = [op.range({ prefix, limit: 1 })];
+    return op.txn(conditions(prefix), readFirst, readFirst);
+  });
+  const { results } = await commit(store, [], tests, [], remaining());
+
+  for (const [at, [kind, { matches }]] of SHAPES.entries()) {
+    const test = results[at];
+    if (test?.kind !== 'txn') continue;
+    const first = firstKeyValueOf(test.results[0]);
+    if (first === undefined || (test.succeeded && matches(first))) continue;
+    for await (const found of store.kv.scan({ prefix: keys.of(kind, ''), ...remaining() })) {
+      if (!matches(found)) return textOf(found.key);
+    }
+  }
+  return undefined;
+}
