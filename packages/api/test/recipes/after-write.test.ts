@@ -20,7 +20,7 @@ test('destroy() has an unknown outcome if it fails after deleting the jobs', asy
   const store = testStore();
   const queue = store.queue('q');
   await queue.add(1);
-  t.mock.method(Store.backendOf(store), 'txn').mock.mockImplementationOnce(away, 1);
+  t.mock.method(Store.backendOf(store), 'txn').mock.mockImplementationOnce(away, 2);
   await assert.rejects(queue.destroy(), { kind: 'outcome-unknown', message: /the jobs were deleted/ });
   assert.equal((await queue.counts()).waiting, 0);
 });

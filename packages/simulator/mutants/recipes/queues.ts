@@ -72,8 +72,8 @@ export const queues: readonly Mutant[] = [
     edits: [
       inQueue(
         'attempt-rules',
-        "'threw the abort': { none: 'failed', stop: 'excused'",
-        "'threw the abort': { none: 'failed', stop: 'failed'",
+        "'threw, perhaps for the abort': { none: 'failed', stop: 'excused-if-retryable'",
+        "'threw, perhaps for the abort': { none: 'failed', stop: 'failed'",
       ),
     ],
   },

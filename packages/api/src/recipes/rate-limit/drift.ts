@@ -6,6 +6,7 @@
  */
 import { continuesCountdown } from '@quorate/proto/countdowns';
 import { isRoundPeriod } from '@quorate/proto/updates';
+import type { Clock } from '../../common/clock.js';
 import { invalid } from '../../common/errors.js';
 
 /** Maximum number of names, and of values for each, that are remembered. */
@@ -58,10 +59,11 @@ export class DriftCheck {
     this.#rule = rule;
   }
 
-  check(name: string, valueMs: number, dateMs: number): void {
+  check(name: string, valueMs: number, clock: Clock): void {
     const known = this.#uses.get(name) ?? [];
     if (known.some((use) => use.valueMs === valueMs)) return;
 
+    const dateMs = clock.dateMs();
     const use = { valueMs, dateMs };
     const open = known.filter((earlier) => this.#rule.endOf(earlier) > dateMs);
     if (this.#rule.isDrifting(use, open)) {

@@ -3,12 +3,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JobError } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
+import { Backlog } from '../../../src/recipes/queue/dispatch/backlog.js';
 import { hashOf } from '../../../src/recipes/queue/order-keys.js';
-import { shortenPages } from './short-pages.js';
+import { PAGE_JOBS } from './short-pages.js';
 
-shortenPages();
-
-test('a long queue keeps the order of addMany() within each priority, also across workers', async () => {
+test('a long queue keeps the order of addMany() within each priority, also across workers', async (t) => {
+  const { pageJobs } = Backlog;
+  Backlog.pageJobs = PAGE_JOBS;
+  t.after(() => void (Backlog.pageJobs = pageJobs));
   await using store = testStore();
   const queue = store.queue<number>('q');
   const jobs = Array.from({ length: 300 }, (_, value) => ({ value, id: `${value * 7}`, priority: 1 - (value % 3) }));
