@@ -160,7 +160,7 @@ async function write(
   jobs: readonly PreparedJob[],
   call: Bounds,
 ): Promise<FallbackResult<readonly PartResult[]>> {
-  const orderKey = orderKeyOf(keys, jobs);
+  const orderKey = orderKeyOf(keys, jobs, () => newToken(store));
   const withExplicitId = jobs.filter(({ token }) => token !== undefined);
   const explicitIdParts = (isRepeated: boolean): Transaction[] =>
     withExplicitId.map(({ id, success, skipsDedupKey }) => {

@@ -27,8 +27,9 @@ export function digestOf(id: string): string {
 export function orderKeyOf(
   keys: QueueKeys,
   jobs: readonly { readonly id: string; readonly priority: number }[],
+  newToken: () => string,
 ): string | undefined {
   if (jobs.every(({ id }, at) => (jobs[at - 1]?.id ?? '') < id)) return undefined;
   const priority = Math.min(...jobs.map((job) => job.priority));
-  return `${keys.orders}${priority}/${jobs.map(({ id }) => digestOf(id)).join('')}/${crypto.randomUUID()}`;
+  return `${keys.orders}${priority}/${jobs.map(({ id }) => digestOf(id)).join('')}/${newToken()}`;
 }
