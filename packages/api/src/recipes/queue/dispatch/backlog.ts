@@ -322,8 +322,8 @@ export class Backlog {
       if (!entry.isLoaded && mayRun) this.#unloaded.add(entry);
       else this.#unloaded.delete(entry);
     }
-    for (const key of this.#orders.takeStale(changed, this.#entries, this.#isBeyond))
-      this.#changes.staleMarkers.push(key);
+    const staleOrders = this.#orders.takeStale(changed, this.#entries, this.#isBeyond);
+    for (const key of staleOrders) this.#changes.staleMarkers.push(key);
 
     const changes = { ...this.#changes, entries };
     this.#changes = noChanges();
