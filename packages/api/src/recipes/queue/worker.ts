@@ -105,7 +105,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
   readonly #crashingJobs: CrashingJobs;
   readonly #completions: CompletionBatcher;
   readonly #slots = new Set<Promise<void>>();
-  /** The jobs whose completions wait for room in a full store. Their slots do not count, as a later job may make room. */
+  /** The jobs whose completions wait for room in a full store. They take no slot, as a later job may make room. */
   readonly #parked = new Set<Claim>();
   /**
    * The jobs that slots are claiming, running or recording, by id. Isolation knows a job by the object that is kept
